@@ -47,7 +47,7 @@ KEYS = 10_000
 READ = "MATCH (n:Key {id: $id}) RETURN n.value"
 WRITE = "CREATE (:Key {id: $id, value: $value})"
 #: One-way delay between data centres in the original design: a round trip takes 10 ms.
-BETWEEN_CENTRES_MS = 5.0
+DATACENTER_DELAY_MS = 5.0
 
 
 class Shape(msgspec.Struct, frozen=True):
@@ -98,10 +98,10 @@ class Etcd:
         members = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(peers))
         self._processes = []
         for i, (client, peer) in enumerate(zip(clients, peers, strict=True)):
-            place = self.directory / f"etcd-{i}"
+            directory = self.directory / f"etcd-{i}"
             options = {
                 "name": f"n{i}",
-                "data-dir": str(place),
+                "data-dir": str(directory),
                 "listen-client-urls": f"http://127.0.0.1:{client}",
                 "advertise-client-urls": f"http://127.0.0.1:{client}",
                 "listen-peer-urls": f"http://127.0.0.1:{peer}",
@@ -110,9 +110,9 @@ class Etcd:
                 "log-level": "error",
                 "quota-backend-bytes": str(8 << 30),
             }
-            place.mkdir(parents=True, exist_ok=True)
+            directory.mkdir(parents=True, exist_ok=True)
             arguments = [f"--{name}={value}" for name, value in options.items()]
-            with (place / "output").open("w") as output:
+            with (directory / "output").open("w") as output:
                 process = subprocess.Popen(
                     [PROGRAMS / "server", *arguments], stdout=output, stderr=output
                 )
@@ -156,13 +156,13 @@ class Etcd:
             f"-duration={duration_ms}ms",
         ]
         text = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
-        found = json.loads(text)
-        if found["errors"]:
-            raise RuntimeError(f"etcd failed {found['errors']} requests")
+        result = json.loads(text)
+        if result["errors"]:
+            raise RuntimeError(f"etcd failed {result['errors']} requests")
         if shape.operation == "put":
             # Skip the keys of the warm-up and of requests that were in flight at the end.
-            self._next_key += 3 * found["operations"] + 100_000
-        return Rate(found["per_s"], found["p50_us"], found["p99_us"])
+            self._next_key += 3 * result["operations"] + 100_000
+        return Rate(result["per_s"], result["p50_us"], result["p99_us"])
 
 
 # --------------------------------------------------------------------------------------------------------- Samyama
@@ -174,16 +174,16 @@ class Samyama:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self._next_id = KEYS
-        self._once("CREATE CONSTRAINT FOR (n:Key) REQUIRE n.id IS UNIQUE", {})
+        self._run_once("CREATE CONSTRAINT FOR (n:Key) REQUIRE n.id IS UNIQUE", {})
         fill = f"UNWIND range(0, {KEYS - 1}) AS id CREATE (:Key {{id: id, value: $value}})"
-        self._once(fill, {"value": TextBytes(VALUE_BYTES)})
+        self._run_once(fill, {"value": TextBytes(VALUE_BYTES)})
 
     def _load(self, statement: str, parameters: dict[str, Generator]) -> Load:
         return Load(
             addresses=[self.cluster.leader().bolt], statement=statement, parameters=parameters
         )
 
-    def _once(self, statement: str, parameters: dict[str, Generator]) -> None:
+    def _run_once(self, statement: str, parameters: dict[str, Generator]) -> None:
         load = self._load(statement, parameters)
         _run(msgspec.structs.replace(load, requests_max=1, warmup_ms=0, duration_ms=60_000))
 
@@ -248,7 +248,7 @@ def _median(rates: tuple[Rate, ...]) -> Rate:
 
 
 def design_targets(
-    single: Samyama, three: Samyama, far: Samyama, duration_ms: int
+    single: Samyama, three: Samyama, remote: Samyama, duration_ms: int
 ) -> Iterator[list[str]]:
     """Yield a row for each original design target, with its measurement.
 
@@ -270,9 +270,9 @@ def design_targets(
         [cluster.run(SHAPES[0], duration_ms).p50_us for cluster in (single, three)]
         for _ in range(3)
     ]
-    ratio = statistics.median(of_three / of_one for of_one, of_three in pairs)
+    ratio = statistics.median(cluster_rate / single_rate for single_rate, cluster_rate in pairs)
     yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
-    yield ["two data centres: a write", "15 / 45 ms", latency(far)]
+    yield ["two data centres: a write", "15 / 45 ms", latency(remote)]
     yield ["one node: reads / writes per second", "150,000 / 80,000", throughput(single)]
     yield ["three nodes: reads / writes per second", "50,000 / 25,000", throughput(three)]
     yield [
@@ -282,13 +282,13 @@ def design_targets(
     ]
 
 
-def two_centres(cluster: Cluster) -> None:
+def two_datacenters(cluster: Cluster) -> None:
     """Delay all messages between the leader's data centre and that of the other two nodes."""
     leader = cluster.leader().id
     for node in cluster:
         if node.id != leader:
-            cluster.links.delay(leader, node.id, BETWEEN_CENTRES_MS)
-            cluster.links.delay(node.id, leader, BETWEEN_CENTRES_MS)
+            cluster.links.delay(leader, node.id, DATACENTER_DELAY_MS)
+            cluster.links.delay(node.id, leader, DATACENTER_DELAY_MS)
 
 
 def build() -> None:
@@ -320,7 +320,7 @@ def main() -> None:
     arguments = parser.parse_args()
     duration_ms = round(arguments.seconds * 1000)
     console = Console()
-    began_s = time.monotonic()
+    start_s = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="samyama-etcd-") as name, ExitStack() as stack:
         directory = Path(name)
         three = Samyama(stack.enter_context(Cluster(3, directory=directory / "three")))
@@ -338,15 +338,15 @@ def main() -> None:
         if arguments.only != "etcd":
             single = Samyama(stack.enter_context(Cluster(1, directory=directory / "one")))
             distant = Cluster(3, links=True, directory=directory / "two-centres")
-            far = Samyama(stack.enter_context(distant))
-            two_centres(distant)
+            remote = Samyama(stack.enter_context(distant))
+            two_datacenters(distant)
             _print(
                 console,
                 "Original design targets",
                 ["", "promised", "measured"],
-                lambda: design_targets(single, three, far, duration_ms),
+                lambda: design_targets(single, three, remote, duration_ms),
             )
-    console.log(f"took {time.monotonic() - began_s:.0f} s")
+    console.log(f"took {time.monotonic() - start_s:.0f} s")
 
 
 if __name__ == "__main__":

@@ -45,22 +45,22 @@ def _load(ours: samyama.Database, theirs: Any, directory: Path) -> None:
         theirs.execute(f"COPY {name} FROM '{directory / name}.parquet'")
 
 
-def _compare(ways: dict[str, Callable[[], Any]]) -> None:
+def _compare(variants: dict[str, Callable[[], Any]]) -> None:
     """Alternates the variants, so that machine noise affects them equally."""
-    times_s: dict[str, list[float]] = {name: [] for name in ways}
+    times_s: dict[str, list[float]] = {name: [] for name in variants}
     tables = {}
     for _ in range(RUNS):
-        for name, way in ways.items():
-            began_s = time.perf_counter()
-            tables[name] = way()
-            times_s[name].append(time.perf_counter() - began_s)
+        for name, variant in variants.items():
+            start_s = time.perf_counter()
+            tables[name] = variant()
+            times_s[name].append(time.perf_counter() - start_s)
     ours, *others = (
         table.sort_by([(name, "ascending") for name in table.column_names[:2]])
         for table in tables.values()
     )
     assert all(len(table) == ROWS and table.cast(ours.schema) == ours for table in others)
-    for name, own_s in times_s.items():
-        median_s = statistics.median(own_s)
+    for name, samples_s in times_s.items():
+        median_s = statistics.median(samples_s)
         ratio = median_s / statistics.median(times_s["Samyama"])
         print(f"  {name:<26} {1000 * median_s:6.0f} ms  {ratio:5.2f} times Samyama's")
 

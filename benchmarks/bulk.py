@@ -1,6 +1,6 @@
 """Measures bulk writes, graph memory, startup from a snapshot, and bulk deletion.
 
-CPU times are those of the whole server process, so they include Bolt, the log and snapshots. Rates use wall
+CPU times cover the whole server process, so they include Bolt, the log and snapshots. Rates use wall
 time, with one client that waits for each statement.
 """
 
@@ -28,18 +28,18 @@ NODES = "UNWIND $rows AS row CREATE (:Person {id: row.id, name: row.name, age: r
 RELATIONSHIPS = "UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person {id: row.b}) CREATE (a)-[:KNOWS]->(b)"
 #: A transaction may have four million changes, so a large graph needs several statements.
 DELETE = "MATCH (n) WITH n LIMIT 500000 DETACH DELETE n"
-RELATIONSHIPS_A_NODE = 3.2
+RELATIONSHIPS_PER_NODE = 3.2
 TIMEOUT_S = 600
 
-EACH = "UNWIND range($first, $last) AS i "
-EACH_NODE = EACH + "MATCH (p:Person) WHERE id(p) = i "
+UNWIND_RANGE = "UNWIND range($first, $last) AS i "
+EACH_NODE = UNWIND_RANGE + "MATCH (p:Person) WHERE id(p) = i "
 LINK = (
     EACH_NODE + "UNWIND range(1, {}) AS k WITH p, toInteger(rand() * $nodes) AS other "
     "MATCH (q:ById {{id: other}}) CREATE (p)-[:KNOWS]->(q)"
 )
 #: The name of each part, how many of it a node gets, and the statement that adds it.
 PARTS = (
-    ("a node with one label", 1, EACH + "CREATE (:Person)"),
+    ("a node with one label", 1, UNWIND_RANGE + "CREATE (:Person)"),
     ("a number", 2, EACH_NODE + "SET p.id = i, p.score = i / 7.0"),
     ("a date", 1, EACH_NODE + "SET p.day = date()"),
     ("a string of 20 characters", 1, EACH_NODE + "SET p.name = 'the person' + (1000000000 + i)"),
@@ -101,15 +101,15 @@ def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
         yield memory("peak during creation, with the log", "VmHWM")
         _take_snapshot(cluster, node)
         node.stop()
-        began = time.perf_counter()
+        started = time.perf_counter()
         node.restart(TIMEOUT_S)
-        start_s = time.perf_counter() - began
+        start_s = time.perf_counter() - started
         yield Measurement("startup without a graph", empty_s, "s of CPU")
         yield Measurement("startup from a snapshot", start_s, "s of wall time")
         yield Measurement("startup from a snapshot", _cpu_s(node), "s of CPU")
         yield memory("peak during that startup", "VmHWM")
         before_s = _cpu_s(node)
-        with _connected(node) as session:
+        with _connect(node) as session:
             while node.status().nodes:
                 session.run(DELETE).consume()
         yield Measurement("deleting the graph", _cpu_s(node) - before_s, "s of CPU")
@@ -117,7 +117,7 @@ def measure_node(nodes: int, batch: int) -> Iterator[Measurement]:
 
 def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
     """Create nodes with three properties and an index, then relationships between random nodes."""
-    pick, relationships = random.Random(0).randrange, round(nodes * RELATIONSHIPS_A_NODE)
+    pick, relationships = random.Random(0).randrange, round(nodes * RELATIONSHIPS_PER_NODE)
     loads: list[tuple[str, str, int, Callable[[int], Row]]] = [
         ("nodes", NODES, nodes, lambda i: {"id": i, "name": f"person {i}", "age": i % 90}),
         (
@@ -127,7 +127,7 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
             lambda _: {"a": pick(nodes), "b": pick(nodes)},
         ),
     ]
-    with _connected(node) as session:
+    with _connect(node) as session:
         session.run(INDEX).consume()
         for kind, statement, count, row in loads:
             session.run(statement, rows=[]).consume()
@@ -153,7 +153,7 @@ def _take_snapshot(cluster: Cluster, node: Node) -> None:
     cluster.settings["raft"] = {"snapshot_log_entries": 1, "snapshot_log_percent": 0}
     cluster.write_config(node)
     node.restart(TIMEOUT_S)
-    with _connected(node) as session:
+    with _connect(node) as session:
         session.run("CREATE (n) DELETE n").consume()
     wait_until("a snapshot", lambda: (node.status().snapshot_index or 0) >= applied, TIMEOUT_S)
     del cluster.settings["raft"]
@@ -161,13 +161,13 @@ def _take_snapshot(cluster: Cluster, node: Node) -> None:
 
 
 @contextmanager
-def _connected(node: Node) -> Iterator[samyama.Session]:
+def _connect(node: Node) -> Iterator[samyama.Session]:
     with connect(node.bolt_uri) as remote:
         yield remote.session()
 
 
 def _cpu_s(node: Node) -> float:
-    """Return the CPU time of a node, including that of threads that have ended."""
+    """Return the CPU time of a node, including threads that have exited."""
     fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 

@@ -1,4 +1,4 @@
-"""Measures the console: a first visit, and a picture of 5,000 nodes and 20,000 relationships.
+"""Measures the console: a first visit, and a drawing of 5,000 nodes and 20,000 relationships.
 
 ``python -m benchmarks.console`` is what ``make bench NAME=console`` runs. Chromium renders without a GPU. The exit
 code is 1 if a first visit takes a second or more, or if the files total 1 MB or more.
@@ -12,7 +12,7 @@ import sys
 import time
 
 from playwright.sync_api import Page
-from tests.cluster.console.browser import BUILT, CHROMIUM, PICTURES, Console, open_console
+from tests.cluster.console.browser import BUILT, CHROMIUM, SCREENSHOTS, Console, open_console
 
 from samyama.testing import Cluster
 
@@ -47,7 +47,7 @@ MOVE = """async (canvas, [x, y, ms]) => {
   return painted.length;
 }"""
 #: Returns a point of the page that lies on a node. Only nodes have strong colours.
-ON_A_NODE = """canvas => {
+FIND_NODE_POINT = """canvas => {
   const { data } = canvas.getContext("2d").getImageData(0, 0, canvas.width, canvas.height);
   const { left, top } = canvas.getBoundingClientRect();
   for (let at = canvas.width * (canvas.height >> 1); at < data.length / 4; at++) {
@@ -66,8 +66,8 @@ def fill(cluster: Cluster) -> None:
         near = start - start % GROUP_NODES + rng.randrange(GROUP_NODES)
         pairs.append([start, rng.randrange(NODES) if rng.random() < 0.05 else near])
     with cluster.driver() as driver:
-        for at, label in enumerate(LABELS):
-            ids = [id for id in range(NODES) if id // GROUP_NODES % len(LABELS) == at]
+        for i, label in enumerate(LABELS):
+            ids = [id for id in range(NODES) if id // GROUP_NODES % len(LABELS) == i]
             driver.execute_query(
                 f"UNWIND $ids AS id CREATE (:{label} {{id: id, name: 'No. ' + id}})", ids=ids
             )
@@ -92,7 +92,7 @@ def first_visit(console: Console) -> tuple[float, int]:
 
 
 def frames_per_s(page: Page, x: float, y: float) -> float:
-    """Drags from a point and back to it, and returns how often the picture was painted."""
+    """Drags from a point and back to it, and returns the number of repaints."""
     canvas = page.locator("canvas")
     page.mouse.move(x, y)
     page.mouse.down()
@@ -103,25 +103,25 @@ def frames_per_s(page: Page, x: float, y: float) -> float:
     return frames / DRAG_S
 
 
-def large_picture(console: Console) -> None:
+def measure_large_graph(console: Console) -> None:
     page = console.page
     console.write("MATCH (a)-[r]->(b) RETURN a, r, b")
-    began = time.perf_counter()
+    started = time.perf_counter()
     page.keyboard.press("ControlOrMeta+Enter")
     page.wait_for_function("() => document.querySelector('canvas')")
-    seen_s = time.perf_counter() - began
+    seen_s = time.perf_counter() - started
     page.wait_for_function("() => document.querySelector('[data-settled-after]')")
-    settled_s = time.perf_counter() - began
+    settled_s = time.perf_counter() - started
     size = f"{NODES:,} nodes, {RELATIONSHIPS:,} relationships"
     page.get_by_text(size).wait_for()
     print(f"{size}: appear {seen_s:.1f} s and settle {settled_s:.1f} s after Run")
-    page.screenshot(path=PICTURES / "large.png")
-    node = page.locator("canvas").evaluate(ON_A_NODE)
+    page.screenshot(path=SCREENSHOTS / "large.png")
+    node = page.locator("canvas").evaluate(FIND_NODE_POINT)
     print(f"dragging a node: {frames_per_s(page, *node):.0f} frames per second")
     box = page.locator("canvas").bounding_box()
     assert box is not None
     rate = frames_per_s(page, box["x"] + box["width"] - 5, box["y"] + 5)
-    print(f"dragging the whole picture: {rate:.0f} frames per second")
+    print(f"dragging the whole graph: {rate:.0f} frames per second")
 
 
 def main() -> int:
@@ -137,7 +137,7 @@ def main() -> int:
         files_bytes = sum(file.stat().st_size for file in BUILT.rglob("*.gz"))
         print(f"all files, with those that are loaded later: {files_bytes / 1000:.0f} kB with gzip")
         fill(cluster)
-        large_picture(console)
+        measure_large_graph(console)
         assert console.errors == []
     return 0 if visit_ms < VISIT_MAX_MS and files_bytes < FILES_MAX_BYTES else 1
 

@@ -1,4 +1,4 @@
-"""Reads how much CPU time processes have used, by thread. Other load on the machine hardly changes it."""
+"""Reads how much CPU time processes have used, by thread. It is largely independent of other load."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ __all__ = ["cpu_seconds"]
 
 
 def cpu_seconds(pid: int) -> Counter[str]:
-    """Return the CPU seconds of a process's living threads, added up by thread name.
+    """Return the CPU seconds of a process's live threads, summed by thread name.
 
     Returns nothing if the kernel has no ``/proc/PID/task/TID/schedstat``, or if the process has
     ended.

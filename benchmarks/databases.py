@@ -30,7 +30,7 @@ TIMEOUT_S = 120.0
 
 class _Rate(NamedTuple):
     per_s: float
-    #: The CPU time of a write on the busiest node. It limits the rate if each node has a machine of its own.
+    #: The CPU time of a write on the busiest node. It limits the rate if each node has a dedicated machine.
     busiest_us: float
 
 
@@ -73,15 +73,15 @@ def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
 
     def spread() -> dict[str, Node] | None:
         listed = cluster.nodes[0].status().listed
-        wanted = {
+        preferred = {
             database.name: database.preferred_leader
             for database in listed
             if database.preferred_leader
         }
         is_spread = (
-            len(wanted) == databases and wanted.items() <= cluster.database_leaders().items()
+            len(preferred) == databases and preferred.items() <= cluster.database_leaders().items()
         )
-        return {name: cluster.node(id) for name, id in wanted.items()} if is_spread else None
+        return {name: cluster.node(id) for name, id in preferred.items()} if is_spread else None
 
     return wait_until("the leaders to be spread", spread, TIMEOUT_S)
 
@@ -101,11 +101,11 @@ def _idle(cluster: Cluster, duration_ms: int) -> str:
     share = (sum(cpu_seconds(pid).total() for pid in pids) - before_s) * 1000 / duration_ms
     pages = max(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
     memory_mb = pages * os.sysconf("SC_PAGE_SIZE") / 1e6
-    return f"{share:.1%} of a processor for all nodes, {memory_mb:.0f} MB a node"
+    return f"{share:.1%} of a CPU for all nodes, {memory_mb:.0f} MB a node"
 
 
 def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: int) -> _Rate:
-    """Measure writes. Each connection goes to the leader of its database, as that of a driver would."""
+    """Measure writes. Each connection goes to the leader of its database, as a driver's would."""
     load = Load(
         addresses=[leaders[name].bolt for name in names],
         databases=names,

@@ -1,6 +1,6 @@
 """Compares the full-text index of an embedded database with tantivy, on the same documents.
 
-The texts consist of made-up words with English endings, whose frequencies follow Zipf's law. Both sides stem them as
+The documents use synthetic words with English endings, whose frequencies follow Zipf's law. Both sides stem them as
 English. All times are CPU times of the whole process, and include the call from Python.
 """
 
@@ -33,23 +33,23 @@ INDEX = (
 SEARCH = "CALL db.index.fulltext.queryNodes('words', $text, {limit: $limit}) YIELD node RETURN count(node)"
 
 
-def _texts(count: int) -> tuple[list[str], list[str]]:
-    """Return the stems, the most frequent first, and the texts."""
+def _documents(count: int) -> tuple[list[str], list[str]]:
+    """Return the stems, the most frequent first, and the documents."""
     rng = random.Random(0)
     letters = itertools.product("bdfgkmpt", "aiou", "bdfgkmpt", "aiou", "lmnrs", "bfkp")
     stems = rng.sample(["".join(stem) for stem in letters], VOCABULARY)
-    words = [stem + ending for stem in stems for ending in ("", "s", "ing")]
+    words = [stem + suffix for stem in stems for suffix in ("", "s", "ing")]
     weights = list(itertools.accumulate(1 / rank for rank in range(1, len(words) + 1)))
-    texts = [rng.choices(words, cum_weights=weights, k=WORDS_PER_TEXT) for _ in range(count)]
-    return stems, [" ".join(text) for text in texts]
+    documents = [rng.choices(words, cum_weights=weights, k=WORDS_PER_TEXT) for _ in range(count)]
+    return stems, [" ".join(text) for text in documents]
 
 
-def _each_ms(work: Callable[..., object], *arguments: object) -> float:
-    began, count = time.process_time(), 0
-    while time.process_time() - began < QUERY_S:
+def _mean_ms(work: Callable[..., object], *arguments: object) -> float:
+    started, count = time.process_time(), 0
+    while time.process_time() - started < QUERY_S:
         work(*arguments)
         count += 1
-    return (time.process_time() - began) * 1000 / count
+    return (time.process_time() - started) * 1000 / count
 
 
 def _settled_bytes() -> int:
@@ -58,12 +58,12 @@ def _settled_bytes() -> int:
     return memory_bytes(os.getpid(), "VmRSS")
 
 
-def _build_tantivy(texts: list[str]) -> Any:
+def _build_tantivy(documents: list[str]) -> Any:
     schema = tantivy.SchemaBuilder()
     schema.add_text_field("text", tokenizer_name="en_stem")
     index = tantivy.Index(schema.build())
     writer = index.writer(num_threads=1)
-    for text in texts:
+    for text in documents:
         writer.add_document(tantivy.Document(text=text))
     writer.commit()
     writer.wait_merging_threads()
@@ -73,7 +73,7 @@ def _build_tantivy(texts: list[str]) -> Any:
 
 def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
     """Yield the name of each query, its text, and the same query for tantivy."""
-    texts = {
+    documents = {
         "no match": "absent",
         "a rare word": stems[5_000],
         "a frequent word": stems[5],
@@ -82,7 +82,7 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
         "a phrase": f'"{stems[10]} {stems[20]}"',
         "a range": "text:[bab TO bad]",
     }
-    for name, text in texts.items():
+    for name, text in documents.items():
         yield name, text, index.parse_query(text, ["text"])
     yield "a prefix", "kom*", tantivy.Query.regex_query(index.schema, "text", "kom.*")
     fuzzy = tantivy.Query.fuzzy_term_query(index.schema, "text", stems[500])
@@ -91,22 +91,23 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
 
 def measure_fulltext(count: int) -> Iterator[str]:
     """Yield the lines of the report as they are measured."""
-    stems, texts = _texts(count)
+    stems, documents = _documents(count)
     yield f"{count:,} synthetic texts of {WORDS_PER_TEXT} words. CPU times in ms; a search asks for the ten best."
     yield f"{'':20}{'Samyama':>10}{'tantivy':>10}   all matches of each"
     with samyama.open() as db, db.session() as session:
         for first in range(0, count, BATCH_ROWS):
             db.execute(
-                "UNWIND $all AS t CREATE (:Text {text: t})", all=texts[first : first + BATCH_ROWS]
+                "UNWIND $all AS t CREATE (:Text {text: t})",
+                all=documents[first : first + BATCH_ROWS],
             )
         before_bytes = _settled_bytes()
-        began = time.process_time()
+        started = time.process_time()
         db.execute(INDEX).consume()
-        between = time.process_time()
+        midpoint = time.process_time()
         index_bytes = _settled_bytes() - before_bytes
-        index = _build_tantivy(texts)
-        yield f"{'the build':20}{(between - began) * 1000:10.0f}{(time.process_time() - between) * 1000:10.0f}"
-        yield f"{'index / texts, bytes':20}{index_bytes / sum(map(len, texts)):10.2f}"
+        index = _build_tantivy(documents)
+        yield f"{'the build':20}{(midpoint - started) * 1000:10.0f}{(time.process_time() - midpoint) * 1000:10.0f}"
+        yield f"{'index / texts, bytes':20}{index_bytes / sum(map(len, documents)):10.2f}"
         searcher = index.searcher()
 
         def search(text: str, limit: int) -> int:
@@ -114,17 +115,17 @@ def measure_fulltext(count: int) -> Iterator[str]:
 
         for name, text, query in _queries(stems, index):
             matches = f"{search(text, count)}, {searcher.search(query, 1).count}"
-            ours, theirs = _each_ms(search, text, 10), _each_ms(searcher.search, query, 10, False)
+            ours, theirs = _mean_ms(search, text, 10), _mean_ms(searcher.search, query, 10, False)
             yield f"{name:20}{ours:10.3f}{theirs:10.3f}   {matches}"
         writer = index.writer(num_threads=1)
 
         def commit() -> None:
-            writer.add_document(tantivy.Document(text=texts[0]))
+            writer.add_document(tantivy.Document(text=documents[0]))
             writer.commit()
             index.reload()
 
-        ours = _each_ms(lambda: session.run("CREATE (:Text {text: $t})", t=texts[0]).consume())
-        yield f"{'commit one text':20}{ours:10.3f}{_each_ms(commit):10.3f}"
+        ours = _mean_ms(lambda: session.run("CREATE (:Text {text: $t})", t=documents[0]).consume())
+        yield f"{'commit one text':20}{ours:10.3f}{_mean_ms(commit):10.3f}"
 
 
 @click.command()

@@ -86,17 +86,17 @@ def main() -> None:
     rates: dict[str, list[float]] = {variant: [] for variant in VARIANTS}
     lag_max_s = 0.0
     for _ in range(arguments.rounds):
-        for variant, found in rates.items():
+        for variant, samples in rates.items():
             per_s, lag_s = measure(variant, arguments.seconds)
-            found.append(per_s)
+            samples.append(per_s)
             lag_max_s = max(lag_max_s, lag_s)
         print(
-            ", ".join(f"{variant} {found[-1]:,.0f}/s" for variant, found in rates.items()),
+            ", ".join(f"{variant} {samples[-1]:,.0f}/s" for variant, samples in rates.items()),
             flush=True,
         )
-    for variant, found in rates.items():
-        share = statistics.median(found) / statistics.median(rates["default"])
-        print(f"{variant}: median {statistics.median(found):,.0f} writes/s, {share:.0%}")
+    for variant, samples in rates.items():
+        share = statistics.median(samples) / statistics.median(rates["default"])
+        print(f"{variant}: median {statistics.median(samples):,.0f} writes/s, {share:.0%}")
     print(f"the archive was at most {lag_max_s:.1f} s behind")
 
 

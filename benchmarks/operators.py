@@ -44,13 +44,13 @@ def fill(database: samyama.Database, nodes: int) -> None:
             database.execute(text, first=first, last=last, nodes=nodes).consume()
 
 
-def timed(database: samyama.Database, text: str) -> tuple[float, str]:
+def measure(database: samyama.Database, text: str) -> tuple[float, str]:
     """Returns the shortest time of a query in seconds, and its rows."""
     times_s: list[float] = []
     while len(times_s) < 2 or sum(times_s) < 0.3:
-        began = time.perf_counter()
+        started = time.perf_counter()
         rows = database.execute(text).fetch_all()
-        times_s.append(time.perf_counter() - began)
+        times_s.append(time.perf_counter() - started)
     return min(times_s), repr(rows)
 
 
@@ -59,7 +59,7 @@ def main(nodes: int) -> None:
         fill(database, nodes)
         print(f"| ns per node | {' | '.join(RUNTIMES)} |\n| --- | --- | --- | --- |")
         for name, query in QUERIES.items():
-            runs = [timed(database, f"CYPHER runtime={runtime} {query}") for runtime in RUNTIMES]
+            runs = [measure(database, f"CYPHER runtime={runtime} {query}") for runtime in RUNTIMES]
             assert len({rows for _, rows in runs}) == 1, f"the runtimes disagree about {query}"
             figures = " | ".join(f"{time_s / nodes * 1e9:.1f}" for time_s, _ in runs)
             print(f"| {name} | {figures} |", flush=True)

@@ -19,7 +19,7 @@ import msgspec
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
-__all__ = ["MACHINES", "Partitions", "chart", "measure_partitions", "seconds_on"]
+__all__ = ["MACHINES", "Partitions", "chart", "measure_partitions", "estimate_seconds"]
 
 #: The per-partition subquery, and the clause that combines its results.
 SUBQUERY = "MATCH (s:Sale) WHERE s.price > 20 RETURN s.product AS product, count(*) AS sales, sum(s.price) AS revenue"
@@ -27,7 +27,7 @@ TOTAL = (
     "RETURN product, sum(sales) AS sales, sum(revenue) AS revenue ORDER BY revenue DESC LIMIT 10"
 )
 #: Reads no data, so it measures the fan-out overhead.
-NOTHING = "RETURN 1 AS one"
+EMPTY_QUERY = "RETURN 1 AS one"
 SALES = """
 UNWIND range($first, $last) AS i
 CREATE (:Sale {id: i, product: i % 100, price: (i * 7919) % 100})
@@ -41,9 +41,9 @@ class Partitions(msgspec.Struct, frozen=True, kw_only=True):
 
     sales: int
     partitions: int
-    processors: int
+    cpus: int
     #: The graph in one database.
-    whole: float
+    unpartitioned: float
     #: The same graph in all partitions, queried through the composite database.
     joined: float
     #: One partition, queried alone.
@@ -56,7 +56,7 @@ def measure_partitions(
     directory: Path, sales: int, partitions: int, rounds: int, on_progress: Callable[[str], None]
 ) -> Partitions:
     """Fill the databases on a dedicated node, and measure them alternately."""
-    with Cluster(1, directory=directory) as cluster, _connected(cluster) as connection:
+    with Cluster(1, directory=directory) as cluster, _connect(cluster) as connection:
         names = [f"part{number}" for number in range(partitions)]
         connection.run("CREATE COMPOSITE DATABASE parts WAIT")
         for name in ["whole", *names]:
@@ -72,30 +72,31 @@ def measure_partitions(
             _fill(connection, name, number * share, share)
         joined = "UNWIND graph.names() AS g CALL (g) {{ USE graph.byName(g) {} }} {}"
         queries = {
-            "whole": ("whole", f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
+            "unpartitioned": ("whole", f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
             "joined": ("parts", joined.format(SUBQUERY, TOTAL)),
             "single": (names[0], f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
-            "overhead": ("parts", joined.format(NOTHING, "RETURN count(*)")),
+            "overhead": ("parts", joined.format(EMPTY_QUERY, "RETURN count(*)")),
         }
-        whole, parts = (
-            connection.run(queries[of][1], db=queries[of][0]).rows for of in ("whole", "joined")
+        unpartitioned, parts = (
+            connection.run(queries[variant][1], db=queries[variant][0]).rows
+            for variant in ("unpartitioned", "joined")
         )
-        if whole != parts:
-            raise RuntimeError(f"the results differ: {whole} and {parts}")
-        times: dict[str, list[float]] = {of: [] for of in queries}
+        if unpartitioned != parts:
+            raise RuntimeError(f"the results differ: {unpartitioned} and {parts}")
+        times: dict[str, list[float]] = {variant: [] for variant in queries}
         for _ in range(rounds):
-            for of, (database, text) in queries.items():
-                times[of].append(_seconds(connection, database, text))
-        medians = {of: statistics.median(found) for of, found in times.items()}
+            for variant, (database, text) in queries.items():
+                times[variant].append(_seconds(connection, database, text))
+        medians = {variant: statistics.median(result) for variant, result in times.items()}
         return Partitions(
             sales=share * partitions,
             partitions=partitions,
-            processors=len(os.sched_getaffinity(0)),
+            cpus=len(os.sched_getaffinity(0)),
             **medians,
         )
 
 
-def _connected(cluster: Cluster) -> BoltConnection:
+def _connect(cluster: Cluster) -> BoltConnection:
     return BoltConnection(cluster.leader().bolt, timeout_s=300)
 
 
@@ -111,25 +112,25 @@ def _seconds(connection: BoltConnection, database: str, text: str) -> float:
     return time.perf_counter() - started
 
 
-def seconds_on(measured: Partitions, machines: int) -> float:
+def estimate_seconds(measured: Partitions, machines: int) -> float:
     """Estimate the query time with one partition per CPU on all machines.
 
     Each CPU scans its share at the measured single-partition speed. The overhead is proportional to the number of
     partitions, because one node coordinates them all.
     """
-    processors = measured.processors * machines
-    reading = measured.single * measured.partitions / processors
-    return reading + measured.overhead * processors / measured.partitions
+    cpus = measured.cpus * machines
+    reading = measured.single * measured.partitions / cpus
+    return reading + measured.overhead * cpus / measured.partitions
 
 
 def chart(measured: Partitions) -> Iterator[str]:
     """Render the speed-up by number of machines as text."""
     yield "machines  partitions  time ms  times faster than one database on one machine"
     for machines in MACHINES:
-        seconds = seconds_on(measured, machines)
-        faster = measured.whole / seconds
+        seconds = estimate_seconds(measured, machines)
+        faster = measured.unpartitioned / seconds
         bar = "█" * max(1, round(2 * faster))
-        yield f"{machines:8}  {machines * measured.processors:10}  {seconds * 1000:7.1f}  {bar} {faster:.1f}"
+        yield f"{machines:8}  {machines * measured.cpus:10}  {seconds * 1000:7.1f}  {bar} {faster:.1f}"
 
 
 @click.command()
@@ -142,21 +143,19 @@ def main(sales: int, partitions: int, rounds: int) -> None:
     def report(text: str) -> None:
         click.echo(text, err=True)
 
-    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
-        found = measure_partitions(Path(place), sales, partitions, rounds, report)
-    click.echo(
-        f"Measured on this machine with {found.processors} processors, {found.sales:,} nodes:"
-    )
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as directory:
+        result = measure_partitions(Path(directory), sales, partitions, rounds, report)
+    click.echo(f"Measured on this machine with {result.cpus} processors, {result.sales:,} nodes:")
     rows = {
-        "in one database": found.whole,
-        f"in {found.partitions} partitions": found.joined,
-        "one of the partitions alone": found.single,
-        f"empty query on {found.partitions} partitions": found.overhead,
+        "in one database": result.unpartitioned,
+        f"in {result.partitions} partitions": result.joined,
+        "one of the partitions alone": result.single,
+        f"empty query on {result.partitions} partitions": result.overhead,
     }
     for name, seconds in rows.items():
         click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")
     click.echo("\nEstimated from these figures, with one partition for each core of each machine:")
-    for line in chart(found):
+    for line in chart(result):
         click.echo(f"  {line}")
 
 

@@ -1,7 +1,7 @@
 """Measures the overhead of authentication, and of authentication with TLS.
 
 The three kinds of clusters run at the same time and are measured alternately, so that machine noise affects them
-equally. The load generator has a core of its own, because clients encrypt on their own machines.
+equally. The load generator has a dedicated core, because clients encrypt on their own machines.
 """
 
 from __future__ import annotations
@@ -47,16 +47,18 @@ def measure_security(
     # `Cluster` logs in with this password to poll node status.
     os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     costs: list[Cost] = []
-    *for_nodes, for_clients = sorted(os.sched_getaffinity(0))
-    if not for_nodes:
-        raise RuntimeError("this needs two processors: one is for the load generator")
+    *node_cpus, client_cpu = sorted(os.sched_getaffinity(0))
+    if not node_cpus:
+        raise RuntimeError("this needs two CPUs, one of them for the load generator")
     for name, size, prepare, load in _loads():
         with ExitStack() as stack:
-            stack.enter_context(_on_processors(for_nodes))
+            stack.enter_context(_pin_to_cpus(node_cpus))
             clusters = {}
             for kind in KINDS:
-                place = directory / f"{name} {kind}".replace(" ", "-")
-                cluster = Cluster(size, directory=place, settings=_settings(kind, files, place))
+                data_directory = directory / f"{name} {kind}".replace(" ", "-")
+                cluster = Cluster(
+                    size, directory=data_directory, settings=_settings(kind, files, data_directory)
+                )
                 clusters[kind] = stack.enter_context(cluster)
             load["duration_ms"] = duration_ms
             loads = {kind: _load(kind, cluster, load, files) for kind, cluster in clusters.items()}
@@ -64,11 +66,11 @@ def measure_security(
                 for statement, parameters in prepare:
                     _must_succeed(variant, statement, parameters)
             rates: dict[str, list[float]] = {kind: [] for kind in KINDS}
-            stack.enter_context(_on_processors([for_clients]))
+            stack.enter_context(_pin_to_cpus([client_cpu]))
             for _ in range(rounds):
                 for kind, variant in loads.items():
                     rates[kind].append(run_load(variant).per_s)
-        medians = {kind: statistics.median(found) for kind, found in rates.items()}
+        medians = {kind: statistics.median(samples) for kind, samples in rates.items()}
         for kind, per_s in medians.items():
             cost = Cost(load=name, kind=kind, per_s=per_s, share=per_s / medians["off"])
             on_result(cost)
@@ -77,10 +79,10 @@ def measure_security(
 
 
 @contextmanager
-def _on_processors(processors: list[int]) -> Iterator[None]:
-    """Run on these processors. Threads and processes that are started meanwhile stay on them."""
+def _pin_to_cpus(cpus: list[int]) -> Iterator[None]:
+    """Pin this process to these CPUs. New threads and processes inherit the affinity."""
     before = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, processors)
+    os.sched_setaffinity(0, cpus)
     try:
         yield
     finally:
@@ -99,11 +101,11 @@ def _loads() -> Iterator[tuple[str, int, Preparation, dict[str, Any]]]:
     yield "writes", 3, [], {"statement": CREATE, "parameters": write}
 
 
-def _settings(kind: str, files: Path, place: Path) -> dict[str, dict[str, Any]]:
+def _settings(kind: str, files: Path, data_directory: Path) -> dict[str, dict[str, Any]]:
     if kind == "off":
         return {}
-    place.mkdir(parents=True, exist_ok=True)
-    password = place / "password"
+    data_directory.mkdir(parents=True, exist_ok=True)
+    password = data_directory / "password"
     password.write_text(PASSWORD)
     password.chmod(0o600)
     settings: dict[str, dict[str, Any]] = {
@@ -154,8 +156,8 @@ def main(seconds: float, rounds: int) -> None:
             f"{result.share:.1%} (at least {floors[result.kind]:.0%})"
         )
 
-    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
-        costs = measure_security(Path(place), round(seconds * 1000), rounds, report)
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as data_directory:
+        costs = measure_security(Path(data_directory), round(seconds * 1000), rounds, report)
     sys.exit(0 if all(result.share >= floors[result.kind] for result in costs) else 1)
 
 

@@ -64,22 +64,24 @@ class Shape:
 
 @dataclass(frozen=True)
 class _Results:
-    found: list[list[int]]
-    each_ms: float
+    neighbours: list[list[int]]
+    mean_ms: float
 
-    def against(self, exact: _Results, name: str) -> str:
-        hits = sum(len({*a} & {*b}) for a, b in zip(self.found, exact.found, strict=True))
-        recall = hits / max(1, sum(map(len, exact.found)))
-        return f"{name:24}{recall:8.3f}{self.each_ms:10.3f}{exact.each_ms:10.2f}{exact.each_ms / self.each_ms:10.1f}"
+    def compare_with(self, exact: _Results, name: str) -> str:
+        hits = sum(len({*a} & {*b}) for a, b in zip(self.neighbours, exact.neighbours, strict=True))
+        recall = hits / max(1, sum(map(len, exact.neighbours)))
+        return f"{name:24}{recall:8.3f}{self.mean_ms:10.3f}{exact.mean_ms:10.2f}{exact.mean_ms / self.mean_ms:10.1f}"
 
 
 def _run_queries(
     search: Callable[[Any], list[int]], queries: Sequence[Any], passes: int
 ) -> _Results:
     search(queries[0])
-    began = time.process_time()
-    found = [search(query) for _ in range(passes) for query in queries]
-    return _Results(found[: len(queries)], (time.process_time() - began) * 1000 / len(found))
+    started = time.process_time()
+    neighbours = [search(query) for _ in range(passes) for query in queries]
+    return _Results(
+        neighbours[: len(queries)], (time.process_time() - started) * 1000 / len(neighbours)
+    )
 
 
 def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
@@ -88,22 +90,22 @@ def measure_vectors(shape: Shape, query_count: int) -> Iterator[str]:
         f"{shape.count:,} synthetic vectors of {shape.dimensions} numbers in {shape.clusters} clusters, each of which "
         f"varies in {shape.directions} directions, with noise. Cosine, {query_count} queries, CPU times."
     )
-    drawn = shape.draw(shape.count + query_count)
-    vectors, queries = drawn[: shape.count], drawn[shape.count :]
+    samples = shape.draw(shape.count + query_count)
+    vectors, queries = samples[: shape.count], samples[shape.count :]
     with tempfile.TemporaryDirectory() as directory:
         yield from _measure_searches(directory, vectors, queries)
         yield _measure_start(directory, queries[0].tolist())
 
 
 def _measure_start(directory: str, query: list[float]) -> str:
-    began = time.monotonic()
+    started = time.monotonic()
     with samyama.open(directory) as db:
         db.execute("MATCH (t:Text) RETURN count(t)").consume()
         ready = time.monotonic()
         while db.execute("SHOW VECTOR INDEXES YIELD state").value() != ["ONLINE"]:
             time.sleep(0.01)
         db.execute(SEARCH, {"query": query, "options": {}}).consume()
-        return f"a start, elapsed: ready after {ready - began:.2f} s, the index {time.monotonic() - ready:.2f} s later"
+        return f"startup: ready after {ready - started:.2f} s, the index {time.monotonic() - ready:.2f} s later"
 
 
 def _measure_searches(directory: str, vectors: Any, queries: Any) -> Iterator[str]:
@@ -122,7 +124,7 @@ def _measure_searches(directory: str, vectors: Any, queries: Any) -> Iterator[st
                     _run_queries(partial(search, {**options, "exact": True}), queries.tolist(), 1),
                     1,
                 )
-            yield _run_queries(partial(search, options), queries.tolist(), passes).against(
+            yield _run_queries(partial(search, options), queries.tolist(), passes).compare_with(
                 exact, name
             )
     if importlib.util.find_spec("usearch"):
@@ -135,10 +137,10 @@ def _load(db: samyama.Database, vectors: Any) -> Iterator[str]:
         db.execute(
             "UNWIND $rows AS r CREATE (:Text {i: r[0], part: r[0] % 100, v: r[1]})", rows=rows
         )
-    began = time.process_time()
+    started = time.process_time()
     db.execute("CREATE VECTOR INDEX near FOR (t:Text) ON t.v").consume()
     created = time.process_time()
-    yield f"CREATE VECTOR INDEX: {created - began:.2f} s"
+    yield f"CREATE VECTOR INDEX: {created - started:.2f} s"
     while db.execute("SHOW VECTOR INDEXES YIELD populationPercent").value() != [100]:
         time.sleep(0.5)
     yield f"the build in the background: {time.process_time() - created:.1f} s"
@@ -148,13 +150,13 @@ def _measure_usearch(vectors: Any, queries: Any, exact: _Results) -> Iterator[st
     from usearch.index import Index
 
     index = Index(ndim=vectors.shape[1], metric="cos")
-    began = time.process_time()
+    started = time.process_time()
     index.add(np.arange(len(vectors)), vectors, threads=1)
-    built_s = time.process_time() - began
-    found = _run_queries(
+    built_s = time.process_time() - started
+    neighbours = _run_queries(
         lambda query: index.search(query, NEIGHBOURS, threads=1).keys.tolist(), queries, PASSES
     )
-    yield found.against(exact, "usearch, its defaults")
+    yield neighbours.compare_with(exact, "usearch, its defaults")
     yield f"the build of usearch: {built_s:.1f} s"
 
 

@@ -45,18 +45,18 @@ def translate_links(text: str, page: Path, published: Collection[Path], source_u
         FileNotFoundError: The target of a link does not exist.
     """
 
-    def translate(found: re.Match[str]) -> str:
-        if found["path"] is None:
-            return found[0]
-        target, anchor = (page.parent / found["path"]).resolve(), found["anchor"] or ""
+    def translate(match: re.Match[str]) -> str:
+        if match["path"] is None:
+            return match[0]
+        target, anchor = (page.parent / match["path"]).resolve(), match["anchor"] or ""
         if not target.exists():
-            raise FileNotFoundError(f"{page} links to {found['path']}, which does not exist.")
+            raise FileNotFoundError(f"{page} links to {match['path']}, which does not exist.")
         for file in (target, target / "index.md", target / "README.md"):
             if file in published:
-                return f"[{found['text']}]({os.path.relpath(file, page.parent)}{anchor})"
+                return f"[{match['text']}]({os.path.relpath(file, page.parent)}{anchor})"
         if source_url:
-            return f"[{found['text']}]({source_url}/{target.relative_to(ROOT)}{anchor})"
-        return found["text"]
+            return f"[{match['text']}]({source_url}/{target.relative_to(ROOT)}{anchor})"
+        return match["text"]
 
     return _CODE_OR_LINK.sub(translate, text)
 

@@ -66,18 +66,18 @@ def npm() -> list[str]:
 def succeeds(title: str, command: list[str]) -> bool:
     """Runs a command, and prints its output only if it fails."""
     print(f"   {title}", flush=True)
-    done = subprocess.run(command, capture_output=True, text=True)
-    if done.returncode:
-        print(done.stdout + done.stderr)
-    return done.returncode == 0
+    result = subprocess.run(command, capture_output=True, text=True)
+    if result.returncode:
+        print(result.stdout + result.stderr)
+    return result.returncode == 0
 
 
 def install() -> bool:
     """Installs Node.js and the locked packages. Returns whether it succeeded."""
     if node() is None:
         project = tomllib.loads((ROOT / "pyproject.toml").read_text())
-        wanted = project["dependency-groups"]["console"]
-        pip = [sys.executable, "-m", "pip", "install", "--disable-pip-version-check", *wanted]
+        requirements = project["dependency-groups"]["console"]
+        pip = [sys.executable, "-m", "pip", "install", "--disable-pip-version-check", *requirements]
         if not succeeds("Installing Node.js", pip):
             return False
         importlib.invalidate_caches()
@@ -104,16 +104,16 @@ def build() -> int:
     if not install():
         print(MISSING)
         return 0
-    made_of = digest()
+    source_digest = digest()
     vite = ("vite/bin/vite.js", "build", "--logLevel", "warn")
     if code := run(*vite) or run(*vite, "--mode", "draw"):
         return code
     STAMP.parent.mkdir(exist_ok=True)
-    STAMP.write_text(made_of)
+    STAMP.write_text(source_digest)
     return 0
 
 
-CHECKED = ("src", "tests", "vite.config.ts")
+CHECKED_PATHS = ("src", "tests", "vite.config.ts")
 
 
 def check() -> int:
@@ -121,20 +121,20 @@ def check() -> int:
         print("   The console was not checked, because its tools could not be fetched.")
         return 0
     for program, *arguments in (
-        ("oxfmt/bin/oxfmt", "--check", *CHECKED),
+        ("oxfmt/bin/oxfmt", "--check", *CHECKED_PATHS),
         ("typescript/bin/tsc", "--noEmit"),
-        ("oxlint/bin/oxlint", "--deny-warnings", *CHECKED),
+        ("oxlint/bin/oxlint", "--deny-warnings", *CHECKED_PATHS),
     ):
         command = [str(node()), str(PACKAGES / program), *arguments]
-        done = subprocess.run(command, cwd=SOURCES, capture_output=True, text=True)
-        if done.returncode:
-            print(done.stdout + done.stderr)
-            return done.returncode
+        result = subprocess.run(command, cwd=SOURCES, capture_output=True, text=True)
+        if result.returncode:
+            print(result.stdout + result.stderr)
+            return result.returncode
     return 0
 
 
 def fix() -> int:
-    return run("oxfmt/bin/oxfmt", *CHECKED) if install() else 0
+    return run("oxfmt/bin/oxfmt", *CHECKED_PATHS) if install() else 0
 
 
 def serve() -> int:

@@ -46,13 +46,15 @@ def fuzz(program: Path, target: str, seconds: int) -> bool:
     environment = {**os.environ, "SAMYAMA_FUZZ_TARGET": target, "SAMYAMA_FUZZ_CORPUS": str(corpus)}
     limits = [f"-max_total_time={seconds}", "-timeout=10", "-max_len=8192", "-len_control=20"]
     command = [str(program), *limits, f"-artifact_prefix={WORK}/{target}-", str(corpus)]
-    began = time.monotonic()
+    started = time.monotonic()
     with log.open("wb") as out:
         code = subprocess.run(command, env=environment, stderr=out, check=False).returncode
     text = log.read_text("utf-8", "replace")
     inputs, edges = (re.findall(r"^#(\d+)\s.*cov: (\d+)", text, re.MULTILINE) or [(0, 0)])[-1]
     verdict = "nothing found" if code == 0 else f"FAILED, see {log}"
-    print(f"{target}: {inputs} inputs, {edges} edges, {time.monotonic() - began:.0f} s: {verdict}")
+    print(
+        f"{target}: {inputs} inputs, {edges} edges, {time.monotonic() - started:.0f} s: {verdict}"
+    )
     for saved in re.findall(r"Test unit written to (\S+)", text):
         print(f"  SAMYAMA_FUZZ_TARGET={target} {program} {saved}")
     return code == 0

@@ -63,10 +63,10 @@ def shared_names(files: Files, suffix: str) -> Counter[str]:
     return Counter({name: count for name, count in names.items() if count >= 3})
 
 
-_FRAGMENT_BEGINS = re.compile(
+_FRAGMENT_START = re.compile(
     r"(What|Of|It|Its|By|Who|Nobody|There|None|True|False|Whether|As|Where|How|To)\b"
 )
-_NOUN_BEGINS = re.compile(r"(A|An|The|One|All|Every|Each|No|In|On|From|For|With|Those)\b")
+_NOUN_START = re.compile(r"(A|An|The|One|All|Every|Each|No|In|On|From|For|With|Those)\b")
 _VERB = re.compile(
     r"\b(is|are|was|were|be|been|has|have|had|can|cannot|could|may|might|must|will|would|do|does|did"
     r"|\w+s|\w+ed)\b"
@@ -84,9 +84,9 @@ def is_fragment(comment: str) -> bool:
     (True, True, False)
     """
     first_sentence = re.split(r"[.:;](?:\s|$)", comment, maxsplit=1)[0]
-    if _FRAGMENT_BEGINS.match(comment):
+    if _FRAGMENT_START.match(comment):
         return True
-    return bool(_NOUN_BEGINS.match(comment)) and not _VERB.search(first_sentence)
+    return bool(_NOUN_START.match(comment)) and not _VERB.search(first_sentence)
 
 
 def doc_comments(files: Files) -> Iterator[str]:
@@ -107,13 +107,13 @@ def doc_comments(files: Files) -> Iterator[str]:
 REPEATED_LINES_MIN = 6
 
 
-def repeated_places(files: Files) -> list[str]:
-    """Returns the places, as ``path:line``, that repeat six or more lines of an earlier place.
+def duplicate_locations(files: Files) -> list[str]:
+    """Returns the locations, as ``path:line``, that duplicate six or more earlier lines.
 
     Lines are compared without comments and surrounding space. Lines without a letter or digit and imports are skipped.
     """
     seen: dict[tuple[str, ...], tuple[str, int]] = {}
-    places = []
+    locations = []
     for path, text in sorted(files.items()):
         if not path.endswith((".py", ".rs")):
             continue
@@ -124,14 +124,14 @@ def repeated_places(files: Files) -> list[str]:
             and not re.match(r"(pub )?use |import |from ", line)
         ]
         repeated_until = 0
-        for at in range(len(lines) - REPEATED_LINES_MIN + 1):
-            window = tuple(line for _, line in lines[at : at + REPEATED_LINES_MIN])
-            earlier = seen.setdefault(window, (path, at))
-            if earlier[0] != path or at - earlier[1] >= REPEATED_LINES_MIN:
-                if at >= repeated_until:
-                    places.append(f"{path}:{lines[at][0]}")
-                repeated_until = at + REPEATED_LINES_MIN
-    return places
+        for i in range(len(lines) - REPEATED_LINES_MIN + 1):
+            window = tuple(line for _, line in lines[i : i + REPEATED_LINES_MIN])
+            earlier = seen.setdefault(window, (path, i))
+            if earlier[0] != path or i - earlier[1] >= REPEATED_LINES_MIN:
+                if i >= repeated_until:
+                    locations.append(f"{path}:{lines[i][0]}")
+                repeated_until = i + REPEATED_LINES_MIN
+    return locations
 
 
 def report(files: Files) -> Iterator[tuple[str, str]]:
@@ -141,17 +141,20 @@ def report(files: Files) -> Iterator[tuple[str, str]]:
             yield f"import cycles in crates/{crate}", f"{len(sizes)}, of {sizes} top-level modules"
     for language, suffix in (("Rust", ".rs"), ("Python", ".py")):
         names = shared_names(product(files), suffix)
-        most = ", ".join(f"{name} {count}" for name, count in names.most_common(4))
-        yield f"names of three or more types in the product, {language}", f"{len(names)} ({most})"
+        most_common = ", ".join(f"{name} {count}" for name, count in names.most_common(4))
+        yield (
+            f"names of three or more types in the product, {language}",
+            f"{len(names)} ({most_common})",
+        )
     comments = list(doc_comments(files))
     fragments = sum(map(is_fragment, comments))
     yield (
         "doc comments that begin with a fragment",
         f"{100 * fragments / max(1, len(comments)):.1f} % ({fragments} of {len(comments)})",
     )
-    places = repeated_places(files)
-    rust = sum(".rs:" in place for place in places)
+    locations = duplicate_locations(files)
+    rust = sum(".rs:" in location for location in locations)
     yield (
         f"places that repeat {REPEATED_LINES_MIN} or more lines",
-        f"{len(places)} ({rust} in Rust, {len(places) - rust} in Python)",
+        f"{len(locations)} ({rust} in Rust, {len(locations) - rust} in Python)",
     )

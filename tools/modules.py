@@ -42,11 +42,11 @@ def use_paths(tree: str) -> Iterator[str]:
         yield stem
         return
     depth, begin = 0, 0
-    for at, letter in enumerate(rest):
+    for i, letter in enumerate(rest):
         if depth == 0 and letter in ",}":
-            if rest[begin:at].strip():
-                yield from (stem + path for path in use_paths(rest[begin:at]))
-            begin = at + 1
+            if rest[begin:i].strip():
+                yield from (stem + path for path in use_paths(rest[begin:i]))
+            begin = i + 1
         depth += (letter == "{") - (letter == "}")
 
 
@@ -71,26 +71,26 @@ def _first_name(module: list[str], path: str) -> str | None:
 
 
 def imports(files: Files, crate: str) -> dict[str, dict[str, list[str]]]:
-    """Returns for each top-level module the others that it imports, each with the places as ``file: path``."""
+    """Returns for each top-level module the others that it imports, each with its locations as ``file: path``."""
     source = f"crates/{crate}/src/"
-    texts = {
+    contents = {
         path.removeprefix(source): text
         for path, text in files.items()
         if path.startswith(source) and path.endswith(".rs") and not is_test(path)
     }
     exported = {
         re.split("::| as ", path)[-1]: re.sub("^(self|crate)::", "", path).split("::")[0]
-        for path in _mentioned_paths(texts.pop("lib.rs", ""))
+        for path in _mentioned_paths(contents.pop("lib.rs", ""))
     }
-    modules = {file: file.removesuffix(".rs").removesuffix("/mod").split("/") for file in texts}
-    found: dict[str, dict[str, list[str]]] = {module[0]: {} for module in modules.values()}
+    modules = {file: file.removesuffix(".rs").removesuffix("/mod").split("/") for file in contents}
+    result: dict[str, dict[str, list[str]]] = {module[0]: {} for module in modules.values()}
     for file, module in modules.items():
-        for path in _mentioned_paths(texts[file]):
+        for path in _mentioned_paths(contents[file]):
             name = _first_name(module, path) or ""
-            target = name if name in found else exported.get(name, "")
-            if target in found and target != module[0]:
-                found[module[0]].setdefault(target, []).append(f"{file}: {path}")
-    return found
+            target = name if name in result else exported.get(name, "")
+            if target in result and target != module[0]:
+                result[module[0]].setdefault(target, []).append(f"{file}: {path}")
+    return result
 
 
 def cycles(files: Files, crate: str) -> list[list[str]]:

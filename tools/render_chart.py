@@ -17,7 +17,7 @@ ROOT = Path(__file__).resolve().parents[1]
 CHART = ROOT / "deploy/helm/samyama"
 RENDERED = ROOT / "deploy/kubernetes.yaml"
 
-HEAD = """\
+HEADER = """\
 # A cluster of three nodes in the namespace `samyama`, for people without helm:
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
@@ -38,10 +38,10 @@ def chart_checksum() -> str:
 def render(*options: str, namespace: str = "samyama") -> str:
     """Return what ``helm install samyama`` would create, with these further options of ``helm template``."""
     command = ["helm", "template", "samyama", str(CHART), "--namespace", namespace, *options]
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise ValueError(done.stderr.strip())
-    return done.stdout
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        raise ValueError(result.stderr.strip())
+    return result.stdout
 
 
 def main() -> None:
@@ -50,7 +50,7 @@ def main() -> None:
         text = render()
     except (OSError, ValueError) as error:
         sys.exit(f"helm template failed: {error}")
-    RENDERED.write_text(HEAD.format(checksum=chart_checksum()) + text, "utf-8")
+    RENDERED.write_text(HEADER.format(checksum=chart_checksum()) + text, "utf-8")
     print(RENDERED.relative_to(ROOT))
 
 

@@ -3,7 +3,7 @@
 Usage: ``python tools/step.py STEP [--and STEP]...``, where a step is ``[--show] [--estimate] TITLE COMMAND...``.
 
 In a terminal, each running step has one line that is rewritten. Elsewhere, these lines are printed every half minute.
-The output of a command is printed in one piece when the command fails, and with ``--show`` also when it succeeds.
+The output of a command is printed in full when the command fails, and with ``--show`` also when it succeeds.
 The failed tests are named again at the very end, because the progress of other steps may have pushed them far up.
 ``--estimate`` is for the build of the engine, and adds the time that is left.
 
@@ -31,7 +31,7 @@ ROOT = Path(__file__).resolve().parents[1]
 POLL_INTERVAL_S = 0.25
 LOG_INTERVAL_S = 30.0
 #: Cargo shows its progress bar in a terminal only, unless these variables are set.
-CARGO_SHOWS_BAR = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "400"}
+CARGO_PROGRESS_ENV = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS_WIDTH": "400"}
 #: This much of our source takes as long as the average unit of a dependency. It was fitted to cold builds on two cores.
 SOURCE_BYTES_PER_UNIT = 7_000
 #: Without optimisation our crates shrink much more than the dependencies, many of which are macros and C.
@@ -50,9 +50,9 @@ class CargoBar:
     active: list[str]
 
     @classmethod
-    def at_end_of(cls, output: str) -> CargoBar | None:
-        found = re.search(r"Building \[.*?\] (\d+)/(\d+):? ?(.*)", _last_line(output))
-        return cls(int(found[1]), int(found[2]), found[3].split(", ")) if found else None
+    def parse_last(cls, output: str) -> CargoBar | None:
+        match = re.search(r"Building \[.*?\] (\d+)/(\d+):? ?(.*)", _last_line(output))
+        return cls(int(match[1]), int(match[2]), match[3].split(", ")) if match else None
 
 
 class Estimate:
@@ -95,7 +95,7 @@ def engine_weights(bytes_per_unit: int = SOURCE_BYTES_PER_UNIT) -> dict[str, flo
 
 def progress(output: str, left_s: float | None = None) -> str:
     """Describes a command's progress, based on its output so far."""
-    if bar := CargoBar.at_end_of(output):
+    if bar := CargoBar.parse_last(output):
         left = f"about {max(1, round(left_s / 60))} min left, " if left_s else ""
         return f"{left}{bar.done}/{bar.total} compiled, now {', '.join(bar.active)}"
     return _test_counts(output) or _last_line(output)[:120]
@@ -114,8 +114,8 @@ def _test_counts(output: str) -> str | None:
 
 def failed_tests(output: str) -> list[str]:
     """Returns pytest's summary of each failure with the first line of its error, and cargo's line for each failure."""
-    found = re.findall(r"(?m)^(?:(?:FAILED|ERROR) \S+\.py\b.*|\S+ --- FAILED)$", output)
-    return [line[:FAILURE_CHARACTERS_MAX] for line in found]
+    result = re.findall(r"(?m)^(?:(?:FAILED|ERROR) \S+\.py\b.*|\S+ --- FAILED)$", output)
+    return [line[:FAILURE_CHARACTERS_MAX] for line in result]
 
 
 def _last_line(output: str) -> str:
@@ -135,13 +135,13 @@ class Step:
         self._started = self._observed = time.monotonic()
         print(f"== {self._title}", flush=True)
         self.process = subprocess.Popen(
-            options.command, env=CARGO_SHOWS_BAR | os.environ, stdout=log, stderr=log
+            options.command, env=CARGO_PROGRESS_ENV | os.environ, stdout=log, stderr=log
         )
 
     def observe(self) -> str:
         """Updates the estimate, and returns the line that shows the progress."""
         output, now, left_s = self._output(), time.monotonic(), None
-        if self._estimate and (bar := CargoBar.at_end_of(output)):
+        if self._estimate and (bar := CargoBar.parse_last(output)):
             left_s = self._estimate.update(bar, now - self._observed)
         self._observed = now
         is_cold = output.count("Compiling ") >= COMPILED_CRATES_MIN
@@ -175,18 +175,18 @@ class Step:
 
 def watch(running: list[Step]) -> None:
     """Shows progress until all steps finish. Finished steps are reported and removed from the list."""
-    in_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+    is_terminal = sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
     logged = time.monotonic()
     while running:
         lines = [step.observe() for step in running]
-        if in_terminal:
+        if is_terminal:
             width = shutil.get_terminal_size().columns - 1
             print("\n".join(line[:width] for line in lines), flush=True)
         elif time.monotonic() - logged >= LOG_INTERVAL_S:
             print("\n".join(lines), flush=True)
             logged = time.monotonic()
         time.sleep(POLL_INTERVAL_S)
-        if in_terminal:
+        if is_terminal:
             # The cursor moves up, and everything below it is erased.
             print(f"\x1b[{len(lines)}F\x1b[J", end="")
         for step in [step for step in running if step.process.poll() is not None]:

@@ -28,7 +28,7 @@ def _git(*arguments: str) -> str:
     ).stdout
 
 
-def tracked(*suffixes: str) -> list[Path]:
+def tracked_files(*suffixes: str) -> list[Path]:
     """Returns the files that git tracks or would add, by suffix."""
     listing = _git("ls-files", "--cached", "--others", "--exclude-standard")
     return sorted(
@@ -42,7 +42,7 @@ def read_files(commit: str | None = None) -> dict[str, str]:
     """Returns the text of all source files and manifests by path, from the checkout or from a commit."""
     suffixes = (".py", ".pyi", ".rs", "Cargo.toml")
     if commit is None:
-        return {str(p.relative_to(ROOT)): p.read_text("utf-8") for p in tracked(*suffixes)}
+        return {str(p.relative_to(ROOT)): p.read_text("utf-8") for p in tracked_files(*suffixes)}
     names = _git("ls-tree", "-r", "--name-only", commit).splitlines()
     return {name: _git("show", f"{commit}:{name}") for name in names if name.endswith(suffixes)}
 
@@ -59,7 +59,7 @@ def python_share(files: dict[str, str] | None = None) -> tuple[int, int]:
     return python, sum(count for name, count in lines.items() if name.endswith(".rs"))
 
 
-def crate_arrows(files: dict[str, str] | None = None) -> dict[str, list[str]]:
+def crate_dependencies(files: dict[str, str] | None = None) -> dict[str, list[str]]:
     """Returns for each crate those of our crates that it depends on. Dependencies of tests do not count."""
     arrows = {}
     for name, text in sorted((files or read_files()).items()):
@@ -71,7 +71,7 @@ def crate_arrows(files: dict[str, str] | None = None) -> dict[str, list[str]]:
 
 
 def functions(files: dict[str, str]) -> Iterator[tuple[int, str]]:
-    """Yields the length and the place of every function. A Rust function ends at a brace with its own indentation."""
+    """Yields the length and location of every function. A Rust function ends at a brace with its own indentation."""
     for name, text in files.items():
         if name.endswith(".py"):
             for node in ast.walk(ast.parse(text)):
@@ -100,7 +100,7 @@ def main() -> None:
     print(f"The product has {python} lines of Python and {rust} of Rust: {share:.1f} % Python.")
     print("Blank lines, tests, the simulator and benchmarks are not counted.\n")
     print("Crates, their lines with tests, their top-level files, and the crates that they use:")
-    for crate, ours in crate_arrows(files).items():
+    for crate, ours in crate_dependencies(files).items():
         top = sum(name.rpartition("/")[0] == f"crates/{crate}/src" for name in files)
         lines = lines_of(files, f"crates/{crate}")
         print(f"  {crate:<11}{lines:>7}{top:>4}   {', '.join(ours) or '-'}")
@@ -112,7 +112,9 @@ def main() -> None:
     longest = sorted(((code_lines(text), name) for name, text in files.items()), reverse=True)
     print("\nLongest files:", *(f"  {lines:>6}  {name}" for lines, name in longest[:10]), sep="\n")
     longest = sorted(functions(files), reverse=True)
-    print("\nLongest functions:", *(f"  {n:>6}  {place}" for n, place in longest[:10]), sep="\n")
+    print(
+        "\nLongest functions:", *(f"  {n:>6}  {location}" for n, location in longest[:10]), sep="\n"
+    )
     print("\nStructure metrics (see tools/metrics.py):")
     for name, value in report(files):
         print(f"  {name:<56}{value}")

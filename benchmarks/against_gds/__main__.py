@@ -18,7 +18,7 @@ import numpy as np
 import psutil
 from benchmarks.against_gds.networkit import NetworKit
 from tests.embedded.against_neo4j.neo4j import LTS, Neo4j, bulk_import
-from tests.embedded.algorithms.planted import planted
+from tests.embedded.algorithms.planted import planted_graph
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
@@ -33,43 +33,47 @@ _UNDIRECTED = "'N', {R: {orientation: 'UNDIRECTED'}}"
 
 
 @dataclass(frozen=True)
-class _Timed:
+class _Algorithm:
     call: str
     projection: str = "'N', 'R'"
     #: GDS takes minutes with more relationships than these.
     relationships_max: int = sys.maxsize
 
 
-_TIMED = {
-    "pageRank": _Timed("pageRank.stats('g') YIELD ranIterations"),
-    "degree": _Timed("degree.stats('g') YIELD computeMillis"),
-    "betweenness, 64 sources": _Timed(
+_ALGORITHMS = {
+    "pageRank": _Algorithm("pageRank.stats('g') YIELD ranIterations"),
+    "degree": _Algorithm("degree.stats('g') YIELD computeMillis"),
+    "betweenness, 64 sources": _Algorithm(
         "betweenness.stats('g', {samplingSize: 64}) YIELD computeMillis",
         relationships_max=1_000_000,
     ),
-    "betweenness": _Timed("betweenness.stats('g') YIELD computeMillis", relationships_max=100_000),
-    "closeness": _Timed("closeness.stats('g') YIELD computeMillis", relationships_max=100_000),
-    "wcc": _Timed("wcc.stats('g') YIELD componentCount"),
-    "scc": _Timed("scc.stats('g') YIELD componentCount"),
-    "louvain": _Timed("louvain.stats('g') YIELD modularity", _UNDIRECTED, 1_000_000),
-    "leiden": _Timed("leiden.stats('g') YIELD modularity", _UNDIRECTED),
-    "labelPropagation": _Timed("labelPropagation.stats('g') YIELD communityCount", _UNDIRECTED),
-    "triangleCount": _Timed("triangleCount.stats('g') YIELD globalTriangleCount", _UNDIRECTED),
-    "kcore": _Timed("kcore.stats('g') YIELD degeneracy", _UNDIRECTED),
-    "dijkstra": _Timed(
+    "betweenness": _Algorithm(
+        "betweenness.stats('g') YIELD computeMillis", relationships_max=100_000
+    ),
+    "closeness": _Algorithm("closeness.stats('g') YIELD computeMillis", relationships_max=100_000),
+    "wcc": _Algorithm("wcc.stats('g') YIELD componentCount"),
+    "scc": _Algorithm("scc.stats('g') YIELD componentCount"),
+    "louvain": _Algorithm("louvain.stats('g') YIELD modularity", _UNDIRECTED, 1_000_000),
+    "leiden": _Algorithm("leiden.stats('g') YIELD modularity", _UNDIRECTED),
+    "labelPropagation": _Algorithm("labelPropagation.stats('g') YIELD communityCount", _UNDIRECTED),
+    "triangleCount": _Algorithm("triangleCount.stats('g') YIELD globalTriangleCount", _UNDIRECTED),
+    "kcore": _Algorithm("kcore.stats('g') YIELD degeneracy", _UNDIRECTED),
+    "dijkstra": _Algorithm(
         "allShortestPaths.dijkstra.mutate('g', {sourceNode: $source, relationshipWeightProperty: 'w',"
         " mutateRelationshipType: 'P'}) YIELD relationshipsWritten",
         "'N', {R: {properties: 'w'}}",
     ),
-    "nodeSimilarity": _Timed(
+    "nodeSimilarity": _Algorithm(
         "nodeSimilarity.stats('g') YIELD similarityPairs", relationships_max=100_000
     ),
-    "knn": _Timed(
+    "knn": _Algorithm(
         "knn.stats('g', {nodeProperties: 'v'}) YIELD similarityPairs",
         "{N: {properties: 'v'}}, 'R'",
         1_000_000,
     ),
-    "fastRP": _Timed("fastRP.stats('g', {embeddingDimension: 64}) YIELD nodeCount", _UNDIRECTED),
+    "fastRP": _Algorithm(
+        "fastRP.stats('g', {embeddingDimension: 64}) YIELD nodeCount", _UNDIRECTED
+    ),
 }
 
 
@@ -112,21 +116,21 @@ def _servers(directory: Path, arguments: list[str]) -> Iterator[tuple[Cluster, N
         yield cluster, neo4j
 
 
-def _timed(work: Callable[[], object]) -> _Run:
-    began_s = time.perf_counter()
+def _measure(work: Callable[[], object]) -> _Run:
+    start_s = time.perf_counter()
     result = work()
-    return _Run(time.perf_counter() - began_s, result)
+    return _Run(time.perf_counter() - start_s, result)
 
 
-def _call(address: str, source_key: int, timed: _Timed) -> _Run:
+def _call(address: str, source_key: int, spec: _Algorithm) -> _Run:
     with BoltConnection(address, timeout_s=_TIMEOUT_S) as connection:
         source = connection.run("MATCH (n:N {k: $k}) RETURN id(n) LIMIT 1", {"k": source_key}).value
 
         def work() -> object:
-            connection.run(f"CALL gds.graph.project('g', {timed.projection})")
-            return connection.run(f"CALL gds.{timed.call}", {"source": source}).value
+            connection.run(f"CALL gds.graph.project('g', {spec.projection})")
+            return connection.run(f"CALL gds.{spec.call}", {"source": source}).value
 
-        run = _timed(work)
+        run = _measure(work)
         connection.run("CALL gds.graph.drop('g') YIELD graphName")
     return run
 
@@ -138,7 +142,7 @@ def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]
         for name, side in sides.items():
             if sum(run.elapsed_s for run in done[name]) < _REPEAT_BELOW_S:
                 done[name].append(side())
-    return {name: min(own, key=lambda run: run.elapsed_s) for name, own in done.items()}
+    return {name: min(values, key=lambda run: run.elapsed_s) for name, values in done.items()}
 
 
 @click.command()
@@ -147,45 +151,45 @@ def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]
 def main(relationships: int, runs: int) -> None:
     """Time each algorithm together with its projection, in Samyama, GDS and NetworKit."""
     nodes, ratios = relationships // 10, []
-    ends = planted(nodes, relationships, 1)
+    ends = planted_graph(nodes, relationships, 1)
     with tempfile.TemporaryDirectory(prefix="bench-gds-") as name:
         arguments, source_key = _write_csv(Path(name), nodes, ends), ends[0][0]
         del ends
         with _servers(Path(name), arguments) as (cluster, neo4j):
             (node,) = cluster.nodes
             networkit = NetworKit(node.http)
-            reading = _best({"reading": partial(_timed, networkit.read)}, runs)["reading"]
+            reading = _best({"reading": partial(_measure, networkit.read)}, runs)["reading"]
             assert reading.result == relationships, "NetworKit gets all relationships"
             click.echo(f"{relationships:,} relationships, {psutil.cpu_count()} cores")
             click.echo(f"Reading them for NetworKit takes {reading.elapsed_s:.3f} s more.")
             # The first call loads Java's classes and fills the page cache, so it is not timed.
             for address in (node.bolt, neo4j.address):
-                _call(address, source_key, _TIMED["degree"])
-            for algorithm, timed in _TIMED.items():
-                sides = {"Samyama": partial(_call, node.bolt, source_key, timed)}
-                if relationships <= timed.relationships_max:
-                    sides["GDS"] = partial(_call, neo4j.address, source_key, timed)
+                _call(address, source_key, _ALGORITHMS["degree"])
+            for algorithm, spec in _ALGORITHMS.items():
+                sides = {"Samyama": partial(_call, node.bolt, source_key, spec)}
+                if relationships <= spec.relationships_max:
+                    sides["GDS"] = partial(_call, neo4j.address, source_key, spec)
                 if algorithm in networkit.algorithms:
-                    sides["NetworKit"] = partial(_timed, networkit.algorithms[algorithm])
+                    sides["NetworKit"] = partial(_measure, networkit.algorithms[algorithm])
                 if len(sides) > 1:
-                    began_s, others_s = time.perf_counter(), _others_s(node.pid, neo4j.pid)
+                    start_s, others_s = time.perf_counter(), _other_cpu_s(node.pid, neo4j.pid)
                     best = _best(sides, runs)
-                    others_s = _others_s(node.pid, neo4j.pid) - others_s
-                    _report(algorithm, best, others_s / (time.perf_counter() - began_s))
+                    others_s = _other_cpu_s(node.pid, neo4j.pid) - others_s
+                    _report(algorithm, best, others_s / (time.perf_counter() - start_s))
                     if "GDS" in best:
                         ratios.append(best["GDS"].elapsed_s / best["Samyama"].elapsed_s)
     click.echo(f"Against GDS: geometric mean {geometric_mean(ratios):.1f}, least {min(ratios):.1f}")
 
 
-def _others_s(*server_pids: int | None) -> float:
+def _other_cpu_s(*server_pids: int | None) -> float:
     """Return the CPU time that all other processes have used, plus a constant."""
     machine = psutil.cpu_times()
-    own = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
+    values = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
     return (
         machine.user
         + machine.nice
         + machine.system
-        - sum(process.user + process.system for process in own)
+        - sum(process.user + process.system for process in values)
     )
 
 

@@ -54,5 +54,5 @@ class NetworKit:
     def _louvain(self) -> object:
         """The modularity is computed because ``gds.louvain.stats`` does that, too."""
         graph = self._graph(is_directed=False)
-        found = self._library.community.PLM(graph).run().getPartition()
-        return self._library.community.Modularity().getQuality(found, graph)
+        partition = self._library.community.PLM(graph).run().getPartition()
+        return self._library.community.Modularity().getQuality(partition, graph)

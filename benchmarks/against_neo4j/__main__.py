@@ -80,12 +80,14 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Measu
                 parameters = next(trial.query.parameters(sizes))
                 for server in servers:
                     reply = server.connection.run(f"PROFILE {trial.query.text}", parameters)
-                    print_plan(Console(width=170), _timed(reply.summary["profile"]))
+                    print_plan(Console(width=170), _add_times(reply.summary["profile"]))
 
 
-def _timed(plan: dict[str, Any]) -> dict[str, Any]:
+def _add_times(plan: dict[str, Any]) -> dict[str, Any]:
     """Add the times that the profiles of Neo4j Community lack."""
-    return {"time": 0} | plan | {"children": [_timed(child) for child in plan.get("children", [])]}
+    return (
+        {"time": 0} | plan | {"children": [_add_times(child) for child in plan.get("children", [])]}
+    )
 
 
 def _line(name: str, cells: list[str]) -> str:
@@ -132,12 +134,12 @@ def main() -> int:
     names = ["samyama"] if arguments.alone else ["samyama", "neo4j"]
     stores = Stores(arguments.cache, arguments.size, arguments.seed)
     for name in names:
-        stores.loaded(name)
+        stores.store(name)
     if arguments.prepare:
         return 0
-    heads = [f"{name} {unit}" for unit in ("ms", "CPU ms") for name in names]
-    heads += [] if arguments.alone else ["ratio"]
-    lines = [_line("query", heads), _line("---", ["---:"] * len(heads))]
+    headers = [f"{name} {unit}" for unit in ("ms", "CPU ms") for name in names]
+    headers += [] if arguments.alone else ["ratio"]
+    lines = [_line("query", headers), _line("---", ["---:"] * len(headers))]
     results = []
     with ExitStack() as stack:
         servers = [stack.enter_context(stores.serve(name)) for name in names]
@@ -149,13 +151,13 @@ def main() -> int:
             print(lines[-1], flush=True)
     summary = {"relationships": arguments.size, "load_average": round(os.getloadavg()[1], 1)}
     summary |= _summary(results)
-    ending = "".join(f"\n- {key.replace('_', ' ')}: {value}" for key, value in summary.items())
-    print(ending)
+    footer = "".join(f"\n- {key.replace('_', ' ')}: {value}" for key, value in summary.items())
+    print(footer)
     if arguments.report:
         arguments.report.parent.mkdir(parents=True, exist_ok=True)
         document = summary | {"results": [asdict(measurements) for measurements in results]}
         Path(f"{arguments.report}.json").write_text(json.dumps(document, indent=2), "utf-8")
-        Path(f"{arguments.report}.md").write_text("\n".join([*lines, ending, ""]), "utf-8")
+        Path(f"{arguments.report}.md").write_text("\n".join([*lines, footer, ""]), "utf-8")
     return 1 if summary["problems"] or not results else 0
 
 

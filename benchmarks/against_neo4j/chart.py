@@ -65,9 +65,9 @@ def table(reports: list[dict[str, Any]]) -> str:
     """Returns the Markdown table of JSON reports, with three columns for each report.
 
     Raises:
-        ValueError: A query has no ratio in one of the reports. To leave it out would improve the mean.
+        ValueError: A query has no ratio in one of the reports. Omitting it would improve the mean.
     """
-    head = ["[query](../benchmarks/against_neo4j/queries.cypher)"]
+    header = ["[query](../benchmarks/against_neo4j/queries.cypher)"]
     rows = {
         result["name"]: [result["name"]]
         for report in reports
@@ -75,23 +75,23 @@ def table(reports: list[dict[str, Any]]) -> str:
         if not result["name"].startswith("cliff.")
     }
     for report in sorted(reports, key=lambda report: report["relationships"]):
-        head += [f"{report['relationships'] / 1e6:g} M: Samyama", "Neo4j", "ratio"]
+        header += [f"{report['relationships'] / 1e6:g} M: Samyama", "Neo4j", "ratio"]
         results = {result["name"]: result for result in report["results"] if result["ratio"]}
         for name, row in rows.items():
             if name not in results:
                 raise ValueError(f"{name} was not measured on both servers in every report")
             row += [f"{results[name]['elapsed_ms'][server]:.3f}" for server in ("samyama", "neo4j")]
             row.append(f"{results[name]['ratio']:.2f}")
-    rule = ["---"] + ["---:"] * (len(head) - 1)
-    return "".join(f"| {' | '.join(row)} |\n" for row in (head, rule, *rows.values()))
+    rule = ["---"] + ["---:"] * (len(header) - 1)
+    return "".join(f"| {' | '.join(row)} |\n" for row in (header, rule, *rows.values()))
 
 
 def read_runs(page: str) -> list[Run]:
     """Reads a page whose only table has the form that ``table`` returns."""
-    head, _, *rows = (row.split(" | ") for row in re.findall(r"(?m)^\| (.*) \|$", page))
+    header, _, *rows = (row.split(" | ") for row in re.findall(r"(?m)^\| (.*) \|$", page))
     return [
-        Run(head[column].partition(":")[0], {row[0]: float(row[column + 2]) for row in rows})
-        for column in range(1, len(head), 3)
+        Run(header[column].partition(":")[0], {row[0]: float(row[column + 2]) for row in rows})
+        for column in range(1, len(header), 3)
     ]
 
 
@@ -119,8 +119,8 @@ def draw(runs: list[Run]) -> str:
         parts.append(_text(x(tick), bottom + 20, label, anchor="middle"))
     for number, run in enumerate(runs):
         for name, ratio in run.ratios.items():
-            place = groups.index(name.partition(".")[0]) + (number + 1) / (len(runs) + 1)
-            parts.append(_dot(x(ratio), top + ROW * place, number, f"{name}: {ratio}"))
+            position = groups.index(name.partition(".")[0]) + (number + 1) / (len(runs) + 1)
+            parts.append(_dot(x(ratio), top + ROW * position, number, f"{name}: {ratio}"))
     caption = "Neo4j's time divided by Samyama's (logarithmic)"
     parts.append(_text((LEFT + RIGHT) / 2, bottom + 44, caption, anchor="middle"))
     return _image(bottom + 60, parts)
@@ -145,7 +145,7 @@ def _dot(x: float, y: float, run: int, title: str) -> str:
 
 
 def _image(height: int, parts: list[str]) -> str:
-    """The image has a background of its own, so that it can be read on a dark page."""
+    """The image has its own background, so that it can be read on a dark page."""
     size = f'width="{WIDTH}" height="{height}"'
     opening = (
         f'<svg xmlns="http://www.w3.org/2000/svg" {size} viewBox="0 0 {WIDTH} {height}"'

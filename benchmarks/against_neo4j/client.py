@@ -23,26 +23,26 @@ class TimingConnection(BoltConnection):
         Raises: BoltFailure, ConnectionError.
         """
         data = bytearray()
-        at = tag = summaries = 0
+        offset = tag = summaries = 0
         started = arrived = time.perf_counter()
         self._socket.sendall(request)
         while summaries < 2:
-            piece = self._socket.recv(65536)
+            chunk = self._socket.recv(65536)
             arrived = time.perf_counter()
-            if not piece:
+            if not chunk:
                 raise ConnectionError(f"{self.address} closed the connection")
-            data += piece
-            while at + 2 <= len(data):
-                size = data[at] << 8 | data[at + 1]
-                if at + 2 + size > len(data):
+            data += chunk
+            while offset + 2 <= len(data):
+                size = data[offset] << 8 | data[offset + 1]
+                if offset + 2 + size > len(data):
                     break
                 if size == 0:
                     summaries += tag == SUCCESS
                     tag = 0
                 elif tag == 0:
-                    tag = data[at + 3]
+                    tag = data[offset + 3]
                     if tag not in (SUCCESS, RECORD):
-                        self._incoming += data[at:]
+                        self._incoming += data[offset:]
                         self.summary()  # This decodes the failure and raises it.
-                at += 2 + size
+                offset += 2 + size
         return arrived - started

@@ -56,7 +56,7 @@ class Trial:
             results = []
             for server in self.servers:
                 try:
-                    # EXPLAIN compiles the query, so that the time below is that of its execution.
+                    # EXPLAIN compiles the query, so that only execution is timed below.
                     server.connection.run(f"EXPLAIN {self.query.text}", parameters)
                     started = time.perf_counter()
                     rows = server.connection.run(
@@ -68,9 +68,9 @@ class Trial:
                 self._recent_s[server.name] = time.perf_counter() - started
                 results.append(rows if self.query.ordered else sorted(rows, key=repr))
             self.measurements.rows_compared += len(results[0])
-            if not same(results[0], results[-1]):
-                shown = " against ".join(f"{result!r:.300}" for result in results)
-                self.measurements.problem = f"the results differ for {parameters}: {shown}"
+            if not values_equal(results[0], results[-1]):
+                output = " against ".join(f"{result!r:.300}" for result in results)
+                self.measurements.problem = f"the results differ for {parameters}: {output}"
                 return
             if self.measurements.rows_compared and max(self._recent_s.values()) > 0.2:
                 return
@@ -107,21 +107,21 @@ class Trial:
         count = count or max(1, min(REQUESTS_MAX, int(seconds / ROUNDS / slowest_s)))
         rounds = 1 if slowest_s > SLOW_S else ROUNDS
         elapsed: dict[str, list[list[float]]] = {server.name: [] for server in self.servers}
-        processor: dict[str, list[float]] = {server.name: [] for server in self.servers}
+        cpu_times: dict[str, list[float]] = {server.name: [] for server in self.servers}
         for number in range(rounds):
             requests = self._requests(count)
             for server in self.servers[:: -1 if number % 2 else 1]:
                 compiled, before = _compilers_s(server), _cpu_s(server.pid)
                 elapsed[server.name].append(list(map(server.connection.seconds, requests)))
                 compiled, used = _compilers_s(server) - compiled, _cpu_s(server.pid) - before
-                processor[server.name].append(max(0, used - compiled) / count)
+                cpu_times[server.name].append(max(0, used - compiled) / count)
                 self.measurements.compiling += compiled and compiled / max(used, compiled) / rounds
         measurements = self.measurements
         measurements.requests = count * rounds
         for name, times in elapsed.items():
             medians = map(statistics.median, zip(*times, strict=True))
             measurements.elapsed_ms[name] = 1000 * statistics.mean(medians)
-            measurements.cpu_ms[name] = 1000 * statistics.median(processor[name])
+            measurements.cpu_ms[name] = 1000 * statistics.median(cpu_times[name])
         if "neo4j" in elapsed:
             measurements.ratio = (
                 measurements.elapsed_ms["neo4j"] / measurements.elapsed_ms["samyama"]
@@ -133,7 +133,7 @@ class Trial:
         return [encode(self.query.text, parameters) for parameters in islice(source, count)]
 
 
-def working_s(server: Server) -> float:
+def query_cpu_s(server: Server) -> float:
     """Return a server's CPU time, excluding JIT compilation."""
     return _cpu_s(server.pid) - _compilers_s(server)
 
@@ -150,10 +150,10 @@ def _cpu_s(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)
 
 
-def same(left: Any, right: Any) -> bool:
+def values_equal(left: Any, right: Any) -> bool:
     """Compare two results. Floats may differ in their last digits, because sums depend on row order."""
     if type(left) is not type(right):
         return False
     if isinstance(left, list):
-        return len(left) == len(right) and all(map(same, left, right))
+        return len(left) == len(right) and all(map(values_equal, left, right))
     return math.isclose(left, right) if isinstance(left, float) else bool(left == right)

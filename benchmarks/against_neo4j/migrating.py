@@ -38,35 +38,37 @@ SCHEMA = (
 
 def _cells(rng: random.Random) -> dict[str, Callable[[], str]]:
     """Return a value generator for each column type."""
-    below = rng.randrange
+    randrange = rng.randrange
 
     def date() -> str:
-        return f"{below(1980, 2030)}-{below(1, 13):02}-{below(1, 29):02}"
+        return f"{randrange(1980, 2030)}-{randrange(1, 13):02}-{randrange(1, 29):02}"
 
     def clock() -> str:
-        fraction = rng.choice(["", f".{below(1000):03}", f".{below(10**9):09}"])
-        return f"{below(4, 24):02}:{below(60):02}:{below(60):02}{fraction}"
+        fraction = rng.choice(["", f".{randrange(1000):03}", f".{randrange(10**9):09}"])
+        return f"{randrange(4, 24):02}:{randrange(60):02}:{randrange(60):02}{fraction}"
 
     def list_of(item: Callable[[], str]) -> Callable[[], str]:
-        return lambda: ";".join(item() for _ in range(below(1, 4)))
+        return lambda: ";".join(item() for _ in range(randrange(1, 4)))
 
     simple: dict[str, Callable[[], str]] = {
-        "long": lambda: str(below(-(1 << 63), 1 << 63) >> below(64)),
+        "long": lambda: str(randrange(-(1 << 63), 1 << 63) >> randrange(64)),
         "double": lambda: repr(rng.gauss(0, 1000)),
         "boolean": lambda: rng.choice(["true", "false"]),
-        "string": lambda: f"näme {below(10**9)}",
+        "string": lambda: f"näme {randrange(10**9)}",
         "date": date,
         "localtime": clock,
-        "time": lambda: f"{clock()}+{below(12):02}:30",
+        "time": lambda: f"{clock()}+{randrange(12):02}:30",
         "localdatetime": lambda: f"{date()}T{clock()}",
         "datetime": lambda: f"{date()}T{clock()}[{rng.choice(ZONES)}]",
-        "duration": lambda: f"P{below(30)}M{below(40)}DT{below(10**5)}.{below(10**9):09}S",
+        "duration": lambda: (
+            f"P{randrange(30)}M{randrange(40)}DT{randrange(10**5)}.{randrange(10**9):09}S"
+        ),
         "point": lambda: (
             f"{{longitude:{rng.uniform(-180, 180):.6f},latitude:{rng.uniform(-90, 90):.6f}}}"
         ),
     }
     lists = {f"{kind}[]": list_of(item) for kind, item in simple.items()}
-    return simple | lists | {"byte[]": list_of(lambda: str(below(-128, 128)))}
+    return simple | lists | {"byte[]": list_of(lambda: str(randrange(-128, 128)))}
 
 
 def generate(directory: Path, relationships: int, seed: int) -> None:
@@ -80,7 +82,9 @@ def generate(directory: Path, relationships: int, seed: int) -> None:
             file.write(f"id:ID,name,value:{kind}\n")
             file.writelines(f"{id},item {id},{rng.choice(cells)}\n" for id in ids)
         count = len(range(number, relationships, len(kinds)))
-        columns = (rng.choices(of, k=count) for of in (range(nodes), range(nodes), cells))
+        columns = (
+            rng.choices(population, k=count) for population in (range(nodes), range(nodes), cells)
+        )
         with (directory / f"relationships-{number}.csv").open("w", encoding="utf-8") as file:
             file.write(f":START_ID,:END_ID,value:{kind}\n")
             file.writelines(map("{},{},{}\n".format, *columns))

@@ -82,18 +82,18 @@ class _Network:
         self.moderator = self.active_people(sizes.forums)
         self.created_ms = np.zeros(sizes.messages, np.int64)
 
-    def skewed(self, below: int, count: int, power: float = 2.0) -> Numbers:
+    def skewed(self, bound: int, count: int, power: float = 2.0) -> Numbers:
         """Draw numbers whose frequencies follow a power law: the smaller, the more frequent."""
-        return (below * self.random.random(count) ** power).astype(np.int64)
+        return (bound * self.random.random(count) ** power).astype(np.int64)
 
-    def uniform(self, below: int, count: int) -> Numbers:
-        return self.random.integers(below, size=count)
+    def uniform(self, bound: int, count: int) -> Numbers:
+        return self.random.integers(bound, size=count)
 
     def active_people(self, count: int) -> Numbers:
         return self.by_activity[self.skewed(self.sizes.people, count, 1.6)]
 
     def acquaintances(self, people: Numbers) -> Numbers:
-        """Draw another person for each: mostly one who lives near, otherwise an active one."""
+        """Pick an acquaintance for each person: usually a nearby one, otherwise an active one."""
         count = len(people)
         near = (people + self.random.laplace(0, 25, count).astype(np.int64)) % self.sizes.people
         return np.where(self.random.random(count) < 0.65, near, self.active_people(count))
@@ -101,8 +101,8 @@ class _Network:
     def instants(self, count: int) -> Numbers:
         return START_MS + self.uniform(DAYS * DAY_MS, count)
 
-    def choices(self, texts: list[str], count: int) -> Any:
-        return pa.array(texts).take(self.skewed(len(texts), count))
+    def choices(self, options: list[str], count: int) -> Any:
+        return pa.array(options).take(self.skewed(len(options), count))
 
     def sentences(self, count: int, words_max: int) -> Any:
         offsets = np.append(0, np.cumsum(1 + self.skewed(words_max, count)))
@@ -208,8 +208,8 @@ class _Network:
         # Half of the comments reply to posts, a quarter to those comments, and so on.
         above = posts
         for level in np.split(comments, [len(comments) - (len(comments) >> n) for n in (1, 2, 3)]):
-            drawn = self.random.permutation(above)[self.skewed(len(above), len(level), 1.5)]
-            parent[level] = parents = np.sort(drawn)
+            sampled = self.random.permutation(above)[self.skewed(len(above), len(level), 1.5)]
+            parent[level] = parents = np.sort(sampled)
             creator[level] = self.acquaintances(creator[parents])
             self.created_ms[level] = self.created_ms[parents] + self.uniform(DAY_MS, len(level))
             above = level
@@ -232,9 +232,11 @@ class _Network:
         by_popularity = self.random.permutation(self.sizes.messages)
         messages = by_popularity[self.skewed(self.sizes.messages, 2 * count)]
         people, messages = _distinct(self.active_people(2 * count), messages)
-        kept = np.sort(self.random.choice(len(people), count, replace=False))
-        when = self.created_ms[messages[kept]] + self.uniform(7 * DAY_MS, count)
-        self.link("Person LIKES Message", people[kept], messages[kept], creationDate=when)
+        selected = np.sort(self.random.choice(len(people), count, replace=False))
+        timestamp = self.created_ms[messages[selected]] + self.uniform(7 * DAY_MS, count)
+        self.link(
+            "Person LIKES Message", people[selected], messages[selected], creationDate=timestamp
+        )
 
 
 def _distinct(starts: Numbers, ends: Numbers) -> tuple[Numbers, Numbers]:

@@ -59,8 +59,8 @@ class Query:
 
 def read_queries() -> list[Query]:
     text = Path(__file__).with_suffix(".cypher").read_text("utf-8")
-    found = re.findall(r"^// (\w+\.\w+)\n(.*?);$", text, re.MULTILINE | re.DOTALL)
-    return [Query(name, statement) for name, statement in found]
+    entries = re.findall(r"^// (\w+\.\w+)\n(.*?);$", text, re.MULTILINE | re.DOTALL)
+    return [Query(name, statement) for name, statement in entries]
 
 
 def cliff_queries() -> list[Query]:
@@ -68,22 +68,22 @@ def cliff_queries() -> list[Query]:
 
 
 def _kinds(random: Random, sizes: Sizes) -> dict[str, Callable[[], Any]]:
-    below = random.randrange
+    randrange = random.randrange
     return {
-        "person": lambda: below(sizes.people),
-        "people": lambda: [below(sizes.people) for _ in range(100)],
-        "forum": lambda: below(sizes.forums),
-        "post": lambda: below(sizes.posts),
-        "message": lambda: below(sizes.messages),
-        "city": lambda: below(network.CITIES),
-        "country": lambda: f"Country{below(2, network.COUNTRIES)}",
-        "tag": lambda: f"Tag{below(5, 40)}",
-        "tagClass": lambda: f"TagClass{below(1, network.TAG_CLASSES)}",
-        "name": lambda: network.NAMES[below(50)],
-        "word": lambda: network.WORDS[below(5, 200)],
-        "date": lambda: START_MS + below(DAYS // 3, 2 * DAYS // 3) * DAY_MS,
+        "person": lambda: randrange(sizes.people),
+        "people": lambda: [randrange(sizes.people) for _ in range(100)],
+        "forum": lambda: randrange(sizes.forums),
+        "post": lambda: randrange(sizes.posts),
+        "message": lambda: randrange(sizes.messages),
+        "city": lambda: randrange(network.CITIES),
+        "country": lambda: f"Country{randrange(2, network.COUNTRIES)}",
+        "tag": lambda: f"Tag{randrange(5, 40)}",
+        "tagClass": lambda: f"TagClass{randrange(1, network.TAG_CLASSES)}",
+        "name": lambda: network.NAMES[randrange(50)],
+        "word": lambda: network.WORDS[randrange(5, 200)],
+        "date": lambda: START_MS + randrange(DAYS // 3, 2 * DAYS // 3) * DAY_MS,
         "day": lambda: DAY_MS,
-        "month": lambda: below(1, 13),
-        "year": lambda: below(2005, 2012),
+        "month": lambda: randrange(1, 13),
+        "year": lambda: randrange(2005, 2012),
         "new": lambda: next(_NEW_IDS),
     }

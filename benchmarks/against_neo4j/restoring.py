@@ -42,8 +42,8 @@ def main() -> None:
     csv = stores.csv()
     with tempfile.TemporaryDirectory(dir=stores.directory) as data:
         with Cluster(1, directory=Path(data, "source")) as source:
-            importing = [*import_command(csv), "--to", source.uri, "--database", "social"]
-            subprocess.run(importing, check=True)
+            import_args = [*import_command(csv), "--to", source.uri, "--database", "social"]
+            subprocess.run(import_args, check=True)
             relationships = source.node(1).status("social").relationships
             for form, options in FORMS.items():
                 elapsed_s = _timed_s("backup", source.uri, "--to", Path(data, form), *options)

@@ -71,23 +71,25 @@ class Stores:
         self.directory = cache.resolve() / f"{relationships}-{recipe}"
 
     def csv(self) -> Path:
-        return self._cached("csv", lambda to: network.generate(to, self.relationships, self.seed))
+        return self._build_once(
+            "csv", lambda target: network.generate(target, self.relationships, self.seed)
+        )
 
-    def loaded(self, name: str) -> Path:
+    def store(self, name: str) -> Path:
         csv = self.csv()
         load = {"samyama": _load_samyama, "neo4j": _load_neo4j}[name]
-        return self._cached(name, lambda to: load(csv, to))
+        return self._build_once(name, lambda target: load(csv, target))
 
     @contextmanager
     def serve(self, name: str) -> Iterator[Server]:
         """Run a server on a copy of its store, so that updates do not change the next run."""
-        loaded = self.loaded(name)
+        loaded = self.store(name)
         with tempfile.TemporaryDirectory(prefix="running-", dir=self.directory) as copy:
             shutil.copytree(loaded, copy, dirs_exist_ok=True)
             with {"samyama": _samyama, "neo4j": _neo4j}[name](Path(copy)) as server:
                 yield server
 
-    def _cached(self, name: str, make: Callable[[Path], None]) -> Path:
+    def _build_once(self, name: str, make: Callable[[Path], None]) -> Path:
         done, unfinished = self.directory / name, self.directory / f"{name}.tmp"
         if not done.exists():
             print(f"Making {done}", file=sys.stderr)

@@ -33,7 +33,7 @@ _PATTERN_COLUMNS = (
 _JOB_COLUMNS = "job | system | duration s | p99 ms | max ms | retries | failures | max fsync ms"
 _FAILOVER_COLUMNS = "job | system | during it, s | right after it, s"
 #: The name of a workload, its samples in the open loop, and the cells of its row.
-_Measured = Iterator[tuple[str, Samples | None, list[object]]]
+_Results = Iterator[tuple[str, Samples | None, list[object]]]
 
 
 @contextmanager
@@ -51,8 +51,8 @@ def _serve(system: str, workers: int) -> Iterator[tuple[list[neo4j.Driver], Clus
         )
 
 
-def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
-    latencies = [f"{timed.latency_ms(quantile):.0f}" for quantile in (0.99, 1)]
+def _waits(samples: Samples, phases: list[Samples]) -> list[object]:
+    latencies = [f"{samples.latency_ms(quantile):.0f}" for quantile in (0.99, 1)]
     return [
         *latencies,
         sum(phase.retries for phase in phases),
@@ -62,7 +62,7 @@ def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
 
 def _patterns(
     drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
-) -> _Measured:
+) -> _Results:
     wait = partial(time.sleep, options.seconds)
     for pattern in (
         candidate for candidate in PATTERNS if re.search(options.patterns, candidate.name)
@@ -72,17 +72,17 @@ def _patterns(
         ):
             load = LiveLoad(drivers, pattern, level)
             # The warm-up is not timed, but its retries count.
-            load.during(wait, options.workers)
+            load.run_during(wait, options.workers)
             rates = [
-                round(load.during(wait, workers).throughput_per_s())
+                round(load.run_during(wait, workers).throughput_per_s())
                 for workers in (1, options.workers)
             ]
-            timed = load.during(wait, options.workers, options.rate * pattern.rate_per_s)
+            samples = load.run_during(wait, options.workers, options.rate * pattern.rate_per_s)
             name = pattern.name + " (snapshot)" * (level == "snapshot")
             yield (
                 name,
-                timed,
-                [*rates, *_waits(timed, load.phases), "yes" if load.is_serializable() else "no"],
+                samples,
+                [*rates, *_waits(samples, load.phases), "yes" if load.is_serializable() else "no"],
             )
             reset(drivers[0])
 
@@ -99,7 +99,7 @@ def _load_jobs(
 
 def _jobs(
     drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
-) -> _Measured:
+) -> _Results:
     def run(job: Job) -> None:
         time.sleep(0.5)
         job.run(drivers[0], cluster)
@@ -108,19 +108,19 @@ def _jobs(
     if jobs := _load_jobs(drivers[0], cluster, options):
         loads = {pattern: LiveLoad(drivers, pattern) for pattern in (ORDERS, SIGNUPS)}
         for load in loads.values():
-            load.during(partial(time.sleep, options.seconds), options.workers)
+            load.run_during(partial(time.sleep, options.seconds), options.workers)
         for job in jobs:
             with longest_fsync_s() as fsync_s:
-                timed = loads[job.traffic].during(
+                samples = loads[job.traffic].run_during(
                     partial(run, job), options.workers, job.traffic.rate_per_s
                 )
-            cells = [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
-            yield job.name, timed, [*cells, round(1_000 * fsync_s.result())]
+            cells = [f"{samples.duration_s - 1:.1f}", *_waits(samples, [samples])]
+            yield job.name, samples, [*cells, round(1_000 * fsync_s.result())]
 
 
 def _failovers(
     drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
-) -> _Measured:
+) -> _Results:
     assert cluster is not None, "Neo4j's Community Edition has no clusters"
     for job in _load_jobs(drivers[0], cluster, options):
         yield (

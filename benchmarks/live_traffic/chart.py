@@ -26,10 +26,10 @@ def draw(results: dict[str, dict[str, Samples]]) -> str:
         ' font-family="sans-serif" font-size="11">',
         '<title>Highest latency over time</title><rect width="100%" height="100%" fill="white"/>',
     ]
-    for at, (system, colour) in enumerate(colours.items()):
-        lines.append(f'<text x="{_LEFT + 120 * at}" y="18" fill="{colour}">— {system}</text>')
-    for at, (name, runs) in enumerate(results.items()):
-        row, column = divmod(at, _COLUMNS)
+    for i, (system, colour) in enumerate(colours.items()):
+        lines.append(f'<text x="{_LEFT + 120 * i}" y="18" fill="{colour}">— {system}</text>')
+    for i, (name, runs) in enumerate(results.items()):
+        row, column = divmod(i, _COLUMNS)
         lines += [
             f'<g transform="translate({column * _WIDTH} {30 + row * _HEIGHT})">',
             *_panel(name, runs, colours),

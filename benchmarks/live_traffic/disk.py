@@ -18,19 +18,19 @@ _INTERVAL_S = 0.02
 @contextmanager
 def longest_fsync_s() -> Iterator[Future[float]]:
     """Sync one byte repeatedly in the file system of the servers. The result is ready after the block."""
-    is_over = threading.Event()
+    stop = threading.Event()
 
     def probe(descriptor: int) -> float:
         longest_s = 0.0
-        while not is_over.wait(_INTERVAL_S):
-            began = time.monotonic()
+        while not stop.wait(_INTERVAL_S):
+            started = time.monotonic()
             os.pwrite(descriptor, b"x", 0)
             os.fsync(descriptor)
-            longest_s = max(longest_s, time.monotonic() - began)
+            longest_s = max(longest_s, time.monotonic() - started)
         return longest_s
 
     with tempfile.TemporaryFile() as file, ThreadPoolExecutor(1) as thread:
         try:
             yield thread.submit(probe, file.fileno())
         finally:
-            is_over.set()
+            stop.set()

@@ -41,9 +41,9 @@ def _fail_over(cluster: Cluster, leader: Node) -> float:
     survivor = next(node for node in cluster if node is not leader)
     with BoltConnection(survivor.bolt, timeout_s=600) as connection:
         leader.pause()
-        began = time.monotonic()
+        started = time.monotonic()
         try:
             run_with_retries(connection, "CREATE (:Probe)", {})
-            return time.monotonic() - began
+            return time.monotonic() - started
         finally:
             leader.resume()

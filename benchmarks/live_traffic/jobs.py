@@ -88,9 +88,9 @@ def _add_member(cluster: Cluster) -> None:
     cluster.join(timeout_s=_TIMEOUT_S)
 
 
-def _schema(name: str, kind: str, rest: str, *, in_neo4j: bool = True) -> Job:
+def _schema(name: str, kind: str, tail: str, *, in_neo4j: bool = True) -> Job:
     return Job(
-        name, f"CREATE {kind} `{name}` IF NOT EXISTS FOR (p:Person) {rest}", SIGNUPS, in_neo4j
+        name, f"CREATE {kind} `{name}` IF NOT EXISTS FOR (p:Person) {tail}", SIGNUPS, in_neo4j
     )
 
 

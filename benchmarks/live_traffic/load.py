@@ -29,7 +29,9 @@ class Samples:
 
     def throughput_per_s(self) -> float:
         """Excludes the transactions that finished after the last arrival."""
-        finished = sum(at + latency <= self.duration_s for at, latency in self.times_s)
+        finished = sum(
+            timestamp + latency <= self.duration_s for timestamp, latency in self.times_s
+        )
         return max(0, finished - len(self.failures)) / self.duration_s
 
     def latency_ms(self, quantile: float) -> float:
@@ -64,11 +66,11 @@ class LiveLoad:
         self.phases: list[Samples] = []
         execute(drivers[0], *pattern.setup, "CALL db.awaitIndexes(3600)")
 
-    def during(
+    def run_during(
         self, action: Callable[[], object], workers: int, rate_per_s: float | None = None
     ) -> Samples:
         """Run until ``action`` returns. Arrivals are a Poisson process; without a rate, the loop is closed."""
-        samples, began, is_over = Samples(math.inf), time.monotonic(), threading.Event()
+        samples, started, stop = Samples(math.inf), time.monotonic(), threading.Event()
         rng = random.Random(0)
         arrivals_s = itertools.accumulate(
             rng.expovariate(rate_per_s or 1) for _ in itertools.count()
@@ -78,20 +80,20 @@ class LiveLoad:
             with self._drivers[worker].session(database="neo4j") as session:
                 while True:
                     with self._lock:
-                        due_s = next(arrivals_s) if rate_per_s else time.monotonic() - began
-                    is_over.wait(began + due_s - time.monotonic())
+                        due_s = next(arrivals_s) if rate_per_s else time.monotonic() - started
+                    stop.wait(started + due_s - time.monotonic())
                     if due_s > samples.duration_s:
                         return
                     self._send(session, worker, samples)
-                    samples.times_s.append((due_s, time.monotonic() - began - due_s))
+                    samples.times_s.append((due_s, time.monotonic() - started - due_s))
 
         with ThreadPoolExecutor(workers) as threads:
             running = threads.map(work, range(workers))
             try:
                 action()
             finally:
-                samples.duration_s = time.monotonic() - began
-                is_over.set()
+                samples.duration_s = time.monotonic() - started
+                stop.set()
             list(running)
         self.phases.append(samples)
         return samples

@@ -9,7 +9,7 @@ from pathlib import Path
 import click
 import msgspec
 
-from benchmarks.release.suite import Measured, measure
+from benchmarks.release.suite import Measurement, measure
 from benchmarks.release.table import print_suite
 from samyama._cli.terminal import Console
 
@@ -42,12 +42,12 @@ def main(
 ) -> None:
     """Run the release benchmarks on real processes. Exits with 1 if a result misses its floor."""
 
-    def report(result: Measured) -> None:
+    def report(result: Measurement) -> None:
         click.echo(f"{result.name}: {result.value:.6g}", err=True)
 
-    with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as path:
         store = store_report.read_text("utf-8") if store_report else None
-        done = measure(Path(place), round(seconds * 1000), report, store)
+        done = measure(Path(path), round(seconds * 1000), report, store)
     console = Console() if sys.stdout.isatty() else Console(width=170)
     print_suite(console, done)
     if json_file is not None:

@@ -1,6 +1,6 @@
 """Measures baseline operations without Samyama code, to calibrate for the machine's current speed.
 
-The flush of the disk is in ``disk.py``, and the plain array of neighbours in ``crates/graph/examples/load.rs``.
+The disk flush baseline is in ``disk.py``, and the plain array of neighbours in ``crates/graph/examples/load.rs``.
 """
 
 from __future__ import annotations
@@ -26,12 +26,12 @@ MESSAGE = bytes(128)
 
 def median_us(operation: Callable[[int], object], rounds: int = ROUNDS) -> float:
     """Call ``operation`` with the number of each round, and return the median of its times."""
-    took = []
+    durations = []
     for number in range(rounds):
         before = time.perf_counter()
         operation(number)
-        took.append(time.perf_counter() - before)
-    return statistics.median(took) * 1e6
+        durations.append(time.perf_counter() - before)
+    return statistics.median(durations) * 1e6
 
 
 def echo_us(rounds: int = ROUNDS) -> float:

@@ -29,18 +29,18 @@ class SyncFloor(msgspec.Struct, frozen=True):
 def sync_floor(directory: Path, duration_s: float = 1.0) -> SyncFloor:
     """Measure the disk that holds ``directory``."""
     block = os.urandom(BLOCK_BYTES)
-    took_us: list[float] = []
+    durations_us: list[float] = []
     path = directory / "sync-floor"
     with path.open("wb+", buffering=0) as file:
         try:
             file.write(bytes(SEGMENT_BYTES))
             os.fsync(file.fileno())
-            until = time.perf_counter() + duration_s
-            while (before := time.perf_counter()) < until:
-                os.pwrite(file.fileno(), block, len(took_us) * BLOCK_BYTES % SEGMENT_BYTES)
+            deadline = time.perf_counter() + duration_s
+            while (before := time.perf_counter()) < deadline:
+                os.pwrite(file.fileno(), block, len(durations_us) * BLOCK_BYTES % SEGMENT_BYTES)
                 os.fdatasync(file.fileno())
-                took_us.append((time.perf_counter() - before) * 1e6)
+                durations_us.append((time.perf_counter() - before) * 1e6)
         finally:
             path.unlink()
-    hundredths = statistics.quantiles(took_us, n=100, method="inclusive")
-    return SyncFloor(len(took_us), hundredths[49], hundredths[98], max(took_us))
+    hundredths = statistics.quantiles(durations_us, n=100, method="inclusive")
+    return SyncFloor(len(durations_us), hundredths[49], hundredths[98], max(durations_us))

@@ -28,7 +28,7 @@ from samyama._ops.load_generator import (
 )
 from samyama.testing import Cluster
 
-__all__ = ["Measured", "Suite", "machine", "measure"]
+__all__ = ["Measurement", "Suite", "machine", "measure"]
 
 CREATE = "CREATE (:U {id: $id, name: $name, age: $age})"
 POINT_READ = "MATCH (n:U {id: $id}) RETURN n.name, n.age"
@@ -43,7 +43,7 @@ FIVE_CLAUSES = (
 )
 
 
-class Measured(msgspec.Struct, frozen=True, kw_only=True):
+class Measurement(msgspec.Struct, frozen=True, kw_only=True):
     """A measured metric with its floor and goal, and the load that it comes from."""
 
     name: str
@@ -67,7 +67,7 @@ class Suite(msgspec.Struct, frozen=True, kw_only=True):
     machine: dict[str, str]
     sync_floor_before: SyncFloor
     sync_floor_after: SyncFloor
-    measured: list[Measured]
+    measured: list[Measurement]
 
 
 def machine() -> dict[str, str]:
@@ -86,25 +86,25 @@ def machine() -> dict[str, str]:
 def measure(
     directory: Path,
     duration_ms: int,
-    on_result: Callable[[Measured], None],
+    on_result: Callable[[Measurement], None],
     store_report: str | None,
 ) -> Suite:
     """Run all benchmarks, with data in ``directory``. ``on_result`` receives each result.
 
     The metrics of the graph store alone are taken from ``store_report``, and are left out without it.
     """
-    found, before = machine(), sync_floor(directory)
+    actual, before = machine(), sync_floor(directory)
     measured = []
     for result in (
         *_writes(directory, duration_ms),
         *_reads(directory, duration_ms),
         *(_store(store_report) if store_report is not None else ()),
-        *_embedded(),
+        *_measure_embedded(),
     ):
         on_result(result)
         measured.append(result)
     return Suite(
-        machine=found,
+        machine=actual,
         sync_floor_before=before,
         sync_floor_after=sync_floor(directory),
         measured=measured,
@@ -117,11 +117,11 @@ def _evaluate(
     baselines_us: dict[str, float],
     report: Report | None = None,
     cpu_us: dict[str, float] | None = None,
-) -> Measured:
+) -> Measurement:
     metric: Metric = METRICS[name]
     ratio = metric.ratio(value, baselines_us)
     reached = ratio <= metric.floor and (report is None or not report.errors)
-    return Measured(
+    return Measurement(
         name=name,
         value=value,
         baselines_us=baselines_us,
@@ -156,7 +156,7 @@ def _load(cluster: Cluster, load: Load) -> tuple[Report, dict[str, float]]:
     return report, cpu_us
 
 
-def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
+def _writes(directory: Path, duration_ms: int) -> Iterator[Measurement]:
     parameters: dict[str, Generator] = {
         "id": Sequence(0),
         "name": TextBytes(PAYLOAD_BYTES),
@@ -186,7 +186,7 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measured]:
             yield _evaluate(name, report.per_s, baselines_us, report, cpu_us)
 
 
-def _reads(directory: Path, duration_ms: int) -> Iterator[Measured]:
+def _reads(directory: Path, duration_ms: int) -> Iterator[Measurement]:
     baselines_us = {"echo": echo_us()}
     with Cluster(1, directory=directory / "reads") as cluster:
         leader = cluster.leader()
@@ -224,7 +224,7 @@ def _must_succeed(load: Load) -> None:
         raise RuntimeError(f"{load.statement}: {report.errors}")
 
 
-def _store(text: str) -> Iterator[Measured]:
+def _store(text: str) -> Iterator[Measurement]:
     """Read the metrics of the graph store from the output of ``crates/graph/examples/load.rs``."""
     relationship = re.search(r"relationships: .* ([\d.]+) bytes each", text)
     count = re.search(r"3-hop count: ([\d.]+) us", text)
@@ -236,7 +236,7 @@ def _store(text: str) -> Iterator[Measured]:
     yield _evaluate("relationship_bytes", float(relationship[1]), {})
 
 
-def _embedded() -> Iterator[Measured]:
+def _measure_embedded() -> Iterator[Measurement]:
     with samyama.open() as db:
         db.execute(INDEX).consume()
         db.execute(NODES, name="x" * PAYLOAD_BYTES).consume()

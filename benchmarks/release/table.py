@@ -56,15 +56,15 @@ def print_suite(console: Console, suite: Suite) -> None:
             f"{sum(result.cpu_us.values()):.1f}" if result.cpu_us else "",
         )
     console.print(table)
-    for name, meaning in BASELINES.items():
+    for name, description in BASELINES.items():
         times = [
             result.baselines_us[name] for result in suite.measured if name in result.baselines_us
         ]
         if times:
-            shown = ", then ".join(map(_number, dict.fromkeys(times)))
-            console.print(f"{name}: {meaning}: {shown} us", highlight=False)
-    for when, floor in (("before", suite.sync_floor_before), ("after", suite.sync_floor_after)):
-        console.print(f"This disk makes 4 KiB durable, {when}: {_floor(floor)}", highlight=False)
+            output = ", then ".join(map(_number, dict.fromkeys(times)))
+            console.print(f"{name}: {description}: {output} us", highlight=False)
+    for phase, floor in (("before", suite.sync_floor_before), ("after", suite.sync_floor_after)):
+        console.print(f"This disk makes 4 KiB durable, {phase}: {_floor(floor)}", highlight=False)
 
 
 def _part(name: str, count: float) -> str:

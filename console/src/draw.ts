@@ -17,7 +17,7 @@ export function drawGraph(element: HTMLElement, data: GraphData): () => void {
   element.append(box);
   const nothing = () => undefined;
   const drawing = new Drawing(box, data, { captions: {}, size: "equal" }, paletteFor(isDark), {
-    onChoose: (item) => (box.title = item ? describe(item.properties) : ""),
+    onSelect: (item) => (box.title = item ? describe(item.properties) : ""),
     onExpand: nothing,
     onSettled: nothing,
   });

@@ -9,7 +9,7 @@ import { asProblem } from "./server/errors.ts";
 import { type NodeSettings, readSettings } from "./server/settings.ts";
 import { SignIn } from "./sign_in.tsx";
 import { TopBar } from "./top_bar.tsx";
-import { type Page, place } from "./ui/route.ts";
+import { type Page, route } from "./ui/route.ts";
 
 const LOADERS: Record<Page, () => Promise<{ default: ComponentType }>> = {
   query: () => import("./query/page.tsx"),
@@ -38,7 +38,7 @@ function App() {
   }
   if (!settings.value) return null;
   if (!connection.value) return settings.value.login ? <SignIn settings={settings.value} /> : null;
-  const Page = PAGES[place.value.page];
+  const Page = PAGES[route.value.page];
   return (
     <>
       <TopBar />
@@ -52,7 +52,7 @@ function App() {
 async function start(): Promise<void> {
   problem.value = "";
   // Preload the page during the settings request and the login.
-  void LOADERS[place.value.page]();
+  void LOADERS[route.value.page]();
   try {
     const read = await readSettings();
     if (!read.login) await signIn(read);

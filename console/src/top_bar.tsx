@@ -1,7 +1,7 @@
 /** The top bar: navigation, the selected database and its leader. */
 import { connection, database, signOut } from "./server/connection.ts";
 import { databases, leadership, readDatabases } from "./server/databases.ts";
-import { type Page, place } from "./ui/route.ts";
+import { type Page, route } from "./ui/route.ts";
 import { type Theme, theme } from "./ui/theme.ts";
 
 const PAGES: [Page, string][] = [
@@ -26,7 +26,7 @@ export function TopBar() {
       </span>
       <nav aria-label="Pages">
         {PAGES.map(([page, title]) => (
-          <a key={page} href={`#${page}`} aria-current={place.value.page === page ? "page" : undefined}>
+          <a key={page} href={`#${page}`} aria-current={route.value.page === page ? "page" : undefined}>
             {title}
           </a>
         ))}

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { examine, flushTime } from "../src/cluster/health.ts";
+import { diagnose, flushTime } from "../src/cluster/health.ts";
 import { electionsOf, leadersOf } from "../src/cluster/leaders.ts";
 import type { ElectionRow, Member, NodeRow } from "../src/cluster/rows.ts";
 import type { DatabaseOnNode } from "../src/server/databases.ts";
@@ -56,14 +56,14 @@ function database(change: Partial<DatabaseOnNode> = {}): DatabaseOnNode {
 }
 
 const levels = (members: Member[], databases = [database()]) =>
-  examine({ members, databases }, NOW).map((finding) => finding.level);
+  diagnose({ members, databases }, NOW).map((finding) => finding.level);
 
 test("a cluster in which all nodes are up is healthy", () => {
   assert.deepEqual(levels([member(1), member(2), member(3)]), []);
 });
 
 test("one unreachable node of three is a warning, two are bad", () => {
-  const unreachable = { connectionError: "no answer" };
+  const unreachable = { connectionError: "no response" };
   assert.deepEqual(levels([member(1), member(2), member(3, unreachable)]), ["warning"]);
   assert.deepEqual(levels([member(1), member(2, unreachable), member(3, unreachable)]), ["bad"]);
 });
@@ -79,9 +79,9 @@ test("memory and disk raise warnings before they are full", () => {
 });
 
 test("an archive is behind only if no member has a newer report", () => {
-  const heard = (lagMillis: bigint) => ({ archive: [{ database: "neo4j", archivedTxId: 7n, lagMillis }] });
-  assert.deepEqual(levels([member(1, heard(90_000n)), member(2)]), ["warning"]);
-  assert.deepEqual(levels([member(1, heard(90_000n)), member(2, heard(0n))]), []);
+  const archiveLag = (lagMillis: bigint) => ({ archive: [{ database: "neo4j", archivedTxId: 7n, lagMillis }] });
+  assert.deepEqual(levels([member(1, archiveLag(90_000n)), member(2)]), ["warning"]);
+  assert.deepEqual(levels([member(1, archiveLag(90_000n)), member(2, archiveLag(0n))]), []);
 });
 
 const election = (term: number, leader: number | null, reason: string | null): ElectionRow => ({
@@ -92,7 +92,7 @@ const election = (term: number, leader: number | null, reason: string | null): E
   reason,
 });
 
-test("the winner of an election says why there was one", () => {
+test("the winner of an election reports its reason", () => {
   const members = [
     member(1, { elections: [election(1, 1, "first election"), election(2, 2, null)] }),
     member(2, { elections: [election(1, 1, null), election(1, null, null), election(2, 2, "leader timed out")] }),

@@ -77,8 +77,8 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
     architecture = _output("dpkg", "--print-architecture")
     with tempfile.TemporaryDirectory() as directory:
         root = Path(directory) / "root"
-        _place_program(root, wheel)
-        _place_service(root)
+        _install_program(root, wheel)
+        _install_service(root)
         rocksdb = _rocksdb_package(root)
         name = "samyama-rocksdb" if rocksdb else "samyama"
         _write(
@@ -104,7 +104,7 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
     return package
 
 
-def _place_program(root: Path, wheel: Path) -> None:
+def _install_program(root: Path, wheel: Path) -> None:
     program = root / PROGRAM
     _output(sys.executable, "-m", "venv", "--symlinks", str(program))
     pip = (str(program / "bin/python3"), "-m", "pip", "--disable-pip-version-check")
@@ -129,13 +129,13 @@ def _rocksdb_package(root: Path) -> str | None:
     return f"librocksdb{linked[1]}" if linked else None
 
 
-def _place_service(root: Path) -> None:
-    for source, place in (
+def _install_service(root: Path) -> None:
+    for source, destination in (
         ("samyama.service", "lib/systemd/system/samyama.service"),
         ("samyama.sysusers", "usr/lib/sysusers.d/samyama.conf"),
         ("samyama.toml", "etc/samyama/samyama.toml"),
     ):
-        _write(root / place, (SYSTEMD / source).read_text("utf-8"))
+        _write(root / destination, (SYSTEMD / source).read_text("utf-8"))
 
 
 def _write(path: Path, text: str, mode: int = 0o644) -> None:
@@ -145,10 +145,10 @@ def _write(path: Path, text: str, mode: int = 0o644) -> None:
 
 
 def _output(*command: str) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        sys.exit(f"{' '.join(command)} failed:\n{done.stdout}{done.stderr}")
-    return done.stdout.strip()
+    result = subprocess.run(command, capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        sys.exit(f"{' '.join(command)} failed:\n{result.stdout}{result.stderr}")
+    return result.stdout.strip()
 
 
 def main() -> None:

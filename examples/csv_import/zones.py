@@ -29,7 +29,7 @@ def main() -> None:
         db.execute_query("CREATE INDEX IF NOT EXISTS FOR (c:Country) ON c.name")
         records = db.execute_query(ZONES, name=arguments.country).records
     if not records:
-        raise SystemExit(f"The data have no time zone for {arguments.country}.")
+        raise SystemExit(f"The data has no time zone for {arguments.country}.")
     for zone, location, others in records:
         shared = ", ".join(others) or "no other country"
         print(f"{zone} ({location.y:.1f}, {location.x:.1f}) is shared with {shared}.")

@@ -1,7 +1,7 @@
 """Settings for tests that need the same leader from start to end.
 
 With the default timeouts, a leader that gets no CPU time for 300 ms is replaced. That is correct, and it happens on
-a machine that runs many tests at once. Tests that examine elections or failover keep the defaults.
+a machine that runs many tests concurrently. Tests that examine elections or failover keep the defaults.
 """
 
 __all__ = ["STEADY"]

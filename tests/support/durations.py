@@ -8,7 +8,7 @@ import pytest
 
 __all__ = ["Durations"]
 
-_SHOWN = 12
+_FILES_MAX = 12
 
 
 class Durations:
@@ -19,7 +19,7 @@ class Durations:
         self._elapsed_s[report.nodeid.partition("::")[0]] += report.duration
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        if len(self._elapsed_s) > _SHOWN:
+        if len(self._elapsed_s) > _FILES_MAX:
             terminalreporter.section("slowest files")
-            for file in sorted(self._elapsed_s, key=self._elapsed_s.get, reverse=True)[:_SHOWN]:
+            for file in sorted(self._elapsed_s, key=self._elapsed_s.get, reverse=True)[:_FILES_MAX]:
                 terminalreporter.write_line(f"{self._elapsed_s[file]:7.1f} s  {file}")

@@ -44,7 +44,7 @@ class IdleCheck:
         @wraps(close)
         def check_and_close(cluster: Cluster) -> None:
             try:
-                self._closing(cluster)
+                self._on_close(cluster)
             finally:
                 close(cluster)
 
@@ -53,7 +53,7 @@ class IdleCheck:
         patch.setattr(Cluster, "close", check_and_close)
         config.add_cleanup(patch.undo)
 
-    def _closing(self, cluster: Cluster) -> None:
+    def _on_close(self, cluster: Cluster) -> None:
         if cluster in self._open:
             self._open.remove(cluster)
             # A test that is failing may have left anything behind.

@@ -37,39 +37,37 @@ class Block:
 
 
 def read(path: Path) -> list[str | Block]:
-    """Splits a page into pieces of prose and blocks.
+    """Splits a page into prose and blocks.
 
     Raises: ValueError: a block is not terminated.
     """
     page = path.read_text("utf-8")
-    pieces: list[str | Block] = []
-    at = 0
-    for found in _BLOCK.finditer(page):
-        indentation, language, options, text = found.groups()
+    parts: list[str | Block] = []
+    offset = 0
+    for match in _BLOCK.finditer(page):
+        indentation, language, options, text = match.groups()
         text = re.sub(f"^{indentation}", "", text, flags=re.MULTILINE)
-        line = page.count("\n", 0, found.start(4)) + 1
+        line = page.count("\n", 0, match.start(4)) + 1
         block = Block(language, text, options, indentation, line)
-        pieces += [page[at : found.start()], block]
-        at = found.end()
-    if opening := _OPENING.search(page, at):
+        parts += [page[offset : match.start()], block]
+        offset = match.end()
+    if opening := _OPENING.search(page, offset):
         line = page.count("\n", 0, opening.start()) + 1
         raise ValueError(f"{path}:{line}: unterminated block")
-    return [*pieces, page[at:]]
+    return [*parts, page[offset:]]
 
 
 def blocks(path: Path, language: str) -> list[str]:
     """Returns the contents of all blocks of a page in one language."""
     return [
-        piece.text
-        for piece in read(path)
-        if isinstance(piece, Block) and piece.language == language
+        part.text for part in read(path) if isinstance(part, Block) and part.language == language
     ]
 
 
 def statements(text: str) -> list[str]:
     """Splits the text of a block into Cypher statements. Each ends with a semicolon at the end of a line."""
-    pieces = re.split(r";\s*$", text, flags=re.MULTILINE)
-    return [piece.strip() for piece in pieces if piece.strip()]
+    parts = re.split(r";\s*$", text, flags=re.MULTILINE)
+    return [part.strip() for part in parts if part.strip()]
 
 
 def with_results(path: Path, results: Collection[str], run: Callable[[Block], list[Block]]) -> str:
@@ -77,16 +75,16 @@ def with_results(path: Path, results: Collection[str], run: Callable[[Block], li
 
     `run` returns the block and its new results. `results` lists the languages of result blocks.
     """
-    pieces: list[str] = []
-    for piece in read(path):
-        if isinstance(piece, str):
-            pieces.append(piece)
-        elif piece.language in results and not pieces[-1].strip():
-            pieces.pop()
+    parts: list[str] = []
+    for part in read(path):
+        if isinstance(part, str):
+            parts.append(part)
+        elif part.language in results and not parts[-1].strip():
+            parts.pop()
         else:
-            text = "\n".join(map(str, run(piece)))
-            pieces.append(textwrap.indent(text, piece.indentation))
-    return "".join(pieces)
+            text = "\n".join(map(str, run(part)))
+            parts.append(textwrap.indent(text, part.indentation))
+    return "".join(parts)
 
 
 def compare(path: Path, now: str, update: bool) -> None:
@@ -94,11 +92,11 @@ def compare(path: Path, now: str, update: bool) -> None:
     if update:
         path.write_text(now, "utf-8")
         return
-    written = path.read_text("utf-8")
+    original = path.read_text("utf-8")
     difference = difflib.unified_diff(
-        written.splitlines(), now.splitlines(), "written", "now", lineterm=""
+        original.splitlines(), now.splitlines(), "written", "now", lineterm=""
     )
-    assert now == written, (
-        f"{path.name} has changed; if it is right now, run `make fix` and read the difference\n"
+    assert now == original, (
+        f"{path.name} has changed; if this is intended, run `make fix` and review the diff\n"
         + "\n".join(difference)
     )

@@ -16,8 +16,8 @@ from samyama._cli import main
 
 def command(*words: object) -> tuple[int, str]:
     """Run ``samyama`` in this process, and return its exit code and output."""
-    done = CliRunner().invoke(main, list(map(str, words)), catch_exceptions=False)
-    return done.exit_code, done.output
+    result = CliRunner().invoke(main, list(map(str, words)), catch_exceptions=False)
+    return result.exit_code, result.output
 
 
 def content(session: Session) -> list[str]:

@@ -21,7 +21,7 @@ import (
 // The start time and latency of a request.
 type sample struct {
 	sentAfter time.Duration
-	took      time.Duration
+	latency   time.Duration
 }
 
 type report struct {
@@ -104,21 +104,21 @@ func (l *load) run(endpoints []string) (report, error) {
 
 // Summarises the requests that completed between the end of the warm-up and the end of the load.
 func (l *load) summary(samples []sample) report {
-	var took []time.Duration
-	for _, one := range samples {
-		if end := one.sentAfter + one.took; end >= l.warmup && end < l.warmup+l.duration {
-			took = append(took, one.took)
+	var latencies []time.Duration
+	for _, entry := range samples {
+		if end := entry.sentAfter + entry.latency; end >= l.warmup && end < l.warmup+l.duration {
+			latencies = append(latencies, entry.latency)
 		}
 	}
-	if len(took) == 0 {
+	if len(latencies) == 0 {
 		return report{Errors: l.errors.Load()}
 	}
-	slices.Sort(took)
+	slices.Sort(latencies)
 	return report{
-		Operations: len(took),
-		PerS:       float64(len(took)) / l.duration.Seconds(),
-		P50Us:      took[len(took)/2].Microseconds(),
-		P99Us:      took[len(took)*99/100].Microseconds(),
+		Operations: len(latencies),
+		PerS:       float64(len(latencies)) / l.duration.Seconds(),
+		P50Us:      latencies[len(latencies)/2].Microseconds(),
+		P99Us:      latencies[len(latencies)*99/100].Microseconds(),
 		Errors:     l.errors.Load(),
 	}
 }

@@ -7,7 +7,7 @@ import type { ClusterView } from "./watch.ts";
 export interface Finding {
   /** "bad" if clients notice it now, "warning" if they will or may. */
   level: "bad" | "warning";
-  what: string;
+  message: string;
   remedy: string;
 }
 
@@ -21,33 +21,33 @@ const FLUSH_WARNING_MICROS = 100_000;
 const ELECTIONS_WARNING = 3;
 const HOUR_MS = 3_600_000;
 
-export function examine({ members, databases }: ClusterView, now: number): Finding[] {
+export function diagnose({ members, databases }: ClusterView, now: number): Finding[] {
   const findings = [
-    ...examineMajority(members),
-    ...examineDatabases(databases),
-    ...examineReplicas(databases),
-    ...examineArchive(members),
-    ...members.flatMap(examineMember),
+    ...diagnoseQuorum(members),
+    ...diagnoseDatabases(databases),
+    ...diagnoseReplicas(databases),
+    ...diagnoseArchive(members),
+    ...members.flatMap(diagnoseMember),
   ];
   const changes = electionsOf(members).filter(
     ({ at, leader, reason }) =>
       leader !== undefined && now - at < HOUR_MS && reason !== "first election" && reason !== "leadership transfer",
   );
-  const most = Math.max(
+  const maxElections = Math.max(
     0,
     ...[...Map.groupBy(changes, ({ database }) => database).values()].map((some) => some.length),
   );
-  if (most > ELECTIONS_WARNING) {
+  if (maxElections > ELECTIONS_WARNING) {
     findings.push({
       level: "warning",
-      what: `The leader of a database changed ${most} times in the last hour.`,
+      message: `The leader of a database changed ${maxElections} times in the last hour.`,
       remedy: "See the reasons below. Leader timeouts usually indicate an overloaded machine or network.",
     });
   }
   return findings.toSorted((a, b) => Number(a.level === "warning") - Number(b.level === "warning"));
 }
 
-function examineMajority(members: Member[]): Finding[] {
+function diagnoseQuorum(members: Member[]): Finding[] {
   const voters = members.filter((member) => member.voter);
   const unreachable = voters.filter((member) => member.connectionError !== undefined);
   if (unreachable.length === 0) return [];
@@ -59,7 +59,7 @@ function examineMajority(members: Member[]): Finding[] {
     return [
       {
         level: "bad",
-        what: `${capital(names)} ${verb} unreachable. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
+        message: `${capital(names)} ${verb} unreachable. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
         remedy:
           "Restart these nodes with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
       },
@@ -69,13 +69,13 @@ function examineMajority(members: Member[]): Finding[] {
   return [
     {
       level: "warning",
-      what: `${capital(names)} ${verb} unreachable. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
+      message: `${capital(names)} ${verb} unreachable. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
       remedy: "Restart it. If its disk is lost, replace it with `samyama cluster replace`.",
     },
   ];
 }
 
-function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
+function diagnoseDatabases(databases: DatabaseOnNode[]): Finding[] {
   const online = databases.filter((row) => row.requestedStatus === "online" && row.type !== "composite");
   const names = [...new Set(online.map((row) => row.name))];
   const without = names.filter((name) => !online.some((row) => row.name === name && row.writer));
@@ -84,24 +84,24 @@ function examineDatabases(databases: DatabaseOnNode[]): Finding[] {
   return [
     {
       level: "bad",
-      what: `No leader for ${shown}. Reads and writes wait there.`,
+      message: `No leader for ${shown}. Reads and writes wait there.`,
       remedy:
         "An election takes less than a second. If this persists, a majority of the nodes cannot reach each other: check the network.",
     },
   ];
 }
 
-function examineReplicas(databases: DatabaseOnNode[]): Finding[] {
-  const having = (status: string) =>
+function diagnoseReplicas(databases: DatabaseOnNode[]): Finding[] {
+  const withStatus = (status: string) =>
     databases.filter((row) => row.type !== "composite" && row.currentStatus === status);
-  const quarantined = having("quarantined").map((row): Finding => ({
+  const quarantined = withStatus("quarantined").map((row): Finding => ({
     level: "bad",
-    what: `The replica of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
+    message: `The replica of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
     remedy: "Its files are kept. To rebuild it: docs/operations/replicas.md.",
   }));
-  const starting = having("starting").map((row): Finding => ({
+  const starting = withStatus("starting").map((row): Finding => ({
     level: "warning",
-    what: `Node ${row.serverID} does not serve ${row.name} yet: ${row.statusMessage}.`,
+    message: `Node ${row.serverID} does not serve ${row.name} yet: ${row.statusMessage}.`,
     remedy:
       "It recovers automatically. Do not stop another node meanwhile: `samyama cluster can-stop` reports when it is safe.",
   }));
@@ -118,26 +118,26 @@ export function archiveLags(members: Member[]): Map<string, number> {
   return lags;
 }
 
-function examineArchive(members: Member[]): Finding[] {
+function diagnoseArchive(members: Member[]): Finding[] {
   const behind = [...archiveLags(members)].filter(([, lagMs]) => lagMs > ARCHIVE_WARNING_MS);
   return behind.slice(0, 3).map(([name, lagMs]) => ({
     level: "warning",
-    what: `The archive of ${name} is ${Math.round(lagMs / 1000)} s behind.`,
+    message: `The archive of ${name} is ${Math.round(lagMs / 1000)} s behind.`,
     remedy: "Check that `samyama archive` is running and can reach its store: docs/howto/point_in_time_recovery.md.",
   }));
 }
 
-function examineMember(member: Member): Finding[] {
+function diagnoseMember(member: Member): Finding[] {
   const { id, node } = member;
   if (!node) return [];
   const findings: Finding[] = [];
-  const warn = (what: string, remedy: string) => findings.push({ level: "warning", what, remedy });
+  const warn = (message: string, remedy: string) => findings.push({ level: "warning", message, remedy });
   if (node.problem !== null) {
     const remedy =
       node.status === "failed"
         ? "Check its log, fix the cause, and restart it."
         : "It recovers automatically once the cause is gone.";
-    findings.push({ level: "bad", what: `Node ${id}: ${node.problem}`, remedy });
+    findings.push({ level: "bad", message: `Node ${id}: ${node.problem}`, remedy });
   }
   const used = Number(node.memoryUsed) / Number(node.memoryLimit);
   if (used > MEMORY_WARNING) {

@@ -74,7 +74,7 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
         </span>
       </h2>
       <p class="quiet">{member.bolt}</p>
-      {member.silentSince !== undefined && <p>Since {new Date(member.silentSince).toLocaleTimeString()}</p>}
+      {member.unreachableSince !== undefined && <p>Since {new Date(member.unreachableSince).toLocaleTimeString()}</p>}
       {member.rejection !== undefined && <p>{member.rejection}</p>}
       {node && (
         <dl>

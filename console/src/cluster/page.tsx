@@ -3,13 +3,13 @@ import { useEffect } from "preact/hooks";
 import { Backups } from "./backups.tsx";
 import "./cluster.css";
 import { Databases, Elections } from "./databases.tsx";
-import { examine } from "./health.ts";
+import { diagnose } from "./health.ts";
 import { MemberCard } from "./member_card.tsx";
 import { SlowStatements, Transactions } from "./statements.tsx";
 import { cluster, type ClusterView, watchCluster } from "./watch.ts";
 
 function Verdict({ view }: { view: ClusterView }) {
-  const findings = examine(view, Date.now());
+  const findings = diagnose(view, Date.now());
   const isBad = findings.some((finding) => finding.level === "bad");
   const title = isBad ? "Action required" : findings.length > 0 ? "Needs attention" : "Healthy";
   const level = isBad ? "bad" : findings.length > 0 ? "warning" : "good";
@@ -18,9 +18,9 @@ function Verdict({ view }: { view: ClusterView }) {
       <h1>{title}</h1>
       {findings.length === 0 && <p>{healthySummary(view)}</p>}
       <ul>
-        {findings.map(({ what, remedy, level: own }) => (
-          <li key={what}>
-            <p class={own}>{what}</p>
+        {findings.map(({ message, remedy, level: severity }) => (
+          <li key={message}>
+            <p class={severity}>{message}</p>
             <p>{remedy.split("`").map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
           </li>
         ))}

@@ -85,7 +85,7 @@ export interface Member {
   /** The error that the member returned, such as a missing privilege. */
   rejection?: string;
   /** When it became unreachable, by the browser's clock. */
-  silentSince?: number;
+  unreachableSince?: number;
   node?: NodeRow;
   replication: ReplicationRow[];
   archive: ArchiveRow[];

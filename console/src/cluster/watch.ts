@@ -30,14 +30,14 @@ export interface ClusterView {
 
 export const cluster = signal<ClusterView | undefined>(undefined);
 
-type Known = Pick<Member, "id" | "bolt" | "voter">;
+type KnownMember = Pick<Member, "id" | "bolt" | "voter">;
 
 const drivers = new Map<string, Driver>();
-let known: Known[] = [];
+let known: KnownMember[] = [];
 /** The latest status of each member. */
 const members = new Map<number, Member>();
 /** Members with a request in flight. A slow member does not delay the others. */
-const asked = new Set<number>();
+const inFlight = new Set<number>();
 
 function driverOf(bolt: string): Driver {
   let driver = drivers.get(bolt);
@@ -70,7 +70,7 @@ function withTimeout<T>(result: Promise<T>): Promise<T> {
   return Promise.race([result, end]);
 }
 
-async function readMember(member: Known): Promise<Member> {
+async function readMember(member: KnownMember): Promise<Member> {
   const nothing = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
   try {
     const [[node], replication, archive, elections, flushes, slow, transactions] = await withTimeout(
@@ -91,14 +91,21 @@ async function readMember(member: Known): Promise<Member> {
     const problem = asProblem(error);
     if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, rejection: problem.message };
     const before = members.get(member.id);
-    return { ...member, ...nothing, connectionError: problem.message, silentSince: before?.silentSince ?? Date.now() };
+    return {
+      ...member,
+      ...nothing,
+      connectionError: problem.message,
+      unreachableSince: before?.unreachableSince ?? Date.now(),
+    };
   }
 }
 
 /** Lists the members and databases, using the first response. */
 async function readList(): Promise<void> {
-  const { node, bolt: own } = connection.value?.settings ?? {};
-  const addresses = [...new Set([own, ...known.map((member) => member.bolt)])].filter((bolt) => bolt !== undefined);
+  const { node, bolt: localAddress } = connection.value?.settings ?? {};
+  const addresses = [...new Set([localAddress, ...known.map((member) => member.bolt)])].filter(
+    (bolt) => bolt !== undefined,
+  );
   const [rows, found] = await Promise.any(
     addresses.map((bolt) =>
       withTimeout(queryNode<[MemberRow[], DatabaseOnNode[]]>(bolt, "CALL samyama.cluster()", "SHOW DATABASES YIELD *")),
@@ -107,20 +114,24 @@ async function readList(): Promise<void> {
   // Keeps the top bar consistent with the page.
   databases.value = found;
   // The browser may reach this node at an unadvertised address, for example through a tunnel.
-  known = rows.map(({ id, bolt, voter }) => ({ id: Number(id), bolt: Number(id) === node && own ? own : bolt, voter }));
+  known = rows.map(({ id, bolt, voter }) => ({
+    id: Number(id),
+    bolt: Number(id) === node && localAddress ? localAddress : bolt,
+    voter,
+  }));
 }
 
-async function refresh(member: Known): Promise<void> {
-  if (asked.has(member.id)) return;
-  asked.add(member.id);
+async function refresh(member: KnownMember): Promise<void> {
+  if (inFlight.has(member.id)) return;
+  inFlight.add(member.id);
   members.set(member.id, await readMember(member));
-  asked.delete(member.id);
+  inFlight.delete(member.id);
   const all = known.map(({ id }) => members.get(id));
   // The diagnosis needs the status of every member.
   if (all.every((one) => one !== undefined)) cluster.value = { members: all, databases: databases.value };
 }
 
-async function look(): Promise<void> {
+async function poll(): Promise<void> {
   // If no node responds, polling the known members reports it.
   await readList().catch(() => undefined);
   for (const member of known) void refresh(member);
@@ -129,14 +140,14 @@ async function look(): Promise<void> {
 /** Starts polling, and returns a function that stops it. */
 export function watchCluster(): () => void {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  let isOver = false;
-  const again = async () => {
-    if (!document.hidden) await look();
-    if (!isOver) timer = setTimeout(() => void again(), POLL_INTERVAL_MS);
+  let isStopped = false;
+  const tick = async () => {
+    if (!document.hidden) await poll();
+    if (!isStopped) timer = setTimeout(() => void tick(), POLL_INTERVAL_MS);
   };
-  void again();
+  void tick();
   return () => {
-    isOver = true;
+    isStopped = true;
     clearTimeout(timer);
     for (const driver of drivers.values()) void driver.close().catch(() => undefined);
     drivers.clear();
@@ -150,5 +161,5 @@ export async function endTransaction(bolt: string, id: string): Promise<void> {
   } finally {
     await session.close();
   }
-  await look();
+  await poll();
 }

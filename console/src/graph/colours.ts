@@ -13,15 +13,15 @@ const PALETTE = [
 ];
 const WITHOUT_LABEL = "#8a939e";
 
-const given = new Map<string, string>();
+const assigned = new Map<string, string>();
 
 /** The colour of a label stays the same as long as the page is open. */
 export function colourOf(label: string | undefined): string {
   if (label === undefined) return WITHOUT_LABEL;
-  let colour = given.get(label);
+  let colour = assigned.get(label);
   if (!colour) {
-    colour = PALETTE[given.size % PALETTE.length] as string;
-    given.set(label, colour);
+    colour = PALETTE[assigned.size % PALETTE.length] as string;
+    assigned.set(label, colour);
   }
   return colour;
 }
@@ -32,11 +32,11 @@ export interface Palette {
   text: string;
   quiet: string;
   line: string;
-  chosen: string;
+  selected: string;
 }
 
 export function paletteFor(isDark: boolean): Palette {
   return isDark
-    ? { background: "#15181c", text: "#e4e7eb", quiet: "#9aa5b1", line: "#667180", chosen: "#f2c14e" }
-    : { background: "#ffffff", text: "#20262d", quiet: "#5b6672", line: "#a3adb8", chosen: "#1d1f22" };
+    ? { background: "#15181c", text: "#e4e7eb", quiet: "#9aa5b1", line: "#667180", selected: "#f2c14e" }
+    : { background: "#ffffff", text: "#20262d", quiet: "#5b6672", line: "#a3adb8", selected: "#1d1f22" };
 }

@@ -13,7 +13,7 @@ import { type Camera, paint } from "./paint.ts";
 import { type GraphStyle, Scene, type SceneLine, type SceneNode } from "./scene.ts";
 
 export interface DrawingEvents {
-  onChoose(item: GraphNode | GraphRelationship | undefined): void;
+  onSelect(item: GraphNode | GraphRelationship | undefined): void;
   onExpand(node: GraphNode): void;
   /** Called once the layout has settled, with the time since they were added. */
   onSettled(elapsedMs: number): void;
@@ -33,25 +33,25 @@ export class Drawing {
   readonly scene = new Scene();
   readonly #element: HTMLElement;
   readonly #canvas = document.createElement("canvas");
-  /** The whole picture without a dragged node, painted with `#imageCamera`. */
+  /** The whole image without a dragged node, painted with `#imageCamera`. */
   readonly #image = document.createElement("canvas");
   #imageCamera: Camera | undefined;
   readonly #layout = new Layout();
   readonly #events: DrawingEvents;
   readonly #observer = new ResizeObserver(() => this.#resize());
-  #look: GraphStyle;
+  #style: GraphStyle;
   #palette: Palette;
   #camera: Camera = { x: 0, y: 0, scale: 1 };
   /** Whether the user has panned, after which the camera stops following the layout. */
   #hasPanned = false;
-  #chosen: string | undefined;
+  #selected: string | undefined;
   #dragged: SceneNode | undefined;
   #frame = 0;
   #repaintTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(element: HTMLElement, data: GraphData, look: GraphStyle, palette: Palette, events: DrawingEvents) {
+  constructor(element: HTMLElement, data: GraphData, style: GraphStyle, palette: Palette, events: DrawingEvents) {
     this.#element = element;
-    this.#look = look;
+    this.#style = style;
     this.#palette = palette;
     this.#events = events;
     this.#canvas.style.cssText = "display:block;width:100%;height:100%;touch-action:none;cursor:grab";
@@ -81,11 +81,11 @@ export class Drawing {
   add(data: GraphData): void {
     const isNew = this.scene.lines.size === 0;
     if (!this.scene.add(data)) return;
-    this.scene.restyle(this.#look);
+    this.scene.restyle(this.#style);
     this.#arrange(isNew ? 1 : 0.4);
   }
 
-  #arrange(heat: number): void {
+  #arrange(alpha: number): void {
     const started = performance.now();
     const nodes = [...this.scene.nodes.values()];
     const indexes = new Map(nodes.map((node, at) => [node, at]));
@@ -95,33 +95,33 @@ export class Drawing {
       indexes.get(from) as number,
       indexes.get(to) as number,
     ]);
-    this.#layout.start({ positions, fixed, links, heat }, (update) => {
-      this.#place(nodes, update);
+    this.#layout.start({ positions, fixed, links, alpha }, (update) => {
+      this.#applyLayout(nodes, update);
       if (update.isDone) this.#events.onSettled(performance.now() - started);
     });
   }
 
-  #place(nodes: SceneNode[], { places }: LayoutUpdate): void {
+  #applyLayout(nodes: SceneNode[], { coordinates }: LayoutUpdate): void {
     nodes.forEach((node, at) => {
       // Dragging a node pins it.
       if (node.isFixed || node === this.#dragged) return;
-      node.x = places[at * 2] as number;
-      node.y = places[at * 2 + 1] as number;
+      node.x = coordinates[at * 2] as number;
+      node.y = coordinates[at * 2 + 1] as number;
     });
-    if (!this.#hasPanned) this.#camera = this.#wholeView();
+    if (!this.#hasPanned) this.#camera = this.#fitView();
     this.#repaint();
   }
 
   /** The camera that shows everything, but nothing larger than its natural size. */
-  #wholeView(): Camera {
+  #fitView(): Camera {
     const { left, right, top, bottom } = this.scene.extent();
     const { clientWidth: width, clientHeight: height } = this.#element;
     const side = Math.min(MARGIN.side, width / 8);
-    const fitting = Math.min(
+    const fitScale = Math.min(
       (width - 2 * side) / (right - left),
       (height - MARGIN.top - MARGIN.bottom) / (bottom - top),
     );
-    const scale = Math.min(1, Math.max(fitting, SCALE.min));
+    const scale = Math.min(1, Math.max(fitScale, SCALE.min));
     return { x: (left + right) / 2, y: (top + bottom + (MARGIN.bottom - MARGIN.top) / scale) / 2, scale };
   }
 
@@ -161,7 +161,7 @@ export class Drawing {
       { nodes: new Set([...ends, node]), captioned: [node], lines: node.lines, isDetailed: this.#isDetailed },
       this.#camera,
       this.#palette,
-      this.#chosen,
+      this.#selected,
     );
   }
 
@@ -174,7 +174,7 @@ export class Drawing {
     const dragged = this.#dragged;
     const nodes = [...this.scene.nodes.values()].filter((node) => node !== dragged);
     const lines = [...this.scene.lines.values()].filter(({ from, to }) => from !== dragged && to !== dragged);
-    paint(context, { nodes, lines, isDetailed: this.#isDetailed }, this.#camera, this.#palette, this.#chosen);
+    paint(context, { nodes, lines, isDetailed: this.#isDetailed }, this.#camera, this.#palette, this.#selected);
     this.#imageCamera = { ...this.#camera };
   }
 
@@ -193,7 +193,7 @@ export class Drawing {
   #resize(): void {
     this.#canvas.width = Math.round(this.#element.clientWidth * devicePixelRatio);
     this.#canvas.height = Math.round(this.#element.clientHeight * devicePixelRatio);
-    if (!this.#hasPanned) this.#camera = this.#wholeView();
+    if (!this.#hasPanned) this.#camera = this.#fitView();
     this.#imageCamera = undefined;
     this.#paint();
   }
@@ -229,7 +229,7 @@ export class Drawing {
 
   fit(): void {
     this.#hasPanned = false;
-    this.#camera = this.#wholeView();
+    this.#camera = this.#fitView();
     this.#repaint();
   }
 
@@ -261,7 +261,7 @@ export class Drawing {
   }
 
   /** Where a node is on the screen, in pixels from the corner of the element. */
-  placeOf(id: string): Point {
+  positionOf(id: string): Point {
     const { x: middleX, y: middleY, scale } = this.#camera;
     const { x, y } = this.scene.nodes.get(id) ?? { x: NaN, y: NaN };
     return {
@@ -288,9 +288,9 @@ export class Drawing {
   }
 
   choose(id: string | undefined): void {
-    this.#chosen = id;
-    const chosen = id === undefined ? undefined : (this.scene.nodes.get(id) ?? this.scene.lines.get(id));
-    this.#events.onChoose(chosen?.item);
+    this.#selected = id;
+    const selected = id === undefined ? undefined : (this.scene.nodes.get(id) ?? this.scene.lines.get(id));
+    this.#events.onSelect(selected?.item);
     this.#repaint();
   }
 
@@ -304,10 +304,10 @@ export class Drawing {
     this.choose(undefined);
   }
 
-  restyle(look: GraphStyle, palette: Palette): void {
-    this.#look = look;
+  restyle(style: GraphStyle, palette: Palette): void {
+    this.#style = style;
     this.#palette = palette;
-    this.scene.restyle(look);
+    this.scene.restyle(style);
     this.#repaint();
   }
 

@@ -43,8 +43,8 @@ export function asSvg(drawing: Drawing, palette: Palette): string {
 function lineAsSvg(line: SceneLine, palette: Palette, isDetailed: boolean): string {
   const stroke = `fill="none" stroke="${palette.line}"`;
   if (!isDetailed) return `<path d="M${at(line.from)}L${at(line.to)}" ${stroke} stroke-opacity="0.5"/>`;
-  const type = (place: Point, degrees: number) =>
-    `<text transform="translate(${at(place)}) rotate(${degrees.toFixed(1)})" dy="-3" font-size="10" fill="${palette.quiet}">${escape(line.item.type)}</text>`;
+  const type = (position: Point, degrees: number) =>
+    `<text transform="translate(${at(position)}) rotate(${degrees.toFixed(1)})" dy="-3" font-size="10" fill="${palette.quiet}">${escape(line.item.type)}</text>`;
   if (line.from === line.to) {
     const { x, y, radius, top } = loopOf(line);
     return `<circle cx="${x.toFixed(1)}" cy="${y.toFixed(1)}" r="${radius.toFixed(1)}" ${stroke}/>${type({ x, y: top }, 0)}`;
@@ -57,7 +57,7 @@ function lineAsSvg(line: SceneLine, palette: Palette, isDetailed: boolean): stri
 
 const PIXELS_MAX = 8000;
 
-/** Two pixels for each unit, unless the picture would be too large for browsers. */
+/** Two pixels for each unit, unless the image would be too large for browsers. */
 export function asPng(drawing: Drawing, palette: Palette): Promise<Blob> {
   const { left, right, top, bottom } = extentOf(drawing);
   const scale = Math.min(2, PIXELS_MAX / Math.max(right - left, bottom - top));

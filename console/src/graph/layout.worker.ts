@@ -17,14 +17,14 @@ const FEW_NODES = 8;
 /** With more edges, nodes cannot avoid them. */
 const SPARSE_LINKS_MAX = 100;
 /** Edges repel nodes only below this alpha. Until then, nodes must cross edges freely to untangle. */
-const UNTANGLED_HEAT = 0.1;
+const UNTANGLED_ALPHA = 0.1;
 
 /** Interval between position updates. Larger graphs take longer to draw. */
 function reportEveryMs(nodes: number): number {
   return Math.max(40, nodes / 10);
 }
 
-function places(nodes: SimulationNodeDatum[]): Float32Array {
+function coordinates(nodes: SimulationNodeDatum[]): Float32Array {
   const result = new Float32Array(nodes.length * 2);
   nodes.forEach((node, at) => {
     result[at * 2] = node.x ?? 0;
@@ -34,7 +34,7 @@ function places(nodes: SimulationNodeDatum[]): Float32Array {
 }
 
 onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
-  const { positions, fixed, links, heat } = data;
+  const { positions, fixed, links, alpha } = data;
   const nodes: SimulationNodeDatum[] = fixed.map((isFixed, at) => {
     const [x, y] = [positions[at * 2], positions[at * 2 + 1]] as [number, number];
     return isFixed ? { x, y, fx: x, fy: y } : { x, y };
@@ -43,7 +43,7 @@ onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
   const edges: SimulationLinkDatum<SimulationNodeDatum>[] = links.map(([source, target]) => ({ source, target }));
   const simulation = forceSimulation(nodes)
     .stop()
-    .alpha(heat)
+    .alpha(alpha)
     // A large graph gets fewer iterations, so that it settles within seconds.
     .alphaDecay(isLarge ? 0.1 : 0.0228)
     .force("link", forceLink(edges).distance(isLarge ? 60 : nodes.length <= FEW_NODES ? 210 : 150))
@@ -59,7 +59,7 @@ onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
   if (!isLarge) simulation.force("collide", forceCollide(NODE_RADIUS * 2));
   if (!isLarge && links.length <= SPARSE_LINKS_MAX) {
     const offLines = forceOffLines(nodes, links, NODE_RADIUS * 1.6);
-    simulation.force("off lines", (alpha) => alpha < UNTANGLED_HEAT && offLines());
+    simulation.force("off lines", (alpha) => alpha < UNTANGLED_ALPHA && offLines());
   }
 
   const pause = reportEveryMs(nodes.length);
@@ -68,8 +68,8 @@ onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
     simulation.tick();
     if (performance.now() - reported > pause) {
       reported = performance.now();
-      postMessage({ places: places(nodes), isDone: false });
+      postMessage({ coordinates: coordinates(nodes), isDone: false });
     }
   }
-  postMessage({ places: places(nodes), isDone: true });
+  postMessage({ coordinates: coordinates(nodes), isDone: true });
 };

@@ -10,11 +10,11 @@ export interface LayoutRequest {
   fixed: boolean[];
   /** Pairs of indexes of nodes. */
   links: [number, number][];
-  /** 1 for a new picture; less if only a few nodes were added. */
-  heat: number;
+  /** 1 for a new layout; less if only a few nodes were added. */
+  alpha: number;
 }
 
 export interface LayoutUpdate {
-  places: Float32Array;
+  coordinates: Float32Array;
   isDone: boolean;
 }

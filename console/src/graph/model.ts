@@ -25,7 +25,7 @@ const PERSON_KEYS = [/^(?:first|given|fore)name$/, /^(?:last|family|sur)name$/];
 const TITLE_KEYS = [/^title$/, /^label$/, /^caption$/, /name$/, /title$/, /^subject$/, /^email$/];
 const IDENTIFIER_KEYS = [/^code$/, /^key$/, /^id$/];
 
-/** The text under a node: the chosen property, or else the one that most likely names it. */
+/** The text under a node: the selected property, or else the one that most likely names it. */
 export function captionOf(node: GraphNode, key: string | undefined): string {
   const value = key === undefined ? automaticCaption(node.properties) : node.properties[key];
   const text = String(value ?? node.labels[0] ?? "");

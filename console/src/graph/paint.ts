@@ -32,23 +32,23 @@ export function paint(
   part: Part,
   camera: Camera,
   palette: Palette,
-  chosen: string | undefined,
+  selected: string | undefined,
 ): void {
   const { width, height } = context.canvas;
   const pixels = context.getTransform().a || 1;
   const [halfWidth, halfHeight] = [width / pixels / 2, height / pixels / 2];
-  const isSeen = ({ x, y, radius }: SceneNode) =>
+  const isVisible = ({ x, y, radius }: SceneNode) =>
     Math.abs(x - camera.x) - radius < halfWidth / camera.scale &&
     Math.abs(y - camera.y) - radius < halfHeight / camera.scale;
-  const nodes = [...part.nodes].filter(isSeen);
+  const nodes = [...part.nodes].filter(isVisible);
   const lines = [...part.lines];
   context.save();
   context.translate(halfWidth, halfHeight);
   context.scale(camera.scale, camera.scale);
   context.translate(-camera.x, -camera.y);
-  if (part.isDetailed) paintDetailed(context, lines, palette, chosen);
+  if (part.isDetailed) paintDetailed(context, lines, palette, selected);
   else paintPlain(context, lines, palette, camera.scale);
-  paintNodes(context, nodes, palette, chosen);
+  paintNodes(context, nodes, palette, selected);
   if (camera.scale >= TEXT_SCALE_MIN) {
     const { x, scale } = camera;
     const placer = new TextPlacer(nodes, scale, (text) => context.measureText(text).width);
@@ -85,12 +85,12 @@ function paintDetailed(
   context: CanvasRenderingContext2D,
   lines: SceneLine[],
   palette: Palette,
-  chosen: string | undefined,
+  selected: string | undefined,
 ): void {
   for (const line of lines) {
-    const isChosen = line.item.id === chosen;
-    context.strokeStyle = context.fillStyle = isChosen ? palette.chosen : palette.line;
-    context.lineWidth = isChosen ? 3 : 1.5;
+    const isSelected = line.item.id === selected;
+    context.strokeStyle = context.fillStyle = isSelected ? palette.selected : palette.line;
+    context.lineWidth = isSelected ? 3 : 1.5;
     context.beginPath();
     if (line.from === line.to) {
       const { x, y, radius } = loopOf(line);
@@ -112,7 +112,7 @@ function paintNodes(
   context: CanvasRenderingContext2D,
   nodes: SceneNode[],
   palette: Palette,
-  chosen: string | undefined,
+  selected: string | undefined,
 ): void {
   for (const [colour, some] of Map.groupBy(nodes, (node) => node.colour)) {
     context.fillStyle = colour;
@@ -123,9 +123,9 @@ function paintNodes(
     }
     context.fill();
   }
-  const node = nodes.find(({ item }) => item.id === chosen);
+  const node = nodes.find(({ item }) => item.id === selected);
   if (!node) return;
-  context.strokeStyle = palette.chosen;
+  context.strokeStyle = palette.selected;
   context.lineWidth = 4;
   context.beginPath();
   context.arc(node.x, node.y, node.radius + 3, 0, 2 * Math.PI);

@@ -6,10 +6,10 @@ import { captionOf, type GraphNode, type GraphRelationship } from "./model.ts";
 import type { GraphStyle } from "./scene.ts";
 import { expand, type GraphState } from "./state.ts";
 
-const FOUND_MAX = 12;
+const MATCHES_MAX = 12;
 
 export function Panel({ state }: { state: GraphState }) {
-  const item = state.chosen.value;
+  const item = state.selected.value;
   return (
     <aside class="panel" aria-label="About the graph">
       {item === undefined ? (
@@ -118,12 +118,12 @@ function labelsOf(nodes: GraphNode[]): { name: string; count: number; keys: stri
 }
 
 function Overview({ state }: { state: GraphState }) {
-  const look = state.look.value;
+  const style = state.style.value;
   const nodes =
     state.version.value >= 0 ? [...(state.drawing.value?.scene.nodes.values() ?? [])].map(({ item }) => item) : [];
   const labels = labelsOf(nodes);
   const numbers = [...new Set(labels.flatMap((label) => label.numbers))].toSorted();
-  const setLook = (change: Partial<GraphStyle>) => (state.look.value = { ...look, ...change });
+  const setStyle = (change: Partial<GraphStyle>) => (state.style.value = { ...style, ...change });
   return (
     <>
       <table class="legend">
@@ -142,9 +142,9 @@ function Overview({ state }: { state: GraphState }) {
               <td>
                 <select
                   aria-label={`Caption of ${name}`}
-                  value={look.captions[name] ?? ""}
+                  value={style.captions[name] ?? ""}
                   onChange={(event) =>
-                    setLook({ captions: withCaption(look.captions, name, event.currentTarget.value) })
+                    setStyle({ captions: withCaption(style.captions, name, event.currentTarget.value) })
                   }
                 >
                   <option value="">automatic</option>
@@ -160,9 +160,9 @@ function Overview({ state }: { state: GraphState }) {
       <label class="row">
         Size
         <select
-          value={typeof look.size === "string" ? look.size : `.${look.size.property}`}
+          value={typeof style.size === "string" ? style.size : `.${style.size.property}`}
           onChange={({ currentTarget: { value } }) =>
-            setLook({ size: value === "equal" || value === "relationships" ? value : { property: value.slice(1) } })
+            setStyle({ size: value === "equal" || value === "relationships" ? value : { property: value.slice(1) } })
           }
         >
           <option value="equal">the same for all</option>
@@ -187,11 +187,11 @@ function withCaption(captions: Record<string, string>, label: string, key: strin
 
 /** Chooses a node by its caption, which also works without a mouse. */
 function FindNode({ state, nodes }: { state: GraphState; nodes: GraphNode[] }) {
-  const wanted = useSignal("");
-  const found = wanted.value
+  const search = useSignal("");
+  const found = search.value
     ? nodes
-        .filter((node) => captionOf(node, undefined).toLowerCase().includes(wanted.value.toLowerCase()))
-        .slice(0, FOUND_MAX)
+        .filter((node) => captionOf(node, undefined).toLowerCase().includes(search.value.toLowerCase()))
+        .slice(0, MATCHES_MAX)
     : [];
   return (
     <div>
@@ -199,8 +199,8 @@ function FindNode({ state, nodes }: { state: GraphState; nodes: GraphNode[] }) {
         type="search"
         aria-label="Find a node"
         placeholder="Find a node"
-        value={wanted.value}
-        onInput={(event) => (wanted.value = event.currentTarget.value)}
+        value={search.value}
+        onInput={(event) => (search.value = event.currentTarget.value)}
       />
       {found.map((node) => (
         <button key={node.id} class="line" onClick={() => state.drawing.value?.choose(node.id)}>

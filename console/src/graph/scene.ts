@@ -124,24 +124,24 @@ export class Scene {
   }
 
   /** Recomputes node sizes and captions. */
-  restyle(look: GraphStyle): void {
+  restyle(style: GraphStyle): void {
     const nodes = [...this.nodes.values()];
-    const weights = nodes.map((node) => weightOf(node, look.size));
+    const weights = nodes.map((node) => weightOf(node, style.size));
     const heaviest = weights.reduce((a, b) => Math.max(a, b), 1);
     nodes.forEach((node, at) => {
-      node.caption = captionOf(node.item, look.captions[node.item.labels[0] ?? ""]);
+      node.caption = captionOf(node.item, style.captions[node.item.labels[0] ?? ""]);
       const share = (weights[at] as number) / heaviest;
-      node.radius = look.size === "equal" ? NODE_RADIUS : NODE_RADIUS * (0.6 + Math.sqrt(share));
+      node.radius = style.size === "equal" ? NODE_RADIUS : NODE_RADIUS * (0.6 + Math.sqrt(share));
     });
   }
 }
 
-function placeBesideNeighbour(node: SceneNode, turn: number): void {
+function placeBesideNeighbour(node: SceneNode, index: number): void {
   const near = node.lines.map((line) => (line.from === node ? line.to : line.from)).find(({ x }) => !Number.isNaN(x));
   // The golden angle keeps nodes from overlapping.
-  const distance = near ? 60 : 12 * Math.sqrt(turn);
-  node.x = (near?.x ?? 0) + distance * Math.cos(turn * 2.39996);
-  node.y = (near?.y ?? 0) + distance * Math.sin(turn * 2.39996);
+  const distance = near ? 60 : 12 * Math.sqrt(index);
+  node.x = (near?.x ?? 0) + distance * Math.cos(index * 2.39996);
+  node.y = (near?.y ?? 0) + distance * Math.sin(index * 2.39996);
 }
 
 function weightOf({ item, lines }: SceneNode, size: GraphStyle["size"]): number {

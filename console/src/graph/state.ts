@@ -12,9 +12,9 @@ const COMPLETED_MAX = 1000;
 
 export interface GraphState {
   drawing: Signal<Drawing | undefined>;
-  look: Signal<GraphStyle>;
-  chosen: Signal<GraphNode | GraphRelationship | undefined>;
-  /** Increases when nodes or relationships come or go. */
+  style: Signal<GraphStyle>;
+  selected: Signal<GraphNode | GraphRelationship | undefined>;
+  /** Increases when nodes or relationships are added or removed. */
   version: Signal<number>;
   message: Signal<string>;
 }

@@ -18,7 +18,7 @@ const CAPTIONS_MAX = 400;
 const CAPTION_CLEARANCE = 0.6;
 const CELL_PIXELS = 3;
 /** Candidate positions of a type along its line, best first. */
-const SHARES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
+const FRACTIONS = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
 
 /** Keeps a grid of the cells that are in use. All lengths are in units of the scene. */
 export class TextPlacer {
@@ -52,29 +52,29 @@ export class TextPlacer {
   }
 
   /** Claims the first free position, if any. */
-  #take(text: string, places: Iterable<Point>, angle: number, width: number, height: number): PlacedText[] {
-    for (const place of places) {
-      const cells = this.#cells(place, angle, width + 2 * this.#cell, height);
+  #take(text: string, positions: Iterable<Point>, angle: number, width: number, height: number): PlacedText[] {
+    for (const position of positions) {
+      const cells = this.#cells(position, angle, width + 2 * this.#cell, height);
       if (cells.some((cell) => this.#used.has(cell))) continue;
       for (const cell of cells) this.#used.add(cell);
-      return [{ ...place, text, angle }];
+      return [{ ...position, text, angle }];
     }
     return [];
   }
 
   /** Whether a caption here could be mistaken for another node's. */
-  #isAmbiguous(own: SceneNode, place: Point, width: number, height: number): boolean {
+  #isAmbiguous(owner: SceneNode, position: Point, width: number, height: number): boolean {
     return this.#nodes.some((node) => {
-      const across = Math.max(0, Math.abs(node.x - place.x) - width / 2);
-      const down = Math.max(0, Math.abs(node.y - place.y) - height / 2);
-      return node !== own && across ** 2 + down ** 2 < (node.radius + CAPTION_CLEARANCE * height) ** 2;
+      const across = Math.max(0, Math.abs(node.x - position.x) - width / 2);
+      const down = Math.max(0, Math.abs(node.y - position.y) - height / 2);
+      return node !== owner && across ** 2 + down ** 2 < (node.radius + CAPTION_CLEARANCE * height) ** 2;
     });
   }
 
   /** Lazy, because most captions take the first position. */
-  *#unambiguous(own: SceneNode, places: Point[], width: number, height: number): Iterable<Point> {
-    for (const place of places) {
-      if (!this.#isAmbiguous(own, place, width, height)) yield place;
+  *#unambiguous(owner: SceneNode, positions: Point[], width: number, height: number): Iterable<Point> {
+    for (const position of positions) {
+      if (!this.#isAmbiguous(owner, position, width, height)) yield position;
     }
   }
 
@@ -86,14 +86,14 @@ export class TextPlacer {
       const { caption, x, y, radius } = node;
       const width = this.#widthOf(caption);
       const half = width / 2 + 2 * this.#cell;
-      const inside = (wanted: number) => Math.min(Math.max(wanted, left + half), right - half);
-      const places = [
+      const inside = (desired: number) => Math.min(Math.max(desired, left + half), right - half);
+      const positions = [
         { x: inside(x), y: y + radius + height * 0.8 },
         { x: inside(x), y: y - radius - height * 0.8 },
         { x: inside(x + radius + half), y },
         { x: inside(x - radius - half), y },
       ];
-      return this.#take(caption, this.#unambiguous(node, places, width, height), 0, width, height);
+      return this.#take(caption, this.#unambiguous(node, positions, width, height), 0, width, height);
     });
   }
 
@@ -107,8 +107,8 @@ export class TextPlacer {
         return this.#take(type, [{ x, y: top }], 0, this.#widthOf(type), height);
       }
       const curve = curveOf(line);
-      const places = SHARES.map((share) => pointOn(curve, share));
-      return this.#take(type, places, readableAngle(line), this.#widthOf(type), height);
+      const positions = FRACTIONS.map((share) => pointOn(curve, share));
+      return this.#take(type, positions, readableAngle(line), this.#widthOf(type), height);
     });
   }
 }

@@ -14,7 +14,7 @@ import { Panel } from "./panel.tsx";
 import type { GraphStyle } from "./scene.ts";
 import { complete, expand, type GraphState } from "./state.ts";
 
-async function savePicture(state: GraphState, kind: "svg" | "png"): Promise<void> {
+async function saveImage(state: GraphState, kind: "svg" | "png"): Promise<void> {
   const drawing = state.drawing.value;
   if (!drawing) return;
   const palette = paletteFor(isDark.value);
@@ -26,14 +26,14 @@ export default function GraphView({ data }: { data: GraphData }) {
   const element = useRef<HTMLDivElement>(null);
   const state: GraphState = {
     drawing: useSignal<Drawing | undefined>(undefined),
-    look: useSignal<GraphStyle>({ captions: {}, size: "equal" }),
-    chosen: useSignal<GraphNode | GraphRelationship | undefined>(undefined),
+    style: useSignal<GraphStyle>({ captions: {}, size: "equal" }),
+    selected: useSignal<GraphNode | GraphRelationship | undefined>(undefined),
     version: useSignal(0),
     message: useSignal(""),
   };
   useEffect(() => {
-    const drawing = new Drawing(element.current as HTMLDivElement, data, state.look.value, paletteFor(isDark.value), {
-      onChoose: (item) => (state.chosen.value = item),
+    const drawing = new Drawing(element.current as HTMLDivElement, data, state.style.value, paletteFor(isDark.value), {
+      onSelect: (item) => (state.selected.value = item),
       onExpand: (node) => void expand(state, node),
       onSettled: (elapsed) => element.current?.setAttribute("data-settled-after", duration(elapsed)),
     });
@@ -42,8 +42,8 @@ export default function GraphView({ data }: { data: GraphData }) {
     return () => drawing.remove();
   }, [data]);
   useEffect(
-    () => state.drawing.value?.restyle(state.look.value, paletteFor(isDark.value)),
-    [state.look.value, isDark.value],
+    () => state.drawing.value?.restyle(state.style.value, paletteFor(isDark.value)),
+    [state.style.value, isDark.value],
   );
   const drawing = state.version.value >= 0 ? state.drawing.value : undefined;
   const size = drawing
@@ -67,8 +67,8 @@ export default function GraphView({ data }: { data: GraphData }) {
             −
           </button>
           <button onClick={() => state.drawing.value?.fit()}>Fit</button>
-          <button onClick={() => void savePicture(state, "png")}>PNG</button>
-          <button onClick={() => void savePicture(state, "svg")}>SVG</button>
+          <button onClick={() => void saveImage(state, "png")}>PNG</button>
+          <button onClick={() => void saveImage(state, "svg")}>SVG</button>
         </div>
         <p class="graph-message quiet" role="status">
           {state.message.value || size}

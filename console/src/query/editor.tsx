@@ -31,7 +31,7 @@ export function setText(next: string): void {
   open.focus();
 }
 
-/** Underlines the place at which a statement failed. */
+/** Underlines the position at which a statement failed. */
 export function underlineError({ statement, from, problem }: StatementResult): void {
   const open = view.value;
   if (!open || problem?.offset === undefined) return;

@@ -12,7 +12,7 @@ export const history = persisted<string[]>("history", []);
 export const saved = persisted<SavedQuery[]>("saved", []);
 
 /** The patterns of `samyama/_cypher/passwords.py`, which tolerate typos, and any mention of a password. */
-const SIGNS = [
+const SECRET_PATTERNS = [
   /\b(?:CREATE|REPLACE|ALTER|ALTER\s+CURRENT)\s+USER\b(?!\s*=|\s+ON\s+DBMS)/i,
   /\bSET\s+(?:\w+\s+)?p[adorsw]{5,8}\b(?!\s*[.:]|\s+ON\s+DBMS)/i,
   /\bSET(?:\s+\w+){1,3}\s*['"‘“]/i,
@@ -22,7 +22,7 @@ const SIGNS = [
 
 /** Whether the text may contain a password, and so must not be stored. */
 export function mayBeSecret(text: string): boolean {
-  return SIGNS.some((sign) => sign.test(text));
+  return SECRET_PATTERNS.some((sign) => sign.test(text));
 }
 
 export function addToHistory(text: string): void {

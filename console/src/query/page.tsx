@@ -3,8 +3,8 @@ import { useEffect } from "preact/hooks";
 import { ResultView } from "../result/result.tsx";
 import { OwnGraph } from "../lessons/own_graph.tsx";
 import { database } from "../server/connection.ts";
-import { place } from "../ui/route.ts";
-import { results, chosen, isRunning, stop } from "./results.ts";
+import { route } from "../ui/route.ts";
+import { results, selected, isRunning, stop } from "./results.ts";
 import { Editor, setText, text } from "./editor.tsx";
 import { mayBeSecret, save } from "./history.ts";
 import { TimeTravelNotice } from "./time_travel.tsx";
@@ -22,7 +22,7 @@ function saveText(): void {
 
 /** Shows the statement of a link, such as `#query=MATCH...`. */
 function useLink(): void {
-  const { query, database: name } = place.value;
+  const { query, database: name } = route.value;
   useEffect(() => {
     if (name) database.value = name;
     if (query) setText(query);
@@ -35,7 +35,7 @@ function Statements() {
   return (
     <div class="statements" role="tablist" aria-label="Statements">
       {results.value.map((result, at) => (
-        <button key={result.key} role="tab" aria-selected={chosen.value === at} onClick={() => (chosen.value = at)}>
+        <button key={result.key} role="tab" aria-selected={selected.value === at} onClick={() => (selected.value = at)}>
           <span class={result.state === "failed" ? "bad" : "quiet"}>{at + 1}</span> <code>{result.statement}</code>
         </button>
       ))}
@@ -45,7 +45,7 @@ function Statements() {
 
 export default function QueryPage() {
   useLink();
-  const result = results.value[chosen.value];
+  const result = results.value[selected.value];
   return (
     <main class="query">
       <h1 class="unseen">Query</h1>

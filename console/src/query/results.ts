@@ -29,7 +29,7 @@ export interface StatementResult {
 }
 
 export const results = signal<StatementResult[]>([]);
-export const chosen = signal(0);
+export const selected = signal(0);
 
 export function isRunning(): boolean {
   return results.value.some((result) => result.state === "running");
@@ -46,25 +46,25 @@ export function readAsOf(asOf: string | undefined): void {
   if (isRunning() || asOf === pointInTime.value) return;
   pointInTime.value = asOf;
   results.value = [];
-  chosen.value = 0;
+  selected.value = 0;
 }
 
 /** Shows why a script was not run. */
 export function showError(text: string, message: string): void {
   results.value = [{ ...begin(text, 0), state: "failed", problem: { code: "", message } }];
-  chosen.value = 0;
+  selected.value = 0;
 }
 
 /** Runs a script, stopping at the first failure. */
 export async function run(text: string): Promise<void> {
   if (isRunning()) return;
   results.value = [];
-  chosen.value = 0;
+  selected.value = 0;
   addToHistory(text);
   for (const { text: statement, from } of splitStatements(text)) {
     const started = begin(statement, from);
     results.value = [...results.value, started];
-    chosen.value = results.value.length - 1;
+    selected.value = results.value.length - 1;
     const ended = await fetchResult(started);
     results.value = results.value.map((result) => (result.key === started.key ? ended : result));
     if (ended.state === "failed") return;

@@ -36,34 +36,34 @@ interface Consensus {
 }
 
 /** The stages of a write, in chronological order. */
-function stagesOf(way: Consensus): { title: string; us: number }[] {
-  const followers = Object.entries(way.on_disk_of_followers_us);
+function stagesOf(timeline: Consensus): { title: string; us: number }[] {
+  const followers = Object.entries(timeline.on_disk_of_followers_us);
   return [
-    { title: "proposed", us: way.proposed_us },
-    { title: "on the leader's disk", us: way.on_disk_here_us },
+    { title: "proposed", us: timeline.proposed_us },
+    { title: "on the leader's disk", us: timeline.on_disk_here_us },
     ...followers.map(([node, us]) => ({ title: `on the disk of node ${node}`, us })),
-    { title: "on the disks of a majority", us: way.on_quorum_us },
-    { title: "applied", us: way.applied_us },
+    { title: "on the disks of a majority", us: timeline.on_quorum_us },
+    { title: "applied", us: timeline.applied_us },
   ]
     .flatMap(({ title, us }) => (us === undefined ? [] : [{ title, us: Number(us) }]))
     .toSorted((a, b) => a.us - b.us);
 }
 
-function moreOf(plan: Operator): Record<string, unknown> {
+function argumentsOf(plan: Operator): Record<string, unknown> {
   return plan.arguments ?? plan.args ?? {};
 }
 
 function* stepsOf(plan: Operator, depth = 0): Generator<Step> {
-  const more = moreOf(plan);
+  const args = argumentsOf(plan);
   yield {
     name: plan.operatorType,
-    details: String(more.Details ?? ""),
+    details: String(args.Details ?? ""),
     depth,
-    expectedRows: Number(more.EstimatedRows ?? 0),
+    expectedRows: Number(args.EstimatedRows ?? 0),
     rows: Number(plan.rows ?? 0),
     hits: Number(plan.dbHits ?? 0),
-    timeMs: Number(more.Time ?? plan.time ?? 0) / 1e6,
-    memoryBytes: Number(more.Memory ?? 0),
+    timeMs: Number(args.Time ?? plan.time ?? 0) / 1e6,
+    memoryBytes: Number(args.Memory ?? 0),
   };
   for (const child of plan.children ?? []) yield* stepsOf(child, depth + 1);
 }
@@ -77,23 +77,23 @@ function Bar({ share, children }: { share: number; children: string }) {
   );
 }
 
-function whole(value: number): string {
+function formatCount(value: number): string {
   return Math.round(value).toLocaleString("en");
 }
 
-function ConsensusLine({ way }: { way: Consensus }) {
+function ConsensusLine({ timeline }: { timeline: Consensus }) {
   return (
     <section class="consensus" aria-label="Write timeline">
       <h3>How the write became durable</h3>
       <ol>
-        {stagesOf(way).map(({ title, us }) => (
+        {stagesOf(timeline).map(({ title, us }) => (
           <li key={title}>
             <b>{duration(us / 1000)}</b> {title}
           </li>
         ))}
       </ol>
       <p class="quiet">
-        Entry {String(way.index)} of the log, term {String(way.term)}
+        Entry {String(timeline.index)} of the log, term {String(timeline.term)}
       </p>
     </section>
   );
@@ -105,7 +105,7 @@ function advice(steps: Step[], hasRun: boolean): string {
   const total = sum(steps, "timeMs");
   const slowest = steps.reduce((a, b) => (b.timeMs > a.timeMs ? b : a));
   const share = total > 0 ? Math.round((slowest.timeMs / total) * 100) : 0;
-  return `${duration(total)} and ${whole(sum(steps, "hits"))} hits in total. ${slowest.name} took ${share} % of the time.`;
+  return `${duration(total)} and ${formatCount(sum(steps, "hits"))} hits in total. ${slowest.name} took ${share} % of the time.`;
 }
 
 function sum(steps: Step[], key: "timeMs" | "hits" | "rows"): number {
@@ -114,12 +114,12 @@ function sum(steps: Step[], key: "timeMs" | "hits" | "rows"): number {
 
 export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) {
   const steps = [...stepsOf(plan)];
-  const most = (key: "timeMs" | "hits" | "rows" | "expectedRows") => Math.max(1e-9, ...steps.map((step) => step[key]));
-  const way = (moreOf(plan) as { Consensus?: Consensus }).Consensus;
+  const maxOf = (key: "timeMs" | "hits" | "rows" | "expectedRows") => Math.max(1e-9, ...steps.map((step) => step[key]));
+  const timeline = (argumentsOf(plan) as { Consensus?: Consensus }).Consensus;
   return (
     <div class="scroll plan" tabIndex={0} role="region" aria-label="Plan">
       <p>{advice(steps, hasRun)}</p>
-      {way && <ConsensusLine way={way} />}
+      {timeline && <ConsensusLine timeline={timeline} />}
       <table>
         <thead>
           <tr>
@@ -136,10 +136,10 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
               <td class="step" style={{ "--depth": String(step.depth) }}>
                 <b>{step.name}</b> <code>{step.details}</code>
               </td>
-              {hasRun && <Bar share={step.timeMs / most("timeMs")}>{duration(step.timeMs)}</Bar>}
-              {hasRun && <Bar share={step.hits / most("hits")}>{whole(step.hits)}</Bar>}
-              {hasRun && <Bar share={step.rows / most("rows")}>{whole(step.rows)}</Bar>}
-              <Bar share={hasRun ? 0 : step.expectedRows / most("expectedRows")}>{whole(step.expectedRows)}</Bar>
+              {hasRun && <Bar share={step.timeMs / maxOf("timeMs")}>{duration(step.timeMs)}</Bar>}
+              {hasRun && <Bar share={step.hits / maxOf("hits")}>{formatCount(step.hits)}</Bar>}
+              {hasRun && <Bar share={step.rows / maxOf("rows")}>{formatCount(step.rows)}</Bar>}
+              <Bar share={hasRun ? 0 : step.expectedRows / maxOf("expectedRows")}>{formatCount(step.expectedRows)}</Bar>
             </tr>
           ))}
         </tbody>

@@ -36,7 +36,7 @@ function Json({ result }: { result: StatementResult }) {
 }
 
 export function ResultView({ result }: { result: StatementResult }) {
-  const chosen = useSignal<View | undefined>(undefined);
+  const selected = useSignal<View | undefined>(undefined);
   const graph = useMemo(() => collectGraph(result.rows), [result]);
   if (result.state === "running")
     return (
@@ -65,10 +65,10 @@ export function ResultView({ result }: { result: StatementResult }) {
   if (plan) views.push("Plan");
   if (graph.nodes.length > 0 || graph.relationships.length > 0) views.push("Graph");
   if (result.columns.length > 0) views.push("Table", "JSON");
-  const wanted = chosen.value ?? (plan ? "Plan" : preferred.value);
-  const view = views.includes(wanted) ? wanted : views[0];
+  const requested = selected.value ?? (plan ? "Plan" : preferred.value);
+  const view = views.includes(requested) ? requested : views[0];
   const choose = (next: View) => {
-    chosen.value = next;
+    selected.value = next;
     if (next !== "Plan") preferred.value = next;
   };
   return (

@@ -37,8 +37,8 @@ export async function findMissingIndexes(schema: Schema): Promise<MissingIndex[]
 /** This browser's history, and the node's slow statements if the user may see them. */
 async function recentStatements(): Promise<string[]> {
   const slow = await fetchRows<{ query: string }>("CALL samyama.slowStatements() YIELD query").catch(() => []);
-  const own = history.value.flatMap((text) => splitStatements(text).map((statement) => statement.text));
-  return [...new Set([...slow.map((row) => row.query), ...own])].slice(0, STATEMENTS_MAX);
+  const local = history.value.flatMap((text) => splitStatements(text).map((statement) => statement.text));
+  return [...new Set([...slow.map((row) => row.query), ...local])].slice(0, STATEMENTS_MAX);
 }
 
 async function scannedKeys(statement: string): Promise<{ label: string; key: string }[]> {

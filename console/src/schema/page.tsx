@@ -1,4 +1,4 @@
-/** The schema of the chosen database: a picture with counts, its indexes, and which indexes are missing. */
+/** The schema of the selected database: a diagram with counts, its indexes, and which indexes are missing. */
 import { useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import { quoteName } from "../cypher/names.ts";
@@ -11,12 +11,12 @@ import { Advice } from "./advice.tsx";
 import { linkTo, readSchema, type Schema } from "./read.ts";
 import "./schema.css";
 
-function Picture({ schema }: { schema: Schema }) {
+function Diagram({ schema }: { schema: Schema }) {
   const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
-    const look = { captions: {}, size: { property: "count" } };
-    const drawing = new Drawing(element.current as HTMLDivElement, schema.picture, look, paletteFor(isDark.value), {
-      onChoose: () => undefined,
+    const style = { captions: {}, size: { property: "count" } };
+    const drawing = new Drawing(element.current as HTMLDivElement, schema.diagram, style, paletteFor(isDark.value), {
+      onSelect: () => undefined,
       onExpand: (node) => (location.hash = linkTo(`MATCH (n:${quoteName(node.labels[0] ?? "")}) RETURN n LIMIT 25`)),
       onSettled: (elapsedMs) => element.current?.setAttribute("data-settled-after", String(elapsedMs)),
     });
@@ -124,7 +124,7 @@ export default function SchemaPage() {
   return (
     <main class="schema">
       <h1 class="unseen">Schema</h1>
-      <Picture schema={schema.value} />
+      <Diagram schema={schema.value} />
       <div class="schema-facts">
         <section>
           <h2>Labels</h2>

@@ -1,4 +1,4 @@
-/** Reads which labels, types and indexes the chosen database has. */
+/** Reads which labels, types and indexes the selected database has. */
 import { quoteName } from "../cypher/names.ts";
 import { collectGraph } from "../graph/collect.ts";
 import type { GraphData } from "../graph/model.ts";
@@ -13,14 +13,14 @@ export interface IndexRow {
   owningConstraint: string | null;
 }
 
-export interface LabelFacts {
+export interface LabelStats {
   name: string;
   nodes: number;
 }
 
 export interface Schema {
-  picture: GraphData;
-  labels: LabelFacts[];
+  diagram: GraphData;
+  labels: LabelStats[];
   connections: { pattern: string; relationships: number }[];
   indexes: IndexRow[];
 }
@@ -40,7 +40,7 @@ export async function readSchema(): Promise<Schema> {
     properties.count ??= await countMatches(`(:${labels.get(start)})-[:${quoteName(type)}]->()`);
   }
   return {
-    picture: withCounts(found),
+    diagram: withCounts(found),
     labels: found.nodes.map(({ labels, properties }) => ({ name: labels[0] ?? "", nodes: Number(properties.count) })),
     connections: found.relationships.map(({ start, type, end, properties }) => ({
       pattern: `(:${labels.get(start)})-[:${quoteName(type)}]->(:${labels.get(end)})`,

@@ -21,7 +21,7 @@ export const connection = signal<Connection | undefined>(undefined);
 /** The selected database. Undefined until the user's home database is known. */
 export const database = signal<string | undefined>(undefined);
 
-/** The transaction number or the time as of which statements read. Undefined for the present. */
+/** The transaction number or the time as of which statements read. Undefined for the current state. */
 export const pointInTime = signal<string | undefined>(undefined);
 // A transaction number means something else in each database.
 database.subscribe(() => (pointInTime.value = undefined));

@@ -52,8 +52,8 @@ effect(() => {
 
 /** Describes the leader of the selected database. */
 export function leadership(rows: DatabaseOnNode[], name: string | undefined): string {
-  const here = connection.value?.settings.node;
-  if (isNodeUnreachable.value) return `this node (${here}) is unreachable`;
+  const localId = connection.value?.settings.node;
+  if (isNodeUnreachable.value) return `this node (${localId}) is unreachable`;
   if (rows.length === 0 || name === undefined) return "";
   // A composite database has no data of its own, and so no leader.
   if (rows.some((row) => row.name === name && row.type === "composite")) return "composite database";
@@ -61,5 +61,5 @@ export function leadership(rows: DatabaseOnNode[], name: string | undefined): st
   const leader = rows.find((row) => row.name === name && row.writer);
   if (!leader) return "no leader right now";
   const id = Number(leader.serverID);
-  return id === here ? `led by this node (${id})` : `led by node ${id}; this is node ${here}`;
+  return id === localId ? `led by this node (${id})` : `led by node ${id}; this is node ${localId}`;
 }

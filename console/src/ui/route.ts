@@ -14,12 +14,12 @@ function readRoute(): Route {
   const hash = location.hash.slice(1);
   if (hash === "schema" || hash === "cluster") return { page: hash };
   const words = new URLSearchParams(hash);
-  const place: Route = { page: "query" };
+  const route: Route = { page: "query" };
   const [query, database] = [words.get("query"), words.get("database")];
-  if (query) place.query = query;
-  if (database) place.database = database;
-  return place;
+  if (query) route.query = query;
+  if (database) route.database = database;
+  return route;
 }
 
-export const place = signal(readRoute());
-addEventListener("hashchange", () => (place.value = readRoute()));
+export const route = signal(readRoute());
+addEventListener("hashchange", () => (route.value = readRoute()));

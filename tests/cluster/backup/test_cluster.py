@@ -19,7 +19,7 @@ from tests.cluster.security.tenants import (
     connect,
     create_user,
     login_token,
-    secured,
+    secure_cluster,
 )
 from tests.support.command import samyama_command
 
@@ -102,7 +102,7 @@ def credentials() -> Iterator[None]:
 
 @pytest.fixture(scope="module")
 def source() -> Iterator[Cluster]:
-    with secured(3, None, raft={"snapshot_log_entries": 20}) as cluster:
+    with secure_cluster(3, None, raft={"snapshot_log_entries": 20}) as cluster:
         node = cluster.node(1)
         with cluster.driver(auth=("neo4j", PASSWORD)) as driver, driver.session() as session:
             fill(SimpleNamespace(execute=session.run))
@@ -117,11 +117,11 @@ def source() -> Iterator[Cluster]:
 def backup(source: Cluster, tmp_path_factory: pytest.TempPathFactory) -> SimpleNamespace:
     """A backup, and the cluster's query results at that time."""
     path, node = tmp_path_factory.mktemp("backups") / "monday", source.node(1)
-    done = run("backup", source.followers()[0].bolt_uri, "--to", path)
-    assert done.returncode == 0, done.stderr
+    result = run("backup", source.followers()[0].bolt_uri, "--to", path)
+    assert result.returncode == 0, result.stderr
     lists = [run_query(node, query) for query in LISTS]
     return SimpleNamespace(
-        path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), said=done.stdout
+        path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), said=result.stdout
     )
 
 
@@ -130,13 +130,13 @@ def test_restore_into_a_cluster_of_another_size_is_complete(backup: SimpleNamesp
     assert {
         stat.S_IMODE(path.stat().st_mode) & 0o077 for path in (backup.path, *backup.path.iterdir())
     } == {0}
-    cluster = secured(1, None)
+    cluster = secure_cluster(1, None)
     node = cluster.node(1)
     with cluster:
         administer(node, f"ALTER USER neo4j SET PASSWORD '{FIRST_PASSWORD}' CHANGE NOT REQUIRED")
-        done = run("restore", backup.path, "--to", cluster.uri, password=FIRST_PASSWORD)
-        assert done.returncode == 0, done.stderr
-        assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in done.stdout
+        result = run("restore", backup.path, "--to", cluster.uri, password=FIRST_PASSWORD)
+        assert result.returncode == 0, result.stderr
+        assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in result.stdout
         node.kill()
         cluster.start()
         assert [run_query(node, query) for query in LISTS] == backup.lists
@@ -169,7 +169,7 @@ def test_a_restore_resumes_after_an_interruption_and_replaces_nothing(
         return progress
 
     saved = BackupDirectory(backup.path)
-    with secured(1, None) as cluster:
+    with secure_cluster(1, None) as cluster:
         node = cluster.node(1)
         for change, undo in (
             ("USE neo4j CREATE ()", "USE neo4j MATCH (n) DELETE n"),
@@ -209,8 +209,8 @@ def test_a_database_restored_under_a_new_name_keeps_its_denials(
     run_query(node, "DENY READ {title} ON GRAPH films TO editor")
     rejected = run(*arguments)
     assert (rejected.returncode, "replaces nothing" in rejected.stderr) == (4, True)
-    done = run(*arguments, "--as", "monday")
-    assert done.returncode == 0, done.stderr
+    result = run(*arguments, "--as", "monday")
+    assert result.returncode == 0, result.stderr
     query = "MATCH (n) RETURN labels(n), n.title"
     assert run_query(node, query, "monday") == [[["Film"], "Alien"], [["Secret"], None]]
     assert run_query(node, query, "monday", "ada") == [[["Film"], None]]
@@ -308,7 +308,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     run_query(node, "DROP DATABASE large")
 
 
-def test_each_missing_or_damaged_file_is_reported(
+def test_each_missing_or_corrupt_file_is_reported(
     source: Cluster, backup: SimpleNamespace, tmp_path: Path
 ) -> None:
     assert BackupDirectory(backup.path).verify(print) == []
@@ -318,11 +318,13 @@ def test_each_missing_or_damaged_file_is_reported(
     content[len(content) // 2] ^= 1
     (copy / "neo4j.graph").write_bytes(content)
     shutil.copy(copy / "system.graph", copy / "old.books.graph")
-    done = run("backup", "verify", copy)
+    result = run("backup", "verify", copy)
     named = [
-        name for name in ("films", "neo4j", "old.books", "system") if f"{name}.graph" in done.stderr
+        name
+        for name in ("films", "neo4j", "old.books", "system")
+        if f"{name}.graph" in result.stderr
     ]
-    assert (done.returncode, named) == (1, ["films", "neo4j", "old.books"])
+    assert (result.returncode, named) == (1, ["films", "neo4j", "old.books"])
     with pytest.raises(CorruptBackup, match=r"neo4j\.graph does not match"):
         Restore(BackupDirectory(copy), samyama.connect(source.uri), print, 120).database(
             "neo4j", "other"
@@ -340,7 +342,7 @@ def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: P
             f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
         )
         saved = create_backup(samyama.connect(without_login.uri), tmp_path / "b", [], print, 120)
-    with secured(1, None) as cluster:
+    with secure_cluster(1, None) as cluster:
         before = run_query(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
         with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):
             Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()

@@ -23,10 +23,10 @@ def run(*arguments: str, stdin: str | None = None) -> subprocess.CompletedProces
     return samyama_command(*arguments, stdin=stdin, timeout_s=120)
 
 
-def ok(*arguments: str) -> str:
-    done = run(*arguments)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+def run_ok(*arguments: str) -> str:
+    result = run(*arguments)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return result.stdout
 
 
 @pytest.fixture
@@ -39,10 +39,10 @@ def source(tmp_path: Path) -> Path:
 
 def test_a_directory_round_trips_through_a_backup_file(source: Path, tmp_path: Path) -> None:
     file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
-    output = ok("backup", "--path", str(source), "--to", file)
+    output = run_ok("backup", "--path", str(source), "--to", file)
     assert "55 nodes, 52 relationships, 9 indexes and constraints" in output
-    assert "intact; 55 nodes" in ok("backup", "verify", file)
-    ok("restore", file, "--to", str(copy))
+    assert "intact; 55 nodes" in run_ok("backup", "verify", file)
+    run_ok("restore", file, "--to", str(copy))
     assert canonical_graph_of(copy) == canonical_graph_of(source)
     with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):
         db.execute("CREATE (:Person {id: 1})")
@@ -51,7 +51,9 @@ def test_a_directory_round_trips_through_a_backup_file(source: Path, tmp_path: P
 
 def test_a_backup_of_an_earlier_directory_format_restores(source: Path, tmp_path: Path) -> None:
     """Commit 678a650 wrote the file, from the same graph as ``source``."""
-    ok("restore", str(Path(__file__).with_name("678a650.backup")), "--to", str(tmp_path / "copy"))
+    run_ok(
+        "restore", str(Path(__file__).with_name("678a650.backup")), "--to", str(tmp_path / "copy")
+    )
     assert canonical_graph_of(tmp_path / "copy") == canonical_graph_of(source)
 
 
@@ -73,12 +75,12 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            ok("backup", cluster.followers()[0].bolt_uri, "--logical", "--to", file)
+            run_ok("backup", cluster.followers()[0].bolt_uri, "--logical", "--to", file)
         finally:
             stop.set()
             writer.join()
     with Cluster(1) as cluster, cluster.driver() as driver:
-        ok("restore", file, "--to", cluster.uri)
+        run_ok("restore", file, "--to", cluster.uri)
         count = "MATCH (n:N) RETURN count(n) AS n"
         assert driver.execute_query(count).records[0]["n"] == 5000
         chain = "MATCH (a:N)-[:NEXT]->(b) WHERE a.i + 1 = b.i RETURN count(*) AS n"
@@ -90,8 +92,8 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
             ).records
         }
         assert sides.get("left") == sides.get("right"), "the backup contains a partial transaction"
-        again = run("restore", file, "--to", cluster.uri)
-        assert (again.returncode, "is not empty: it has" in again.stderr) == (4, True)
+        repeated = run("restore", file, "--to", cluster.uri)
+        assert (repeated.returncode, "is not empty: it has" in repeated.stderr) == (4, True)
 
 
 @pytest.mark.cluster
@@ -113,8 +115,8 @@ def test_the_directory_of_the_last_surviving_member_can_be_backed_up(
             rejected = run(command[0], "--path", directory, *command[1:])
             assert rejected.returncode == 4
             assert f"belongs to node {survivor.id} of a cluster of 3" in rejected.stderr
-        ok("backup", "--path", directory, "--rescue", "--to", file)
-    ok("restore", file, "--to", str(tmp_path / "copy"))
+        run_ok("backup", "--path", directory, "--rescue", "--to", file)
+    run_ok("restore", file, "--to", str(tmp_path / "copy"))
     with samyama.open(tmp_path / "copy") as db:
         assert db.execute("MATCH (n:N) RETURN count(n), sum(n.i)").single(strict=True).values() == [
             100,
@@ -124,15 +126,15 @@ def test_the_directory_of_the_last_surviving_member_can_be_backed_up(
 
 def test_invalid_requests_fail_with_an_exit_code(source: Path, tmp_path: Path) -> None:
     file = tmp_path / "graph.backup"
-    ok("backup", "--path", str(source), "--to", str(file))
-    twice = run("backup", "--path", str(source), "--to", str(file))
-    assert (twice.returncode, "already exists" in twice.stderr) == (2, True)
+    run_ok("backup", "--path", str(source), "--to", str(file))
+    duplicate = run("backup", "--path", str(source), "--to", str(file))
+    assert (duplicate.returncode, "already exists" in duplicate.stderr) == (2, True)
     assert run("restore", str(file), "--to", str(source)).returncode == 2
     assert run("restore", str(file)).returncode == 2
     assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
-    damaged = tmp_path / "damaged"
-    damaged.write_bytes(file.read_bytes()[:-30])
-    broken = run("restore", str(damaged), "--to", str(tmp_path / "target"))
+    corrupted = tmp_path / "damaged"
+    corrupted.write_bytes(file.read_bytes()[:-30])
+    broken = run("restore", str(corrupted), "--to", str(tmp_path / "target"))
     assert (broken.returncode, "truncated" in broken.stderr) == (1, True)
     assert not (tmp_path / "target").exists()
     with samyama.open(source):
@@ -140,7 +142,7 @@ def test_invalid_requests_fail_with_an_exit_code(source: Path, tmp_path: Path) -
     assert (busy.returncode, str(source) in busy.stderr) == (4, True)
 
 
-def _assert_a_brief_deny_is_noticed(
+def _assert_brief_deny_detected(
     uri: str, user: tuple[str, str], admin: neo4j.Driver, hidden: str
 ) -> None:
     """The DENY holds for one statement of the transaction, and for none of the export's checks."""
@@ -178,7 +180,7 @@ def test_an_incomplete_backup_is_rejected(tmp_path: Path) -> None:
                 rejected = as_ada("backup", uri, "--logical", "--to", str(file))
                 assert (rejected.returncode, "hide part" in rejected.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
-                _assert_a_brief_deny_is_noticed(uri, ("ada", password), driver, hidden)
+                _assert_brief_deny_detected(uri, ("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
             done = as_ada("backup", uri, "--logical", "--to", str(file))
@@ -195,16 +197,16 @@ def test_a_dump_script_recreates_the_graph(tmp_path: Path) -> None:
         fill(db)
         before = canonical_graph(db)
     script, copy = tmp_path / "graph.cypher", tmp_path / "copy"
-    ok("dump", "--path", str(tmp_path / "source"), "--to", str(script))
-    ok("shell", "--path", str(copy), "-f", str(script))
+    run_ok("dump", "--path", str(tmp_path / "source"), "--to", str(script))
+    run_ok("shell", "--path", str(copy), "-f", str(script))
     assert canonical_graph_of(copy) == before
 
 
-def test_bytes_have_no_literal_and_lines_can_be_read(source: Path, tmp_path: Path) -> None:
+def test_bytes_have_no_literal_and_json_lines_are_readable(source: Path, tmp_path: Path) -> None:
     rejected = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
     assert not (tmp_path / "part").exists()
     assert (rejected.returncode, "no literal in Cypher" in rejected.stderr) == (4, True)
-    text = ok("dump", "--path", str(source), "--format", "jsonl")
+    text = run_ok("dump", "--path", str(source), "--format", "jsonl")
     # Not splitlines: a property holds U+2028.
     lines = [json.loads(line) for line in text.rstrip("\n").split("\n")]
     assert lines[0]["samyama_backup"] == 1
@@ -221,6 +223,6 @@ def test_a_large_graph_fits_in_batches(tmp_path: Path) -> None:
         ).consume()
         db.execute("CREATE (:Big {text: $text})", text="y" * 5_000_000).consume()
     file = str(tmp_path / "f")
-    ok("backup", "--path", str(tmp_path / "source"), "--to", file)
-    ok("restore", file, "--to", str(tmp_path / "copy"))
+    run_ok("backup", "--path", str(tmp_path / "source"), "--to", file)
+    run_ok("restore", file, "--to", str(tmp_path / "copy"))
     assert canonical_graph_of(tmp_path / "copy") == canonical_graph_of(tmp_path / "source")

@@ -28,22 +28,22 @@ RECORDS: list[dict[str, Any]] = [
 
 @given(st.one_of(PLAIN, st.lists(PLAIN, max_size=3), st.binary(), st.just(float("inf"))))
 def test_values_round_trip(value: Any) -> None:
-    back = decode(json.loads(json.dumps(encode(value))))
-    assert back == value
-    assert type(back) is type(value)
+    decoded = decode(json.loads(json.dumps(encode(value))))
+    assert decoded == value
+    assert type(decoded) is type(value)
 
 
 def test_nan_round_trips() -> None:
-    back = decode(encode(float("nan")))
-    assert back != back
+    decoded = decode(encode(float("nan")))
+    assert decoded != decoded
 
 
 @pytest.mark.parametrize(
-    "wrong", [{"$none": 1}, {"a": 1, "b": 2}, {"$bytes": "?"}, {"$date": [1, 2]}]
+    "invalid", [{"$none": 1}, {"a": 1, "b": 2}, {"$bytes": "?"}, {"$date": [1, 2]}]
 )
-def test_an_invalid_value_is_rejected(wrong: Any) -> None:
+def test_an_invalid_value_is_rejected(invalid: Any) -> None:
     with pytest.raises((ValueError, TypeError)):
-        decode(wrong)
+        decode(invalid)
 
 
 def copy(source: Path, target: Path, program: str = "test", progress: Any = print) -> Counts:
@@ -52,63 +52,65 @@ def copy(source: Path, target: Path, program: str = "test", progress: Any = prin
 
 
 @pytest.fixture
-def written(tmp_path: Path) -> Path:
+def backup_file(tmp_path: Path) -> Path:
     original = write_backup(tmp_path / "original", RECORDS)
     assert copy(original, tmp_path / "graph.backup") == Counts(schema=1, nodes=2, relationships=1)
     original.unlink()
     return tmp_path / "graph.backup"
 
 
-def test_records_round_trip(written: Path) -> None:
-    backup = BackupSource(written)
+def test_records_round_trip(backup_file: Path) -> None:
+    backup = BackupSource(backup_file)
     assert backup.header == Header(created="", program="test", index=7, term=2)
     assert backup.counts == Counts(schema=1, nodes=2, relationships=1)
-    lines = gzip.decompress(written.read_bytes()).splitlines()
+    lines = gzip.decompress(backup_file.read_bytes()).splitlines()
     assert repr([json.loads(line) for line in lines[1:-1]]) == repr(RECORDS)
 
 
-def test_a_file_is_never_replaced_and_a_failure_leaves_no_file(written: Path) -> None:
+def test_a_file_is_never_replaced_and_a_failure_leaves_no_file(backup_file: Path) -> None:
     with pytest.raises(FileExistsError):
-        copy(written, written)
+        copy(backup_file, backup_file)
 
     def fail(_: str) -> None:
         raise OSError("the source is gone")
 
     with pytest.raises(OSError, match="the source is gone"):
-        copy(written, written.with_name("other.backup"), progress=fail)
-    assert list(written.parent.iterdir()) == [written]
+        copy(backup_file, backup_file.with_name("other.backup"), progress=fail)
+    assert list(backup_file.parent.iterdir()) == [backup_file]
 
 
-def test_a_file_truncated_at_any_byte_is_rejected(written: Path) -> None:
-    whole = written.read_bytes()
-    for length in range(len(whole)):
-        written.write_bytes(whole[:length])
+def test_a_file_truncated_at_any_byte_is_rejected(backup_file: Path) -> None:
+    original = backup_file.read_bytes()
+    for length in range(len(original)):
+        backup_file.write_bytes(original[:length])
         with pytest.raises(CorruptBackup):
-            BackupSource(written)
+            BackupSource(backup_file)
 
 
-def test_a_flipped_bit_anywhere_in_the_lines_is_rejected(written: Path) -> None:
-    plain = gzip.decompress(written.read_bytes())
+def test_a_flipped_bit_anywhere_in_the_lines_is_rejected(backup_file: Path) -> None:
+    plain = gzip.decompress(backup_file.read_bytes())
     for offset in range(len(plain)):
         changed = bytearray(plain)
         changed[offset] ^= 1
         # Recompress, so that gzip's CRC does not catch it first.
-        written.write_bytes(gzip.compress(bytes(changed), 1))
+        backup_file.write_bytes(gzip.compress(bytes(changed), 1))
         with pytest.raises(CorruptBackup):
-            BackupSource(written)
+            BackupSource(backup_file)
 
 
-def test_a_flipped_bit_of_the_compressed_file_is_rejected_or_harmless(written: Path) -> None:
-    whole = written.read_bytes()
-    for offset in range(len(whole)):
-        changed = bytearray(whole)
+def test_a_flipped_bit_of_the_compressed_file_is_rejected_or_harmless(backup_file: Path) -> None:
+    original = backup_file.read_bytes()
+    for offset in range(len(original)):
+        changed = bytearray(original)
         changed[offset] ^= 0x10
-        written.write_bytes(changed)
+        backup_file.write_bytes(changed)
         try:
-            BackupSource(written)
+            BackupSource(backup_file)
         except CorruptBackup:
             continue
-        assert gzip.decompress(changed) == gzip.decompress(whole), "gzip's header has unused bytes"
+        assert gzip.decompress(changed) == gzip.decompress(original), (
+            "gzip's header has unused bytes"
+        )
 
 
 @pytest.mark.parametrize(
@@ -157,15 +159,20 @@ def test_a_file_with_anything_but_data_is_rejected(tmp_path: Path, record: dict[
         BackupSource(file)
 
 
-def test_trailing_data_is_rejected(written: Path) -> None:
-    written.write_bytes(gzip.compress(gzip.decompress(written.read_bytes()) + b"{}\n"))
+def test_trailing_data_is_rejected(backup_file: Path) -> None:
+    backup_file.write_bytes(gzip.compress(gzip.decompress(backup_file.read_bytes()) + b"{}\n"))
     with pytest.raises(CorruptBackup, match="data after the trailer"):
-        BackupSource(written)
+        BackupSource(backup_file)
 
 
-def test_the_first_of_two_backups_to_one_path_wins(written: Path) -> None:
-    target = written.with_name("target")
+def test_the_first_of_two_backups_to_one_path_wins(backup_file: Path) -> None:
+    target = backup_file.with_name("target")
     with pytest.raises(FileExistsError):
-        copy(written, target, "second", lambda _: target.exists() or copy(written, target, "first"))
+        copy(
+            backup_file,
+            target,
+            "second",
+            lambda _: target.exists() or copy(backup_file, target, "first"),
+        )
     assert BackupSource(target).header.program == "first"
-    assert set(written.parent.iterdir()) == {written, target}
+    assert set(backup_file.parent.iterdir()) == {backup_file, target}

@@ -11,7 +11,7 @@ from typing import Any
 import pyarrow.parquet
 import pytest
 from tests.cluster.migration import graphs
-from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secure_cluster
 from tests.support.transfer import command, content, write_backup
 
 import samyama
@@ -71,8 +71,8 @@ def fill(session: samyama.Session) -> None:
     graphs.fill(session)
     values = [value for group in graphs.VALUES for value in group] + VALUES
     parameters = graphs.PARAMETERS | {"uuid": uuid.UUID(int=7)}
-    own = ", ".join(f"k{index}: {value}" for index, value in enumerate(values))
-    session.run(f"CREATE (n:Own {{{own}}})-[:OWN {{{own}}}]->(n)", parameters)
+    properties = ", ".join(f"k{index}: {value}" for index, value in enumerate(values))
+    session.run(f"CREATE (n:Own {{{properties}}})-[:OWN {{{properties}}}]->(n)", parameters)
     session.run(
         f"UNWIND [{', '.join(VALUES)}] AS value CREATE (:Mixed {{value: value}})", parameters
     )
@@ -143,8 +143,8 @@ def test_every_value_and_name_is_preserved(
         "server": server.uri,
         "server without bytes": f"{server.uri} --database literals",
     }
-    places = {"source": sources[source], "target": target_of(server, target)}
-    save, load = (line.format(**places) for line in route)
+    locations = {"source": sources[source], "target": target_of(server, target)}
+    save, load = (line.format(**locations) for line in route)
     if save:
         run(save)
     if route == JSON_LINES:
@@ -284,7 +284,7 @@ def test_a_user_without_access_can_load_a_graph() -> None:
     privileges = ("SERVER MANAGEMENT", "SHOW SERVERS", "CREATE DATABASE", "SET DATABASE ACCESS")
     grants = [f"GRANT {privilege} ON DBMS TO loader" for privilege in privileges]
     indexed = logical.BackupSource(write_backup(Path("indexed"), [INDEX, NODE]))
-    with secured(1, None) as cluster:
+    with secure_cluster(1, None) as cluster:
         administer(node := cluster.node(1), "CREATE ROLE loader", *grants)
         create_user(node, "ada", "loader")
         with samyama.connect(cluster.uri, auth=("ada", PASSWORD)) as client:

@@ -28,11 +28,11 @@ class Numbers:
         for node in nodes:
             with BoltConnection(node.bolt) as connection:
                 rows = connection.run("MATCH (n:N) RETURN n.i", mode="r").rows
-            found = [row[0] for row in rows]
-            assert len(found) == len(set(found)), f"node {node.id} duplicated a write"
-            assert self.acknowledged <= set(found), (
-                f"node {node.id} lost {self.acknowledged - set(found)}"
+            result = [row[0] for row in rows]
+            assert len(result) == len(set(result)), f"node {node.id} duplicated a write"
+            assert self.acknowledged <= set(result), (
+                f"node {node.id} lost {self.acknowledged - set(result)}"
             )
-            assert set(found) <= self.acknowledged | self.unknown, (
+            assert set(result) <= self.acknowledged | self.unknown, (
                 f"node {node.id} has a phantom write"
             )

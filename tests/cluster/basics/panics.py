@@ -114,8 +114,8 @@ class Measurement(NamedTuple):
     ms: float
 
 
-def _write(place: PanicCluster, node: Node) -> str:
-    return place.write(node)
+def _write(harness: PanicCluster, node: Node) -> str:
+    return harness.write(node)
 
 
 def _write_in_transaction(_: PanicCluster, node: Node) -> str:
@@ -130,24 +130,26 @@ def _write_in_transaction(_: PanicCluster, node: Node) -> str:
     return SUCCEEDED
 
 
-def _long_write(place: PanicCluster, node: Node) -> str:
-    return place.write(node, "UNWIND range(1, 1000000) AS x WITH sum(x) AS sum CREATE (:N {i: $i})")
+def _long_write(harness: PanicCluster, node: Node) -> str:
+    return harness.write(
+        node, "UNWIND range(1, 1000000) AS x WITH sum(x) AS sum CREATE (:N {i: $i})"
+    )
 
 
-def _uncached_query(place: PanicCluster, node: Node) -> str:
-    return place.write(node, f"CREATE (:N {{i: $i, new{next(place.numbers)}: 1}})")
+def _uncached_query(harness: PanicCluster, node: Node) -> str:
+    return harness.write(node, f"CREATE (:N {{i: $i, new{next(harness.numbers)}: 1}})")
 
 
-def _command(place: PanicCluster, node: Node) -> str:
-    return place.run(node, "CREATE OR REPLACE ROLE struck", "w")
+def _command(harness: PanicCluster, node: Node) -> str:
+    return harness.run(node, "CREATE OR REPLACE ROLE struck", "w")
 
 
-def _read(place: PanicCluster, node: Node) -> str:
-    return place.run(node, "MATCH (n:N) RETURN count(n)")
+def _read(harness: PanicCluster, node: Node) -> str:
+    return harness.run(node, "MATCH (n:N) RETURN count(n)")
 
 
-def _long_read(place: PanicCluster, node: Node) -> str:
-    return place.run(node, "UNWIND range(1, 1000000) AS x RETURN sum(x)")
+def _long_read(harness: PanicCluster, node: Node) -> str:
+    return harness.run(node, "UNWIND range(1, 1000000) AS x RETURN sum(x)")
 
 
 def _page(_: PanicCluster, node: Node) -> str:
@@ -155,13 +157,13 @@ def _page(_: PanicCluster, node: Node) -> str:
     return f"HTTP {code}"
 
 
-def _wait(place: PanicCluster, node: Node) -> str:
+def _wait(harness: PanicCluster, node: Node) -> str:
     """Wait for a panic that background work or other clients' writes trigger."""
 
     def triggered() -> bool:
         if node.alive:
-            place.write(node)
-        return not node.alive or panics(node) > place.panics_before
+            harness.write(node)
+        return not node.alive or panics(node) > harness.panics_before
 
     wait_until("the injected panic", triggered, 30)
     return "nothing"
@@ -209,12 +211,12 @@ def cases(size: int) -> list[PanicCase]:
     return [c for c in CASES if size > 1 or (c.site not in NEEDS_PEER and not c.on_follower)]
 
 
-def inject(node: Node, place: str) -> int:
+def inject(node: Node, harness: str) -> int:
     """Make ``node`` panic once at the given site. Return the HTTP status, which is 404 if injection is disabled."""
     host, port = node.http.rsplit(":", 1)
     connection = http.client.HTTPConnection(host, int(port), timeout=10)
     try:
-        connection.request("POST", f"/failpoints/{place}", headers={"X-Samyama-Request": "1"})
+        connection.request("POST", f"/failpoints/{harness}", headers={"X-Samyama-Request": "1"})
         return connection.getresponse().status
     finally:
         connection.close()
@@ -225,17 +227,17 @@ def panics(node: Node) -> int:
     return len(set(re.findall(r"(panic-[0-9a-f]+-\d+): thread .* panicked at", node.log_text())))
 
 
-def measure(place: PanicCluster, case: PanicCase) -> Measurement:
+def measure(harness: PanicCluster, case: PanicCase) -> Measurement:
     """Inject one panic and wait for recovery."""
-    leader = place.cluster.leader()
-    node = place.cluster.followers()[0] if case.on_follower else leader
-    before = place.panics_before = panics(node)
+    leader = harness.cluster.leader()
+    node = harness.cluster.followers()[0] if case.on_follower else leader
+    before = harness.panics_before = panics(node)
     assert inject(node, case.site) == 200, case.site
-    began = time.monotonic()
-    outcome = case.trigger(place, node)
-    wait_until("a write", place.write_anywhere, 60, interval_s=0.001)
-    took_ms = (time.monotonic() - began) * 1000
-    if case.exits and len(place.cluster.nodes) > 1:
+    started = time.monotonic()
+    outcome = case.trigger(harness, node)
+    wait_until("a write", harness.write_anywhere, 60, interval_s=0.001)
+    elapsed_ms = (time.monotonic() - started) * 1000
+    if case.exits and len(harness.cluster.nodes) > 1:
         wait_until("the node to exit", lambda: not node.alive, 20)
         assert node.exit_code == Exit.BUG, f"{node.exit_code}: {node.log_tail()}"
     wait_until("the panic in the log", lambda: panics(node) > before)
@@ -247,8 +249,8 @@ def measure(place: PanicCluster, case: PanicCase) -> Measurement:
         if case.site == "apply":
             node.wait_ready(60)  # The replica is quarantined until it is reopened.
         assert Admin(node.http).get("/health/ready")[0] == 200
-    place.check_all()
-    return Measurement(outcome, took_ms)
+    harness.check_all()
+    return Measurement(outcome, elapsed_ms)
 
 
 def start(size: int) -> Cluster:
@@ -264,9 +266,9 @@ def main() -> None:
     measured: dict[tuple[str, int], Measurement] = {}
     for size in (1, 3):
         with start(size) as cluster:
-            place = PanicCluster(cluster)
+            harness = PanicCluster(cluster)
             for case in cases(size):
-                measured[case.kind, size] = measure(place, case)
+                measured[case.kind, size] = measure(harness, case)
                 print(f"{size} {case.kind}: {measured[case.kind, size]}", file=sys.stderr)
     print("| panic in | node | client outcome | recovery: 1 node | 3 nodes |")
     print("|---|---|---|---|---|")

@@ -89,9 +89,7 @@ def test_a_commit_is_not_reported_for_a_later_statement(node: Node) -> None:
 
 
 def test_the_deep_profile_of_a_write_is_delivered(node: Node) -> None:
-    clauses = " ".join(
-        f"MERGE (n{at}:Item {{key: {at}}}) SET n{at}.seen = true" for at in range(70)
-    )
+    clauses = " ".join(f"MERGE (n{i}:Item {{key: {i}}}) SET n{i}.seen = true" for i in range(70))
     with BoltConnection(node.bolt) as connection:
         assert "profile" in connection.run(f"PROFILE {clauses}").summary
     assert (

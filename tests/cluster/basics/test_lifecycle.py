@@ -10,7 +10,7 @@ pytestmark = pytest.mark.cluster
 
 
 def test_a_cluster_forms_writes_and_stops() -> None:
-    """Other sizes have a suite of their own, in ``test_sizes.py``."""
+    """Other sizes have their own suite, in ``test_sizes.py``."""
     with Cluster(3) as cluster, cluster.driver() as driver:
         for number in range(10):
             driver.execute_query("CREATE (:N {i: $i})", i=number)
@@ -18,8 +18,8 @@ def test_a_cluster_forms_writes_and_stops() -> None:
             "MATCH (n:N) RETURN sum(n.i) AS sum, count(*) AS count"
         )
         assert records[0].data() == {"sum": 45, "count": 10}
-        shown = "SHOW DATABASES YIELD name, writer, currentStatus WHERE name = 'neo4j' RETURN currentStatus, writer"
-        copies = sorted(tuple(record) for record in driver.execute_query(shown).records)
+        show = "SHOW DATABASES YIELD name, writer, currentStatus WHERE name = 'neo4j' RETURN currentStatus, writer"
+        copies = sorted(tuple(record) for record in driver.execute_query(show).records)
         assert copies == [("online", False), ("online", False), ("online", True)]
         cluster.wait_converged()
         assert cluster.nodes[-1].stop() == 0
@@ -42,9 +42,9 @@ def test_killing_the_leader_loses_no_acknowledged_write() -> None:
             leader.wait_ready()
         cluster.wait_converged()
         records, _, _ = driver.execute_query("MATCH (n:N) RETURN n.i AS i")
-        found = [record["i"] for record in records]
-        assert len(found) == len(set(found)), "a write was duplicated"
-        assert set(acknowledged) <= set(found), "an acknowledged write was lost"
+        actual = [record["i"] for record in records]
+        assert len(actual) == len(set(actual)), "a write was duplicated"
+        assert set(acknowledged) <= set(actual), "an acknowledged write was lost"
 
 
 def test_an_isolated_leader_acknowledges_nothing_and_recovers() -> None:
@@ -56,8 +56,8 @@ def test_an_isolated_leader_acknowledges_nothing_and_recovers() -> None:
             direct.execute_query("CREATE (:K {v: 0})")
             cluster.isolate(leader.id)
             majority = cluster.wait_for_leader(other_than=leader.id)
-            with cluster.driver(majority) as there:
-                there.execute_query("MATCH (k:K) SET k.v = 1")
+            with cluster.driver(majority) as majority_client:
+                majority_client.execute_query("MATCH (k:K) SET k.v = 1")
             with direct.session() as session, pytest.raises(neo4j.exceptions.Neo4jError):
                 session.run(neo4j.Query("MATCH (k:K) SET k.v = 2", timeout=3)).consume()
             stale = neo4j.Query("MATCH (k:K) RETURN k.v AS v", metadata={"samyama.read": "stale"})  # type: ignore[arg-type]

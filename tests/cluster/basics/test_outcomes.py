@@ -92,10 +92,10 @@ class Clients:
                 return
             self.done.add(id)
 
-    def wait_for(self, more: int) -> None:
-        goal = len(self.done) + more
+    def wait_for(self, count: int) -> None:
+        goal = len(self.done) + count
         wait_until(
-            f"{more} more calls; failed: {self.failed[:1]}",
+            f"{count} more calls; failed: {self.failed[:1]}",
             lambda: len(self.done) >= goal or bool(self.failed),
         )
         assert not self.failed, self.failed
@@ -143,10 +143,10 @@ def test_clients_of_followers_do_not_notice_the_loss_of_the_leader(
             clients.wait_for(50)
             kill_leader(cluster)
             clients.wait_for(100)
-        found = ids(followers[0])
+        actual = ids(followers[0])
     assert not clients.failed, clients.failed
-    assert clients.done <= set(found), f"lost acknowledged writes: {clients.done - set(found)}"
-    assert len(found) == len(set(found)), "a write was applied twice"
+    assert clients.done <= set(actual), f"lost acknowledged writes: {clients.done - set(actual)}"
+    assert len(actual) == len(set(actual)), "a write was applied twice"
 
 
 #: The statements of one transaction and their rows, by how much the client has read at the failover.
@@ -154,9 +154,9 @@ ALL, SOME, NONE, LATER = "ALL", "SOME", "NONE", "LATER"
 
 
 @pytest.mark.parametrize("order", ["SOME NONE LATER", "LATER NONE SOME", "NONE LATER SOME"])
-@pytest.mark.parametrize("to", ["the same", "the other", "here", "a survivor"])
+@pytest.mark.parametrize("target", ["the same", "the other", "here", "a survivor"])
 def test_every_result_of_a_transaction_survives_failover(
-    cluster: Cluster, to: str, order: str
+    cluster: Cluster, target: str, order: str
 ) -> None:
     """Results that are fully read, partly read, unread or started after the failover, consumed in any order."""
     leader, (node, other) = cluster.leader(), cluster.followers()
@@ -181,7 +181,7 @@ def test_every_result_of_a_transaction_survives_failover(
         begin(SOME)
         assert pull(SOME, 2) == rows[SOME][:2]
         begin(NONE)
-        match to:
+        match target:
             case "the other":
                 Admin(leader.http).transfer_leadership(other.id)
             case "here":
@@ -293,11 +293,11 @@ def test_an_interrupted_commit_can_be_retried_with_its_key(cluster: Cluster) -> 
                 clients.wait_for(30)
                 killed.start()
                 killed.wait_ready()
-        found = ids(driver)
-        assert set(found) == clients.done
-        assert len(found) == len(set(found)), "a write was applied twice"
+        actual = ids(driver)
+        assert set(actual) == clients.done
+        assert len(actual) == len(set(actual)), "a write was applied twice"
         count = driver.execute_query("MATCH (c:Counter) RETURN c.n AS n").records[0]["n"]
-        assert count == len(found)
+        assert count == len(actual)
 
 
 def test_transactions_with_a_key_are_replayed_statement_by_statement(cluster: Cluster) -> None:
@@ -391,7 +391,7 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
     """300,000 nodes in one statement, whose leader is killed while it is being replicated."""
     query = "UNWIND range(1, $n) AS i CREATE (:Big {id: i, name: 'number ' + toString(i), even: i % 2 = 0})"
     count = "MATCH (b:Big) RETURN count(b) AS n"
-    cases, disturbed = [None, 0.7], 0
+    cases, unrelated_elections = [None, 0.7], 0
     while cases:
         killed_after_s = cases.pop(0)
         node = cluster.followers()[0]
@@ -403,20 +403,22 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
         elections = sum(member.metrics()["samyama_raft_elections_won_total"] for member in cluster)
         killed = None
         with ThreadPoolExecutor(1) as pool:
-            writing = pool.submit(write)
+            write_future = pool.submit(write)
             if killed_after_s is not None:
                 time.sleep(killed_after_s)
                 killed = kill_leader(cluster, spare=node)
-            writing.result(60)
+            write_future.result(60)
         with cluster.driver(node) as driver:
-            found = driver.execute_query(count).records[0]["n"]
-            assert found == LARGE, f"{found} nodes, killed after {killed_after_s} s"
+            actual = driver.execute_query(count).records[0]["n"]
+            assert actual == LARGE, f"{actual} nodes, killed after {killed_after_s} s"
         if killed is None:
-            held = sum(member.metrics()["samyama_raft_elections_won_total"] for member in cluster)
-            if held != elections:
+            elections_won = sum(
+                member.metrics()["samyama_raft_elections_won_total"] for member in cluster
+            )
+            if elections_won != elections:
                 # A busy machine can cause an unrelated election, but not three times in a row.
-                disturbed += 1
-                assert disturbed < 3, "a large entry made a leader lose its followers"
+                unrelated_elections += 1
+                assert unrelated_elections < 3, "a large entry made a leader lose its followers"
                 cases.insert(0, None)
         else:
             killed.start()

@@ -17,11 +17,14 @@ def test_a_write_profile_shows_when_each_node_persisted_it() -> None:
             with cluster.driver(node) as driver, driver.session() as session:
                 profile = session.run("PROFILE CREATE (:N)").consume().profile
             assert profile is not None
-            way = profile["args"]["Consensus"]
-            assert way["term"] == leader.status().term
-            on_disk = [way.get("on_disk_here_us"), *way["on_disk_of_followers_us"].values()]
+            timeline = profile["args"]["Consensus"]
+            assert timeline["term"] == leader.status().term
+            on_disk = [
+                timeline.get("on_disk_here_us"),
+                *timeline["on_disk_of_followers_us"].values(),
+            ]
             known = sorted(us for us in on_disk if us is not None)
             assert len(known) >= 2, "a quorum persists it before the response"
-            assert known[1] <= way["applied_us"]
-            assert way["on_quorum_us"] <= way["applied_us"]
-            assert set(way["on_disk_of_followers_us"]) <= {str(node.id) for node in followers}
+            assert known[1] <= timeline["applied_us"]
+            assert timeline["on_quorum_us"] <= timeline["applied_us"]
+            assert set(timeline["on_disk_of_followers_us"]) <= {str(node.id) for node in followers}

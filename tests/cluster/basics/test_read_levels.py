@@ -36,16 +36,16 @@ def test_a_bounded_read_respects_its_bound_and_works_that_long_without_a_quorum(
                     seen, staleness_ms = bounded_read(node, 60_000)
                     assert seen == i or staleness_ms >= int(since_ms), "a write is missing"
                     assert bounded_read(node, 0)[0] == i
-        alone = cluster.followers()[0]
-        assert bounded_read(alone, 0)[0] == 49
-        cluster.isolate(alone.id)
-        seen, staleness_ms = bounded_read(alone, 600_000)
+        isolated = cluster.followers()[0]
+        assert bounded_read(isolated, 0)[0] == 49
+        cluster.isolate(isolated.id)
+        seen, staleness_ms = bounded_read(isolated, 600_000)
         assert seen == 49
         assert staleness_ms < 600_000
         with pytest.raises(BoltFailure, match="linearizable"):
-            bounded_read(alone, 0)
+            bounded_read(isolated, 0)
         cluster.heal()
-        assert bounded_read(alone, 0)[0] == 49
+        assert bounded_read(isolated, 0)[0] == 49
 
 
 def test_reads_that_arrive_together_see_the_writes_before_them() -> None:

@@ -75,21 +75,21 @@ def test_the_loss_of_a_minority_is_survived(workload: Workload) -> None:
     lost = minority(workload.cluster)
     for node in lost:
         node.kill()
-    rest = [node for node in workload.cluster if node.alive]
-    for node in rest:
+    others = [node for node in workload.cluster if node.alive]
+    for node in others:
         workload.write(node)
-    workload.check(rest)
+    workload.check(others)
 
 
 def test_quorum_loss_stops_writes_but_not_stale_reads(workload: Workload) -> None:
     if len(workload.cluster.nodes) == 1:
-        pytest.skip("one node has no minority to be left in")
+        pytest.skip("one node has no minority")
     workload.write(workload.cluster.leader())
     workload.cluster.wait_converged()
-    spared = len(workload.cluster.nodes) // 2
-    for node in workload.cluster.nodes[spared:]:
+    survivors = len(workload.cluster.nodes) // 2
+    for node in workload.cluster.nodes[survivors:]:
         node.kill()
-    for node in workload.cluster.nodes[:spared]:
+    for node in workload.cluster.nodes[:survivors]:
         number = next(workload.numbers)
         with BoltConnection(node.bolt, timeout_s=3.0) as connection:
             # A timeout also counts as unacknowledged. Another test covers the response time.
@@ -116,9 +116,9 @@ def test_killing_all_nodes_loses_nothing(workload: Workload) -> None:
 def test_a_rolling_restart_loses_nothing(workload: Workload) -> None:
     for node in workload.cluster:
         assert node.stop() == 0, f"node {node.id} did not stop gracefully"
-        rest = [member for member in workload.cluster if member.alive]
-        if rest:
-            workload.write(rest[0])
+        others = [member for member in workload.cluster if member.alive]
+        if others:
+            workload.write(others[0])
         node.start()
         node.wait_ready()
     workload.cluster.wait_converged()

@@ -45,7 +45,7 @@ def test_all_members_return_the_same_results_across_a_restart(
             assert run_query(node, SEARCH, READER) == [103, 97, 105]
 
 
-def test_the_graph_is_saved_and_a_damaged_file_is_replaced(tmp_path: Path) -> None:
+def test_the_graph_is_saved_and_a_corrupt_file_is_replaced(tmp_path: Path) -> None:
     def saved() -> list[Path]:
         return [*tmp_path.rglob("*.hnsw")]
 

@@ -12,7 +12,13 @@ from typing import Any
 
 import psutil
 import pytest
-from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    connect,
+    create_user,
+    secure_cluster,
+)
 from tests.cluster.steady import STEADY
 from tests.embedded.api.procedure_library import user_code
 from tests.support.command import samyama_command
@@ -44,7 +50,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, module: Path) -> Iterator[
     directory = tmp_path_factory.mktemp("workers")
     with (
         pytest.MonkeyPatch.context() as patch,
-        secured(3, directory, procedures=procedures, **STEADY) as cluster,
+        secure_cluster(3, directory, procedures=procedures, **STEADY) as cluster,
     ):
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
         create_user(cluster.leader(), "ada", "publisher")
@@ -78,14 +84,14 @@ def test_a_worker_failure_affects_no_other_statement(cluster: Cluster, tmp_path:
         )
         try:
             worker_in(marker)
-            for how, message in [
+            for mode, message in [
                 ("crash", "signal 11"),
                 ("exit", "exit code 3"),
                 ("allocate", "procedures.worker_memory_bytes_max"),
                 ("large", "more than 32 MiB in one row"),
             ]:
                 with pytest.raises(BoltFailure, match=f"user.misbehave.*{message}"):
-                    run_query(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=how)
+                    run_query(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=mode)
         finally:
             marker.unlink()
         assert waiting.result() == [[None]]
@@ -98,12 +104,12 @@ def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cl
         assert connection.run("RETURN user.same(1)").value == 1
 
 
-@pytest.mark.parametrize(("how", "items"), [("large stacks", 200_000), ("leak", 2_000_000)])
+@pytest.mark.parametrize(("mode", "items"), [("large stacks", 200_000), ("leak", 2_000_000)])
 def test_a_worker_without_memory_for_a_call_names_the_limit_and_is_replaced(
-    cluster: Cluster, how: str, items: int
+    cluster: Cluster, mode: str, items: int
 ) -> None:
     with connect(cluster.leader(), "ada") as connection:
-        connection.run("RETURN user.misbehave($how)", {"how": how})
+        connection.run("RETURN user.misbehave($how)", {"how": mode})
         with pytest.raises(BoltFailure, match="worker_memory_bytes_max"):
             connection.run("RETURN user.same(range(1, $items))", {"items": items})
         assert connection.run("RETURN user.same(1)").value == 1
@@ -112,9 +118,9 @@ def test_a_worker_without_memory_for_a_call_names_the_limit_and_is_replaced(
 def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Cluster) -> None:
     """Two cycles do not fit into a worker. `alarm` returns the time left on the previous timer."""
     with connect(cluster.leader(), "ada") as connection:
-        for how, value in [("cycle", None), ("alarm", 0), ("fork", "parent")]:
+        for mode, value in [("cycle", None), ("alarm", 0), ("fork", "parent")]:
             for _ in range(3):
-                assert connection.run("RETURN user.misbehave($how)", {"how": how}).value == value
+                assert connection.run("RETURN user.misbehave($how)", {"how": mode}).value == value
 
 
 def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
@@ -156,7 +162,7 @@ _WAIT_IN_LAST_ROW = f"UNWIND range(1, 3000) AS i RETURN CASE WHEN i = 3000 THEN 
 
 
 @pytest.mark.parametrize(
-    ("query", "database", "ending"),
+    ("query", "database", "stop_request"),
     [
         (f"CALL {{ USE both.neo4j RETURN {_WAIT} AS x }} RETURN x", "both", (RESET,)),
         (_WAIT_IN_LAST_ROW, "neo4j", (DISCARD, {"n": -1})),
@@ -165,13 +171,13 @@ _WAIT_IN_LAST_ROW = f"UNWIND range(1, 3000) AS i RETURN CASE WHEN i = 3000 THEN 
 )
 @pytest.mark.usefixtures("composite")
 def test_the_next_statement_does_not_get_the_worker_that_is_being_killed(
-    cluster: Cluster, tmp_path: Path, query: str, database: str, ending: tuple[object, ...]
+    cluster: Cluster, tmp_path: Path, query: str, database: str, stop_request: tuple[object, ...]
 ) -> None:
     first, second, pull = tmp_path / "1", tmp_path / "2", (PULL, {"n": 1})
     with connect(cluster.leader()) as connection:
         connection.send((RUN, query, {"m": str(first)}, {"db": database}), pull)
         killed = worker_in(first)
-        connection.send(ending, (RUN, f"RETURN {_WAIT}", {"m": str(second)}, {}), pull)
+        connection.send(stop_request, (RUN, f"RETURN {_WAIT}", {"m": str(second)}, {}), pull)
         assert worker_in(second).pid != killed.pid
         second.unlink()
 

@@ -13,7 +13,7 @@ MOUNTS = {"": Path("/sys/fs/cgroup"), "memory": Path("/sys/fs/cgroup/memory")}
 LIMITS = {"": "memory.max", "memory": "memory.limit_in_bytes"}
 
 
-def _own_group() -> tuple[str, Path] | None:
+def _current_cgroup() -> tuple[str, Path] | None:
     """Return the version of cgroups that limits memory here, by its controller, and this process's group."""
     for line in reversed(Path("/proc/self/cgroup").read_text().splitlines()):
         _, controllers, path = line.split(":", 2)
@@ -29,10 +29,10 @@ class MemoryGroup:
 
     def __init__(self, limit_bytes: int) -> None:
         """Raises: OSError: the kernel does not allow it here."""
-        own = _own_group()
-        if own is None:
+        cgroup = _current_cgroup()
+        if cgroup is None:
             raise OSError("no cgroup is mounted that limits memory")
-        version, self._parent = own
+        version, self._parent = cgroup
         self._path = self._parent / f"samyama-test-{uuid4().hex[:8]}"
         self._limit = self._path / LIMITS[version]
         self._path.mkdir()
@@ -47,8 +47,8 @@ class MemoryGroup:
         self._limit.write_text(str(limit_bytes))
 
     @contextmanager
-    def entered(self) -> Iterator[None]:
-        """Put this process into the group. Processes that it starts meanwhile stay there."""
+    def enter(self) -> Iterator[None]:
+        """Put this process into the group. Child processes stay in it."""
         (self._path / "cgroup.procs").write_text("0")
         try:
             yield
@@ -66,7 +66,7 @@ def can_limit_memory() -> bool:
     except OSError:
         return False
     try:
-        with group.entered():
+        with group.enter():
             return True
     except OSError:
         return False

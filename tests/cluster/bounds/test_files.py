@@ -44,7 +44,7 @@ def test_idle_clients_cannot_exhaust_the_file_descriptors_of_the_log() -> None:
         assert node.pid is not None
         resource.prlimit(node.pid, FILES, (300, 400))
         node.wait_ready()
-        assert resource.prlimit(node.pid, FILES) == (400, 400), "it raises its own limit"
+        assert resource.prlimit(node.pid, FILES) == (400, 400), "the node raises its file limit"
         host, port = node.bolt.split(":")
         idle = [
             stack.enter_context(socket.create_connection((host, int(port)))) for _ in range(500)
@@ -56,7 +56,7 @@ def test_idle_clients_cannot_exhaust_the_file_descriptors_of_the_log() -> None:
                 node.metrics()["samyama_bolt_connections_rejected_total"] >= len(idle) - 150 - 32
             ),
         )
-        assert open_files(node) < 300, "a reserve is left"
+        assert open_files(node) < 300, "spare descriptors remain"
         wait_for_logs(node)
         assert "the open file limit is reached" in node.log_text()
         for client in idle:

@@ -42,10 +42,10 @@ def test_new_keys_are_rejected_before_a_recent_one_is_evicted(cluster: Cluster) 
         BoltConnection(cluster.leader().bolt, timeout_s=60) as connection,
         BoltConnection(cluster.followers()[0].bolt, timeout_s=60) as follower,
     ):
-        began = time.monotonic()
+        started = time.monotonic()
         rejections = [failure for id in range(160) if (failure := order(connection, id))]
         repeated = order(follower, 0)
-        if time.monotonic() - began >= RETENTION_S:
+        if time.monotonic() - started >= RETENTION_S:
             pytest.skip("this machine cannot fill the table in the time for which keys are kept")
         assert repeated is None
         assert connection.run("MATCH (o:Order {id: 0}) RETURN count(o)").value == 1

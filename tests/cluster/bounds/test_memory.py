@@ -25,7 +25,7 @@ pytestmark = pytest.mark.cluster
 
 MIB = 1 << 20
 GRAPH_IS_FULL = "Neo.TransientError.General.OutOfMemoryError"
-POOL_IS_EMPTY = "Neo.TransientError.General.MemoryPoolOutOfMemoryError"
+POOL_EXHAUSTED = "Neo.TransientError.General.MemoryPoolOutOfMemoryError"
 GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
 #: Briefly holds about 130 MB, which is within the per-query limit.
 LARGE_QUERY = "UNWIND range(1, 1500000) AS i WITH collect($text + toString(i)) AS l RETURN size(l)"
@@ -63,7 +63,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
         cluster = Cluster(1)
         stack.callback(cluster.close)
         node = cluster.nodes[0]
-        with group.entered():
+        with group.enter():
             cluster.start()
         limit = node.metrics()["samyama_memory_limit_bytes"]
         assert 0.79 * 512 * MIB < limit < 0.81 * 512 * MIB, (
@@ -73,7 +73,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
         # Sixteen queries, each within its limit, together need three times the available memory.
         with ThreadPoolExecutor(16) as threads:
             outcomes = list(threads.map(lambda _: run(node, LARGE_QUERY, text="x" * 40), range(16)))
-        assert set(outcomes) == {"1500000", POOL_IS_EMPTY}, outcomes
+        assert set(outcomes) == {"1500000", POOL_EXHAUSTED}, outcomes
         wait_until(
             "all memory to be released",
             lambda: node.metrics()["samyama_memory_reserved_bytes"] == 0,
@@ -100,7 +100,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
         # In a smaller container it does not start, and says what it needs.
         node.stop()
         group.limit(150 * MIB)
-        with group.entered():
+        with group.enter():
             node.start()
         wait_until("startup to fail", lambda: not node.alive, 30)
         assert node.exit_code == Exit.REJECTED, node.log_tail()
@@ -109,7 +109,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
 
         # With more memory it starts, and HTTP responds during startup.
         group.limit(2_048 * MIB)
-        with group.entered():
+        with group.enter():
             node.start()
         assert "step" in startup_status(node)
         node.wait_ready()
@@ -130,14 +130,14 @@ def test_deleting_every_second_node_frees_capacity() -> None:
         BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as connection,
     ):
         connection.run("CREATE INDEX FOR (n:Filler) ON n.i")
-        made = 0
+        created = 0
 
         def fill() -> int:
-            nonlocal made
-            while not (rejected := failure_of(connection, grow, i=made, text="y" * 2_000)):
-                made += 200
+            nonlocal created
+            while not (rejected := failure_of(connection, grow, i=created, text="y" * 2_000)):
+                created += 200
             assert rejected.code == GRAPH_IS_FULL
-            return made
+            return created
 
         full = fill()
         while connection.run(delete).value:

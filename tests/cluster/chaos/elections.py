@@ -1,9 +1,9 @@
-"""Measures how long it takes to replace a leader that falls silent, as when its machine hangs.
+"""Measures how long it takes to replace an unresponsive leader, as when its machine hangs.
 
     python -m tests.cluster.chaos.elections --count 20
 
 The leader is paused, so its connections stay open and only the election timeout can detect the failure. With
-``--idle`` the database is left unused before, until its timers have stopped.
+``--idle`` the database is first left unused until its timers have stopped.
 """
 
 from __future__ import annotations
@@ -49,14 +49,14 @@ def pause_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) ->
                 "the database to be idle",
                 lambda: all(node.metrics()["samyama_raft_is_idle"] for node in cluster),
             )
-        began_ms = time.time() * 1000
+        start_ms = time.time() * 1000
         leader.pause()
         connection.run("CREATE ()")
         written_ms = time.time() * 1000
         elected_ms = connection.run(NEWEST_LEADER).value
     leader.resume()
     cluster.wait_converged()
-    return Replacement(elected_ms - began_ms, written_ms - began_ms)
+    return Replacement(elected_ms - start_ms, written_ms - start_ms)
 
 
 def _spread(times_ms: Sequence[float]) -> str:

@@ -56,7 +56,7 @@ class Round:
     term_after: int
     gaps_ms: dict[str, float]
     #: When the gap of the light clients began, in milliseconds after the signal.
-    gap_began_ms: float
+    gap_start_ms: float
     #: The errors of in-flight writes, counted by code.
     errors: dict[str, int]
     #: By group of clients: writes that ended with an error, after all retries of the driver.
@@ -103,7 +103,7 @@ def campaign(
     with Cluster(nodes) as cluster:
         report.native_p50_us, report.light_p50_us = _calibrate(cluster)
         with (
-            _reads_on_leases(cluster) if leases else contextlib.nullcontext(),
+            _lease_readers(cluster) if leases else contextlib.nullcontext(),
             Worker(
                 "tests.cluster.chaos.writers", msgspec.to_builtins(_writers(cluster))
             ) as writers,
@@ -130,8 +130,8 @@ def campaign(
 
 
 @contextlib.contextmanager
-def _reads_on_leases(cluster: Cluster) -> Iterator[None]:
-    """Meanwhile, read at the level ``lease`` on every node, so that each leader has a lease."""
+def _lease_readers(cluster: Cluster) -> Iterator[None]:
+    """During the block, read at the level ``lease`` on every node, so that each leader has a lease."""
     stop = threading.Event()
 
     def read() -> None:
@@ -156,10 +156,10 @@ def _describe_violations(report: FailoverReport, outages: list[Outage], writes: 
     """Describe each violation: the guarantee, the client, and the time since the preceding outage."""
     serials = report.serials
     assert serials is not None, "the comparison has not run"
-    wrong = {*serials.lost, *serials.duplicated, *serials.resurrected, *serials.phantom}
+    violations = {*serials.lost, *serials.duplicated, *serials.resurrected, *serials.phantom}
     lines = [f"a guarantee was violated: {serials}"]
     for write in writes:
-        if write.serial in wrong:
+        if write.serial in violations:
             called, completed = write.called_ns / 1e9, write.returned_ns / 1e9
             outage = max(
                 (candidate for candidate in outages if candidate.time_s <= completed),
@@ -212,11 +212,11 @@ def _cause_outage(cluster: Cluster, writers: Worker, kind: str) -> Outage:
     writers.wait_for("acknowledged", more=AFTER)
     leader.start()
     leader.wait_ready()
-    _wait_for_all_to_follow(cluster)
+    _wait_for_catch_up(cluster)
     return Outage(kind, timestamp, leader.id, term, after)
 
 
-def _wait_for_all_to_follow(cluster: Cluster) -> None:
+def _wait_for_catch_up(cluster: Cluster) -> None:
     """Wait until all nodes are up and nearly caught up, so that the cluster can survive the next kill."""
 
     def caught_up() -> bool:
@@ -230,16 +230,16 @@ def _wait_for_all_to_follow(cluster: Cluster) -> None:
 def _measure_round(writes: list[Write], outage: Outage, next_outage: float) -> Round:
     begin_ns = int(outage.time_s * 1e9)
     end_ns = int(min(outage.time_s + WINDOW_S, next_outage) * 1e9)
-    gaps, gap_began_ms = {}, 0.0
+    gaps, gap_start_ms = {}, 0.0
     for group in sorted({write.group for write in writes}):
         acknowledged = sorted(
             write.returned_ns
             for write in writes
             if write.group == group and write.outcome == "acknowledged"
         )
-        gaps[group], began_ms = _gap_ms(acknowledged, begin_ns, end_ns)
+        gaps[group], start_ms = _gap_ms(acknowledged, begin_ns, end_ns)
         if group == "light":
-            gap_began_ms = began_ms
+            gap_start_ms = start_ms
     affected = [
         write
         for write in writes
@@ -252,7 +252,7 @@ def _measure_round(writes: list[Write], outage: Outage, next_outage: float) -> R
         outage.term_before,
         outage.term_after,
         gaps,
-        gap_began_ms,
+        gap_start_ms,
         dict(Counter(write.code for write in affected)),
         {group: sum(1 for write in affected if write.group == group) for group in gaps},
     )
@@ -263,19 +263,21 @@ def _gap_ms(acknowledged: list[int], begin_ns: int, end_ns: int) -> tuple[float,
 
     Returns: its length, and its start relative to the kill, in milliseconds.
     """
-    longest, began = 0, 0
+    longest, started = 0, 0
     for earlier, later in itertools.pairwise(acknowledged):
         is_near = later >= begin_ns and earlier < end_ns
         if is_near and later - earlier > longest:
-            longest, began = later - earlier, earlier - begin_ns
-    return longest / 1e6, began / 1e6
+            longest, started = later - earlier, earlier - begin_ns
+    return longest / 1e6, started / 1e6
 
 
 def _rate(writes: list[Write], timestamps: list[float]) -> float:
     """Return the light clients' throughput in the half second before each kill."""
     completed = [write.returned_ns / 1e9 for write in writes if write.group == "light"]
-    within = sum(1 for at in completed for timestamp in timestamps if 0 <= timestamp - at < 0.5)
-    return within / (0.5 * len(timestamps)) if timestamps else 0.0
+    count = sum(
+        1 for time_s in completed for timestamp in timestamps if 0 <= timestamp - time_s < 0.5
+    )
+    return count / (0.5 * len(timestamps)) if timestamps else 0.0
 
 
 def _calibrate(cluster: Cluster) -> tuple[float, float]:
@@ -288,9 +290,9 @@ def _calibrate(cluster: Cluster) -> tuple[float, float]:
     times = []
     with BoltConnection(leader) as connection:
         for _ in range(1_000):
-            began = time.perf_counter_ns()
+            started = time.perf_counter_ns()
             connection.run("CREATE (:Warm)")
-            times.append((time.perf_counter_ns() - began) / 1000)
+            times.append((time.perf_counter_ns() - started) / 1000)
     return float(native), statistics.median(times)
 
 

@@ -136,13 +136,13 @@ def record_history(
         databases=tuple(databases),
     )
     nemesis = Nemesis(cluster, seed)
-    began = time.monotonic()
+    started = time.monotonic()
     with Worker("tests.cluster.chaos.registers", msgspec.to_builtins(specification)) as clients:
         clients.wait_for("completed", more=BEFORE)
         inject_faults(nemesis)
         clients.wait_for("completed", more=BEFORE)
         records = msgspec.convert(clients.stop(), list[RegisterOperation])
-    seconds = time.monotonic() - began
+    seconds = time.monotonic() - started
     nemesis.settle()
     return records + _read_everywhere(cluster, specification), nemesis.history, seconds
 
@@ -162,14 +162,14 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
                 limits = {"from": first, "to": last}
                 rows = run_with_retries(connection, query, limits, mode="r", db=db).rows
                 returned_ns = time.monotonic_ns()
-                places = {spec.locate(key, first): key for key in range(first, last + 1)}
+                keys = {spec.locate(key, first): key for key in range(first, last + 1)}
                 records += [
                     RegisterOperation(
-                        kind, places[db, id], value, f"end-{node.id}", node.id, 1,
+                        kind, keys[db, id], value, f"end-{node.id}", node.id, 1,
                         called_ns, returned_ns, "acknowledged", "",
                     )
                     for id, value in rows
-                    if (db, id) in places
+                    if (db, id) in keys
                 ]  # fmt: skip
     return records
 
@@ -199,7 +199,7 @@ def check_history(
         errors=dict(Counter(record.code for record in records if record.code)),
         unknown=sum(1 for op in registers + counters if op.returned is None),
     )  # fmt: skip
-    began = time.monotonic()
+    started = time.monotonic()
     verdict.violations += map(str, check_register(registers, initial=0))
     verdict.violations += map(str, check_counter(counters))
     completed = [record for record in records if record.outcome == "acknowledged"]
@@ -221,7 +221,7 @@ def check_history(
             if record.kind == "stale"
         )
     ]
-    verdict.check_s = time.monotonic() - began
+    verdict.check_s = time.monotonic() - started
     return verdict
 
 

@@ -26,7 +26,7 @@ from tests.support.reports import write_report
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
-__all__ = ["Disturbance", "measure", "never_read", "slow_queries"]
+__all__ = ["Impact", "measure", "stalled_clients", "slow_queries"]
 
 #: 10^12 rows in constant memory, so the query times out on any machine.
 SLOW = "UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c)"
@@ -37,7 +37,7 @@ CPU_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Disturbance:
+class Impact:
     """Latencies of small writes in milliseconds; terms and elections over all nodes."""
 
     name: str
@@ -55,15 +55,15 @@ class Disturbance:
 
 
 def measure(
-    cluster: Cluster, name: str, disturbance: contextlib.AbstractContextManager[list[str]]
-) -> Disturbance:
+    cluster: Cluster, name: str, interference: contextlib.AbstractContextManager[list[str]]
+) -> Impact:
     """Measure terms and write latencies before and during a disturbance."""
     cluster.wait_converged()
     term, elections = _term(cluster), _elections(cluster)
     with writers_of({name: cluster.nodes}) as writers:
         writers.wait_for("acknowledged", more=500)
         begin_ns = time.monotonic_ns()
-        with disturbance as evidence:
+        with interference as evidence:
             end_ns = time.monotonic_ns()
         writers.wait_for("acknowledged", more=1)
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
@@ -73,9 +73,10 @@ def measure(
     quiet = sorted(_latency_ms(write) for write in writes if write.returned_ns < begin_ns)
     noisy = sorted(_latency_ms(write) for write in writes if begin_ns <= write.called_ns < end_ns)
     assert evidence, f"the disturbance had no observable effect ({name})"
-    return Disturbance(
+    return Impact(
         name,
-        _at(quiet, 0.5), _at(quiet, 0.99), _at(noisy, 0.5), _at(noisy, 0.99), noisy[-1], len(noisy),
+        _quantile(quiet, 0.5), _quantile(quiet, 0.99), _quantile(noisy, 0.5), _quantile(noisy, 0.99), noisy[-1],
+        len(noisy),
         term, _term(cluster), _elections(cluster) - elections, "; ".join(evidence),
     )  # fmt: skip
 
@@ -84,7 +85,7 @@ def _latency_ms(write: Write) -> float:
     return (write.returned_ns - write.called_ns) / 1e6
 
 
-def _at(ordered: list[float], part: float) -> float:
+def _quantile(ordered: list[float], part: float) -> float:
     return ordered[min(len(ordered) - 1, int(part * len(ordered)))]
 
 
@@ -108,15 +109,15 @@ def _cpu_s(node: Node) -> float:
 def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator[list[str]]:
     """Run a slow query on every node until each has used this much CPU time."""
     evidence: list[str] = []
-    ended: list[str] = []
+    outcomes: list[str] = []
     connections = [BoltConnection(node.bolt, timeout_s=300.0) for node in cluster]
 
     def run_query(connection: BoltConnection) -> None:
         try:
             connection.run(SLOW, mode="r", tx_timeout=200_000)
-            ended.append("it finished")
+            outcomes.append("it finished")
         except (BoltFailure, ConnectionLost) as error:
-            ended.append(str(error))
+            outcomes.append(str(error))
 
     before = [_cpu_s(node) for node in cluster]
     threads = [
@@ -126,14 +127,14 @@ def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator
     for thread in threads:
         thread.start()
 
-    def cpu_spent() -> bool:
-        assert not ended, f"a slow query finished early: {ended}"
+    def has_used_cpu() -> bool:
+        assert not outcomes, f"a slow query finished early: {outcomes}"
         return all(
             _cpu_s(node) - begin >= cpu_seconds for node, begin in zip(cluster, before, strict=True)
         )
 
     wait_until(
-        f"every node to spend {cpu_seconds:g} s of CPU time", cpu_spent, 180.0, interval_s=0.1
+        f"every node to spend {cpu_seconds:g} s of CPU time", has_used_cpu, 180.0, interval_s=0.1
     )
     evidence.append(
         ", ".join(
@@ -150,7 +151,9 @@ def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator
 
 
 @contextlib.contextmanager
-def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterator[list[str]]:
+def stalled_clients(
+    cluster: Cluster, count: int = 20, duration_s: float = 4.0
+) -> Iterator[list[str]]:
     """Open ``count`` connections that request a hundred million rows and read none."""
     evidence: list[str] = []
     nodes = list(cluster)
@@ -170,7 +173,7 @@ def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterato
             ]
 
         wait_until("the server to have filled every socket", stuck, 60.0)
-        time.sleep(for_s)
+        time.sleep(duration_s)
         sizes = [connection.waiting_bytes() for connection in connections]
         evidence.append(f"{count} connections with {min(sizes)} to {max(sizes)} bytes unread")
         yield evidence
@@ -182,11 +185,11 @@ def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterato
 def main(nodes: int, path: Path | None) -> None:
     """Run CPU-bound queries and stalled clients, and print write latencies and election counts."""
     console = Console()
-    found = []
-    for name, make in (("slow queries", slow_queries), ("unread results", never_read)):
+    evidence = []
+    for name, make in (("slow queries", slow_queries), ("unread results", stalled_clients)):
         with Cluster(nodes) as cluster:
-            found.append(measure(cluster, name, make(cluster)))
-        result = found[-1]
+            evidence.append(measure(cluster, name, make(cluster)))
+        result = evidence[-1]
         console.print(
             f"{result.name}: small writes p50 {result.quiet_p50_ms:.1f} -> {result.p50_ms:.1f} ms, "
             f"p99 {result.quiet_p99_ms:.1f} -> {result.p99_ms:.1f} ms, worst {result.worst_ms:.0f} ms "
@@ -195,7 +198,7 @@ def main(nodes: int, path: Path | None) -> None:
             highlight=False,
         )
     if path is not None:
-        write_report(path, found)
+        write_report(path, evidence)
 
 
 if __name__ == "__main__":

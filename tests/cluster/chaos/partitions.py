@@ -27,22 +27,29 @@ from samyama.testing import Cluster, Node, Worker
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.checkers import SerialsReport, check_serials
 
-__all__ = ["READ_TIMEOUT_MS", "Cut", "PartitionReport", "campaign", "compare", "writers_of"]
+__all__ = [
+    "READ_TIMEOUT_MS",
+    "PartitionResult",
+    "PartitionReport",
+    "campaign",
+    "compare",
+    "writers_of",
+]
 
 #: A shorter timeout than the default, for linearizable reads in the minority.
 READ_TIMEOUT_MS = 1_500
 
 
 @dataclass(frozen=True, slots=True)
-class Cut:
+class PartitionResult:
     """One partition, as seen by its clients. Times in milliseconds."""
 
     node: int
     #: The longest gap in acknowledgements on the majority side: for clients that switch nodes after 300 ms, and for
     #: clients that keep waiting for their in-flight request.
     gap_ms: float
-    patient_gap_ms: float
-    #: Writes sent to the minority after the cut and acknowledged before healing: must be none.
+    waiting_gap_ms: float
+    #: Writes sent to the minority during the partition and acknowledged before healing: must be none.
     minority_acknowledged: int
     #: How long a linearizable read waited in the minority before it was rejected, and the error code.
     read_rejected_ms: float
@@ -54,7 +61,7 @@ class Cut:
 @dataclass(slots=True)
 class PartitionReport:
     nodes: int
-    cuts: list[Cut] = field(default_factory=list)
+    partitions: list[PartitionResult] = field(default_factory=list)
     serials: SerialsReport | None = None
 
 
@@ -65,24 +72,28 @@ def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, log: Any = print)
     settings = {"reads": {"timeout_ms": READ_TIMEOUT_MS}}
     with Cluster(nodes, links=True, seed=seed, settings=settings) as cluster:
         for number in range(1, count + 1):
-            cut, seen = _one_cut(cluster, max((write.serial for write in writes), default=0))
-            report.cuts.append(cut)
+            partition, seen = _run_partition(
+                cluster, max((write.serial for write in writes), default=0)
+            )
+            report.partitions.append(partition)
             writes += seen
             log(
-                f"{number:>3} of {count}: node {cut.node} cut off, served again after {cut.gap_ms:.0f} ms"
+                f"{number:>3} of {count}: node {partition.node} isolated, recovered after {partition.gap_ms:.0f} ms"
             )
         report.serials = compare(cluster, writes)
         assert not cluster.panics(), cluster.panics()
     assert report.serials.passed, f"a guarantee was violated: {report.serials}"
-    assert not any(cut.minority_acknowledged for cut in report.cuts), report.cuts
+    assert not any(partition.minority_acknowledged for partition in report.partitions), (
+        report.partitions
+    )
     return report
 
 
 def writers_of(groups: dict[str, list[Node]], first_serial: int = 1, count: int = 3) -> Worker:
-    """Light clients, ``count`` for each group of nodes; those of groups called *hasty* wait for 300 ms only."""
+    """Light clients, ``count`` for each group of nodes; those of groups called *switching* wait for 300 ms only."""
     settings: dict[str, Any] = {
         name: LightClients(
-            [node.bolt for node in nodes], count, timeout_ms=300 if name == "hasty" else 15_000
+            [node.bolt for node in nodes], count, timeout_ms=300 if name == "switching" else 15_000
         )
         for name, nodes in groups.items()
     }
@@ -92,20 +103,20 @@ def writers_of(groups: dict[str, list[Node]], first_serial: int = 1, count: int 
     )
 
 
-def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
+def _run_partition(cluster: Cluster, last_serial: int) -> tuple[PartitionResult, list[Write]]:
     old = cluster.leader()
     others = [node for node in cluster if node is not old]
-    groups = {"minority": [old], "patient": others, "hasty": others}
+    groups = {"minority": [old], "waiting": others, "switching": others}
     with writers_of(groups, last_serial + 1) as writers:
         writers.wait_for("acknowledged", more=300)
         before_ns = time.monotonic_ns()
         cluster.isolate(old.id)
-        cut_ns = time.monotonic_ns()
+        partition_ns = time.monotonic_ns()
         code, rejected_ms = _rejected_read(old)
         _stale_read(old)
         new = cluster.wait_for_leader(other_than=old.id)
-        with BoltConnection(new.bolt) as there:
-            there.run("CREATE (:Proof {of: 'the majority'})")
+        with BoltConnection(new.bolt) as majority_client:
+            majority_client.run("CREATE (:Proof {of: 'the majority'})")
         writers.wait_for("acknowledged", more=300)
         held = sum(counts.held for counts in cluster.links.counts().values())
         heal_ns = time.monotonic_ns()
@@ -115,34 +126,34 @@ def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
     cluster.wait_converged()
     assert held > 0, "no traffic was blocked, so there was no partition"
     acknowledged = [write for write in writes if write.outcome == "acknowledged"]
-    cut = Cut(
+    partition = PartitionResult(
         node=old.id,
-        gap_ms=_gap_ms([w for w in acknowledged if w.group == "hasty"], before_ns, heal_ns),
-        patient_gap_ms=_gap_ms(
-            [w for w in acknowledged if w.group == "patient"], before_ns, heal_ns
+        gap_ms=_gap_ms([w for w in acknowledged if w.group == "switching"], before_ns, heal_ns),
+        waiting_gap_ms=_gap_ms(
+            [w for w in acknowledged if w.group == "waiting"], before_ns, heal_ns
         ),
         minority_acknowledged=sum(
             1
             for write in acknowledged
             if write.group == "minority"
-            and cut_ns < write.called_ns
+            and partition_ns < write.called_ns
             and write.returned_ns < heal_ns
         ),
         read_rejected_ms=rejected_ms,
         read_code=code,
         healed_ms=(time.monotonic_ns() - heal_ns) / 1e6,
     )
-    return cut, writes
+    return partition, writes
 
 
 def _rejected_read(node: Node) -> tuple[str, float]:
     """A linearizable read in the minority: it must fail, and in bounded time."""
     with BoltConnection(node.bolt, timeout_s=30.0) as connection:
-        began = time.monotonic()
+        started = time.monotonic()
         try:
             seen = connection.run("MATCH (w:W) RETURN count(w)", mode="r").value
         except BoltFailure as error:
-            return error.code, 1000 * (time.monotonic() - began)
+            return error.code, 1000 * (time.monotonic() - started)
         raise AssertionError(f"isolated node {node.id} served a linearizable read: {seen}")
 
 
@@ -164,16 +175,16 @@ def _gap_ms(acknowledged: list[Write], begin_ns: int, end_ns: int) -> float:
 
 def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
     """Check that all nodes hold the same serials, and that these match the clients' outcomes."""
-    found: dict[int, list[int]] = {}
+    result: dict[int, list[int]] = {}
     for node in cluster:
         with BoltConnection(node.bolt, timeout_s=60.0) as connection:
             rows = connection.run("MATCH (w:W) RETURN w.serial", mode="r").rows
-            found[node.id] = sorted(row[0] for row in rows)
-    first = next(iter(found.values()))
-    assert all(serials == first for serials in found.values()), "the nodes hold different serials"
+            result[node.id] = sorted(row[0] for row in rows)
+    first = next(iter(result.values()))
+    assert all(serials == first for serials in result.values()), "the nodes hold different serials"
 
-    def serials_with(what: str) -> list[int]:
-        return [write.serial for write in writes if write.outcome == what]
+    def serials_with(status: str) -> list[int]:
+        return [write.serial for write in writes if write.outcome == status]
 
     return check_serials(
         first,
@@ -192,15 +203,15 @@ def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
     """Repeatedly isolate the leader, measure recovery, and check that the minority acknowledges nothing."""
     console = Console()
     report = campaign(nodes=nodes, count=count, seed=seed, log=Console(stderr=True).print)
-    gaps = sorted(cut.gap_ms for cut in report.cuts)
-    patient = sorted(cut.patient_gap_ms for cut in report.cuts)
-    reads = sorted(cut.read_rejected_ms for cut in report.cuts)
+    gaps = sorted(partition.gap_ms for partition in report.partitions)
+    waiting_gaps = sorted(partition.waiting_gap_ms for partition in report.partitions)
+    reads = sorted(partition.read_rejected_ms for partition in report.partitions)
     serials = report.serials
     assert serials is not None, "the comparison has not run"
     console.print(
-        f"{nodes} nodes, leader cut off {count} times: the majority served again after "
+        f"{nodes} nodes, leader isolated {count} times: the majority recovered after "
         f"{statistics.median(gaps):.0f} ms (median), {gaps[-1]:.0f} ms (worst); with a pending "
-        f"request, {statistics.median(patient):.0f} and {patient[-1]:.0f} ms."
+        f"request, {statistics.median(waiting_gaps):.0f} and {waiting_gaps[-1]:.0f} ms."
     )
     console.print(
         f"The minority acknowledged no write. Its linearizable reads failed after {reads[-1]:.0f} ms at most "

@@ -59,9 +59,9 @@ class RegisterSpecification(msgspec.Struct, frozen=True):
     counters: list[int]
     databases: tuple[str, ...] = ("neo4j",)
     #: The numbers of clients pinned to each node, roaming clients, and driver threads.
-    tied: int = 2
+    pinned: int = 2
     roaming: int = 2
-    driving: int = 2
+    driver_threads: int = 2
 
     def locate(self, key: int, first: int) -> tuple[str, int]:
         """Return the database of a register or counter, and its id there. ``first`` is the first key of its kind."""
@@ -70,7 +70,7 @@ class RegisterSpecification(msgspec.Struct, frozen=True):
 
 
 def setup_parameters(number: int, keys: int = 800, counters: int = 2) -> dict[str, int]:
-    """Ids for history ``number`` of a cluster: no two share any."""
+    """Return the ids for history ``number``, disjoint from other histories."""
     return {
         "key_from": number * keys,
         "key_to": (number + 1) * keys - 1,
@@ -91,7 +91,7 @@ class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
     client: str
     #: The node that received the request; 0 if the driver chose.
     node: int
-    #: Counts the connections of a client: a new one may be to a node that has been started again.
+    #: The client's connection number. A new connection may reach a restarted node.
     connection: int
     called_ns: int
     returned_ns: int
@@ -126,11 +126,11 @@ class _RegisterClient(threading.Thread, ABC):
 
     def step(self, kind: str) -> None:
         if kind in ("read", "write", "cas", "transaction"):
-            self._on_register(kind, self.work.next_key(self.random))
+            self._register_operation(kind, self.work.next_key(self.random))
         else:
-            self._on_counter(kind, self.random.choice(self.work.specification.counters))
+            self._counter_operation(kind, self.random.choice(self.work.specification.counters))
 
-    def _on_register(self, kind: str, key: int) -> None:
+    def _register_operation(self, kind: str, key: int) -> None:
         spec = self.work.specification
         db, id = spec.locate(key, spec.key_from)
         if kind == "read":
@@ -152,7 +152,7 @@ class _RegisterClient(threading.Thread, ABC):
                 "write", key, lambda: send(db, WRITE, {"k": id, "v": new}), lambda v: v, new
             )
 
-    def _on_counter(self, kind: str, key: int) -> None:
+    def _counter_operation(self, kind: str, key: int) -> None:
         spec = self.work.specification
         db, id = spec.locate(key, spec.counters[0])
         parameters = {"c": id}
@@ -161,12 +161,12 @@ class _RegisterClient(threading.Thread, ABC):
                 "add", key, lambda: self.query(db, ADD, parameters), lambda n: (1, n), (1, None)
             )
         elif kind == "bookmark":
-            held = self.work.bookmarks.get(key)
-            if held is not None:
-                at_least, bookmark = held
+            latest = self.work.bookmarks.get(key)
+            if latest is not None:
+                minimum, bookmark = latest
                 extra = {"bookmarks": [bookmark], "tx_metadata": {"samyama.read": "bookmark"}}
                 send = lambda: self.query(db, READ_COUNTER, parameters, read=True, **extra)  # noqa: E731
-                self.perform("bookmark", key, send, lambda n: (at_least, n), None)
+                self.perform("bookmark", key, send, lambda n: (minimum, n), None)
         else:
             extra = (
                 {"tx_metadata": {"samyama.read": "stale"}}
@@ -229,19 +229,19 @@ class _RegisterClient(threading.Thread, ABC):
 class _BoltClient(_RegisterClient):
     """A client that is pinned to one node or moves between nodes."""
 
-    def __init__(self, work: Registers, name: str, tied: int | None) -> None:
+    def __init__(self, work: Registers, name: str, pinned: int | None) -> None:
         super().__init__(work, name)
-        self._tied = tied
+        self._pinned = pinned
         self._connection: BoltConnection | None = None
 
     def connect(self) -> bool:
         if self._connection is not None:
-            if self._tied is None and self.random.random() < 0.02:
+            if self._pinned is None and self.random.random() < 0.02:
                 self.disconnect()  # switch nodes at random
             else:
                 return True
         addresses = self.work.specification.addresses
-        self.node = self._tied or self.random.choice([int(id) for id in addresses])
+        self.node = self._pinned or self.random.choice([int(id) for id in addresses])
         try:
             self._connection = BoltConnection(
                 addresses[str(self.node)], timeout_s=RESPONSE_TIMEOUT_S
@@ -282,7 +282,7 @@ class _BoltClient(_RegisterClient):
 
 
 class _DriverClient(_RegisterClient):
-    """The official driver, with its retries. It sends bookmarks of its own, and no level weaker than the default."""
+    """The official driver, with its retries. It sends its own bookmarks, and no level weaker than the default."""
 
     CHOICES = ("read", "write", "cas", "add", "see")
     WEIGHTS = (40, 40, 8, 6, 6)
@@ -314,10 +314,10 @@ class Registers:
         self.clients: list[_RegisterClient] = [
             _BoltClient(self, f"tied-{id}-{n}", int(id))
             for id in spec.addresses
-            for n in range(spec.tied)
+            for n in range(spec.pinned)
         ]
         self.clients += [_BoltClient(self, f"roaming-{n}", None) for n in range(spec.roaming)]
-        self.clients += [_DriverClient(self, f"driving-{n}") for n in range(spec.driving)]
+        self.clients += [_DriverClient(self, f"driving-{n}") for n in range(spec.driver_threads)]
 
     def driver(self) -> Any:
         """Return the shared driver, which pools connections."""

@@ -31,7 +31,7 @@ def test_a_history_has_no_violations(
             print(verdict)
             assert verdict.violations == []
             assert len(verdict.faults) == 2, "a history without its faults proves nothing"
-            taken = max(status.snapshot_index for status in cluster.statuses().values())
-            if taken > 0 or snapshots == 0:
+            snapshot_index = max(status.snapshot_index for status in cluster.statuses().values())
+            if snapshot_index > 0 or snapshots == 0:
                 break
-        assert (taken > 0) == (snapshots > 0), f"snapshot at index {taken}"
+        assert (snapshot_index > 0) == (snapshots > 0), f"snapshot at index {snapshot_index}"

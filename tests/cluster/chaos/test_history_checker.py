@@ -9,11 +9,13 @@ from tests.cluster.chaos.histories import check_history
 from tests.cluster.chaos.registers import RegisterOperation
 
 
-def record(kind: str, key: int, value: object, at: int, **rest: object) -> RegisterOperation:
-    """Called at ``at``, returning half a second later."""
+def record(
+    kind: str, key: int, value: object, timestamp: int, **overrides: object
+) -> RegisterOperation:
+    """Called at ``timestamp``, returning half a second later."""
     fields: dict[str, object] = {
         "client": "a", "node": 1, "connection": 1, "outcome": "acknowledged", "code": "",
-        "called_ns": at * 10**9, "returned_ns": at * 10**9 + 5 * 10**8, **rest,
+        "called_ns": timestamp * 10**9, "returned_ns": timestamp * 10**9 + 5 * 10**8, **overrides,
     }  # fmt: skip
     return RegisterOperation(kind, key, value, **fields)  # type: ignore[arg-type]
 
@@ -52,17 +54,17 @@ INJECTED: dict[str, tuple[str, Callable[[], list[RegisterOperation]]]] = {
     "a visible rejected write": ("not linearizable", lambda: [record("read", 1, 12, 7)]),
     "a phantom value": ("not linearizable", lambda: [record("read", 1, 99, 7)]),
     "a conditional write that wrongly succeeded": ("not linearizable", lambda: [record("cas", 1, (10, 21, True), 7)]),
-    "a conditional write that was blind": ("not linearizable", lambda: [record("cas", 1, (13, 21, False), 7)]),
+    "a conditional write that wrongly failed": ("not linearizable", lambda: [record("cas", 1, (13, 21, False), 7)]),
     "a lost increment": ("not linearizable", lambda: [record("add", 2, (1, 2), 7)]),
     "a duplicated increment": ("not linearizable", lambda: [record("see", 2, 3, 7)]),
     "a read older than its bookmark": ("with a bookmark of 2 saw 1", lambda: [record("bookmark", 2, (2, 1), 7)]),
-    "a stale read that goes back": ("went back from 2 to 1", lambda: [record("stale", 2, 1, 7)]),
+    "a non-monotonic stale read": ("went back from 2 to 1", lambda: [record("stale", 2, 1, 7)]),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize("name", INJECTED)
 def test_an_injected_violation_is_detected(name: str) -> None:
     words, inject = INJECTED[name]
-    found = find_violations(valid_history() + inject())
-    assert len(found) == 1
-    assert words in found[0]
+    violations = find_violations(valid_history() + inject())
+    assert len(violations) == 1
+    assert words in violations[0]

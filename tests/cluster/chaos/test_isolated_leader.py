@@ -36,7 +36,7 @@ def with_key(key: str) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def connected(
+def open_connections(
     node: Node, count: int, timeout_s: float = TIMEOUT_S
 ) -> Iterator[list[BoltConnection]]:
     with contextlib.ExitStack() as stack:
@@ -65,13 +65,13 @@ def count(cluster: Cluster, client: str) -> int:
         except (BoltFailure, ConnectionLost):
             return None
 
-    (found,) = wait_until("a leader to respond", attempt)
-    return found
+    (applied,) = wait_until("a leader to respond", attempt)
+    return applied
 
 
-def matches_outcome(code: str, found: int) -> bool:
+def matches_outcome(code: str, applied: int) -> bool:
     """A successful write must exist and a failed one must not. An unknown outcome allows both."""
-    return found in (0, 1) if code == UNKNOWN else found == (0 if code else 1)
+    return applied in (0, 1) if code == UNKNOWN else applied == (0 if code else 1)
 
 
 @pytest.mark.parametrize("replaced", [True, False], ids=["replaced", "not-replaced"])
@@ -79,7 +79,7 @@ def test_an_isolated_leader_reports_correct_outcomes(replaced: bool) -> None:
     with Cluster(3, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
         others = [node.id for node in cluster if node is not leader]
-        with connected(leader, 4) as (auto, keyed, explicit, later):
+        with open_connections(leader, 4) as (auto, keyed, explicit, later):
             auto.run("CREATE (:W {who: 'nobody'})")
             explicit.send((0x11, {}), (RUN, "CREATE (:W {who: 'explicit'})", {}, {}), PULL)
             assert failure_code(explicit, 3) == ""
@@ -87,7 +87,7 @@ def test_an_isolated_leader_reports_correct_outcomes(replaced: bool) -> None:
                 cluster.isolate(leader.id)
             else:
                 cluster.partition([leader.id], others[:1], others[1:])
-            began = time.monotonic()
+            started = time.monotonic()
             auto.send((RUN, "CREATE (:W {who: 'auto'})", {}, {}), PULL)
             keyed.send((RUN, "CREATE (:W {who: 'keyed'})", {}, with_key("order 17")), PULL)
             explicit.send(COMMIT)
@@ -96,23 +96,23 @@ def test_an_isolated_leader_reports_correct_outcomes(replaced: bool) -> None:
                 "keyed": failure_code(keyed, 2),
                 "explicit": failure_code(explicit, 1),
             }
-            # By now the lease is over, and this one was never proposed.
+            # The lease has expired, and this write was never proposed.
             later.send((RUN, "CREATE (:W {who: 'later'})", {}, {}), PULL)
             codes["later"] = failure_code(later, 2)
-            took_s = time.monotonic() - began
+            elapsed_s = time.monotonic() - started
         assert all(code.startswith("Neo.") for code in codes.values()), codes
         assert codes["later"] == "Neo.TransientError.General.DatabaseUnavailable", codes
         assert UNKNOWN in codes.values(), f"the first is in flight when the links are cut: {codes}"
-        assert took_s < 2 * TIMEOUT_S
+        assert elapsed_s < 2 * TIMEOUT_S
         cluster.heal()
         cluster.wait_converged()
         for client, code in codes.items():
-            found = count(cluster, client)
-            assert matches_outcome(code, found), (
-                f"{client} received {code}, and was applied {found} times"
+            applied = count(cluster, client)
+            assert matches_outcome(code, applied), (
+                f"{client} received {code}, and was applied {applied} times"
             )
             if not replaced and code == UNKNOWN:
-                assert found == 1, (
+                assert applied == 1, (
                     f"{client}: the leader did not change, so its proposal must commit"
                 )
         # Whatever the outcome, a retry with the same key applies the write exactly once.
@@ -132,13 +132,13 @@ def test_a_follower_that_forwards_to_an_isolated_leader_responds_too() -> None:
     with Cluster(5, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
         forwards = next(node for node in cluster if node is not leader)
-        rest = [node.id for node in cluster if node not in (leader, forwards)]
+        others = [node.id for node in cluster if node not in (leader, forwards)]
         # The follower retries with the same key for ten seconds before it reports an unknown outcome.
-        with connected(forwards, 2, timeout_s=2 * TIMEOUT_S) as (auto, explicit):
+        with open_connections(forwards, 2, timeout_s=2 * TIMEOUT_S) as (auto, explicit):
             auto.run("CREATE (:W {who: 'nobody'})")
             explicit.send((0x11, {}), (RUN, "CREATE (:W {who: 'explicit'})", {}, {}), PULL)
             assert failure_code(explicit, 3) == ""
-            cluster.partition([leader.id, forwards.id], rest)
+            cluster.partition([leader.id, forwards.id], others)
             auto.send((RUN, "CREATE (:W {who: 'auto'})", {}, {}), PULL)
             explicit.send(COMMIT)
             codes = {"auto": failure_code(auto, 2), "explicit": failure_code(explicit, 1)}
@@ -146,9 +146,9 @@ def test_a_follower_that_forwards_to_an_isolated_leader_responds_too() -> None:
         cluster.heal()
         cluster.wait_converged()
         for client, code in codes.items():
-            found = count(cluster, client)
-            assert matches_outcome(code, found), (
-                f"{client} received {code}, and was applied {found} times"
+            applied = count(cluster, client)
+            assert matches_outcome(code, applied), (
+                f"{client} received {code}, and was applied {applied} times"
             )
         assert not cluster.panics()
 
@@ -161,7 +161,7 @@ def test_an_in_doubt_batch_is_not_treated_as_failed() -> None:
     )
     with Cluster(3, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
-        with connected(leader, 1) as (client,):
+        with open_connections(leader, 1) as (client,):
             client.send((RUN, query, {}, {}), PULL)
             wait_until(
                 "some batches to be committed", lambda: leader.status().committed_index > 200

@@ -17,19 +17,19 @@ from samyama.testing.faults.processes import Kill, pick_all
 pytestmark = pytest.mark.cluster
 
 
-def create(cluster: Cluster, each: int) -> dict[str, int]:
-    """Create databases until every node leads ``each`` of them. Return their leaders."""
+def create(cluster: Cluster, per_node: int) -> dict[str, int]:
+    """Create databases until every node leads ``per_node`` of them. Return their leaders."""
     with cluster.driver() as driver:
-        for number in range(3 * each):
+        for number in range(3 * per_node):
             driver.execute_query(f"CREATE DATABASE db{number} IF NOT EXISTS WAIT")
 
-    def found() -> dict[str, int] | None:
+    def balanced_leaders() -> dict[str, int] | None:
         leaders = cluster.database_leaders()
         # The oldest database has no preferred leader.
         leaders.pop("neo4j", None)
-        return leaders if list(Counter(leaders.values()).values()) == [each] * 3 else None
+        return leaders if list(Counter(leaders.values()).values()) == [per_node] * 3 else None
 
-    return wait_until(f"every node to lead {each} databases", found, 120)
+    return wait_until(f"every node to lead {per_node} databases", balanced_leaders, 120)
 
 
 def kill(node: Node) -> Kill:
@@ -58,14 +58,14 @@ def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
                 node.wait_ready()
             nemesis.inject(Kill(pick_all), 0.0)
 
-        check(cluster, list(create(cluster, each=1)), inject_faults)
+        check(cluster, list(create(cluster, per_node=1)), inject_faults)
 
 
 @pytest.mark.long
 def test_a_node_that_leads_forty_databases_dies() -> None:
     with Cluster(3) as cluster:
-        led = [name for name, id in create(cluster, each=40).items() if id == 1]
-        check(cluster, led, lambda nemesis: nemesis.inject(kill(cluster.node(1)), 1.0))
+        led_databases = [name for name, id in create(cluster, per_node=40).items() if id == 1]
+        check(cluster, led_databases, lambda nemesis: nemesis.inject(kill(cluster.node(1)), 1.0))
 
 
 def test_the_members_of_one_database_change_while_others_are_under_load() -> None:
@@ -87,7 +87,7 @@ def test_the_members_of_one_database_change_while_others_are_under_load() -> Non
                 wait_until(topology, lambda roles=roles: replicas() == roles, 60)
                 driver.execute_query("CREATE (:Step)", database_="moved")
 
-        loaded = list(create(cluster, each=1))
+        loaded = list(create(cluster, per_node=1))
         driver.execute_query("CREATE DATABASE moved WAIT")
         check(cluster, loaded, inject_faults)
         for node in cluster:

@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 from tests.cluster.chaos.neighbours import (
     CPU_SECONDS,
-    Disturbance,
+    Impact,
     measure,
-    never_read,
     slow_queries,
+    stalled_clients,
 )
 
 from samyama.testing import Cluster
@@ -16,11 +16,11 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 
-def assert_no_election(found: Disturbance) -> None:
-    print(found)
-    assert found.term_after == found.term_before
-    assert found.elections == 0
-    assert found.writes > 100, "small writes made almost no progress"
+def assert_no_election(impact: Impact) -> None:
+    print(impact)
+    assert impact.term_after == impact.term_before
+    assert impact.elections == 0
+    assert impact.writes > 100, "small writes made almost no progress"
 
 
 def test_ten_seconds_of_cpu_load_on_every_node_cause_no_election() -> None:
@@ -30,4 +30,4 @@ def test_ten_seconds_of_cpu_load_on_every_node_cause_no_election() -> None:
 
 def test_twenty_clients_that_never_read_cause_no_election() -> None:
     with Cluster(3) as cluster:
-        assert_no_election(measure(cluster, "unread results", never_read(cluster, count=20)))
+        assert_no_election(measure(cluster, "unread results", stalled_clients(cluster, count=20)))

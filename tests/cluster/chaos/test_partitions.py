@@ -24,11 +24,15 @@ SETTINGS = {"reads": {"timeout_ms": READ_TIMEOUT_MS}}
 
 def test_a_minority_acknowledges_nothing_and_the_majority_continues() -> None:
     report = campaign(count=2, log=lambda _: None)
-    assert all(cut.minority_acknowledged == 0 for cut in report.cuts)
-    assert all(cut.read_code.startswith("Neo.TransientError") for cut in report.cuts)
+    assert all(partition.minority_acknowledged == 0 for partition in report.partitions)
+    assert all(
+        partition.read_code.startswith("Neo.TransientError") for partition in report.partitions
+    )
     # Loose sanity bounds, not measurements.
-    assert all(cut.gap_ms < 10_000 for cut in report.cuts)
-    assert all(cut.read_rejected_ms < READ_TIMEOUT_MS + 5_000 for cut in report.cuts)
+    assert all(partition.gap_ms < 10_000 for partition in report.partitions)
+    assert all(
+        partition.read_rejected_ms < READ_TIMEOUT_MS + 5_000 for partition in report.partitions
+    )
 
 
 @contextlib.contextmanager
@@ -42,7 +46,7 @@ def during_fault(cluster: Cluster, fault: Fault, seed: int = 0) -> Iterator[None
     assert fault.evidence(), f"{fault.name} did not happen"
 
 
-def acknowledged(writes: list[Write], from_ns: int, to_ns: int) -> list[Write]:
+def acknowledged_writes(writes: list[Write], from_ns: int, to_ns: int) -> list[Write]:
     """Return the writes that were sent and acknowledged within the interval."""
     return [
         write
@@ -92,14 +96,16 @@ def test_two_of_five_reject_and_three_serve() -> None:
         with writers_of({"small": small, "large": large}) as writers:
             writers.wait_for("acknowledged", more=200)
             cluster.partition([node.id for node in small], [node.id for node in large])
-            cut_ns = time.monotonic_ns()
+            partition_ns = time.monotonic_ns()
             assert cluster.wait_for_leader(other_than=leader.id) in large
             writers.wait_for("acknowledged", more=300)
             heal_ns = time.monotonic_ns()
             cluster.heal()
             writers.wait_for("acknowledged", more=200)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
-        assert {write.group for write in acknowledged(writes, cut_ns, heal_ns)} == {"large"}
+        assert {write.group for write in acknowledged_writes(writes, partition_ns, heal_ns)} == {
+            "large"
+        }
         check_writes(cluster, writes)
 
 
@@ -108,14 +114,14 @@ def test_without_a_quorum_no_write_is_acknowledged_and_all_nodes_recover() -> No
         with writers_of({"all": cluster.nodes}) as writers:
             writers.wait_for("acknowledged", more=200)
             cluster.partition([1], [2], [3])
-            cut_ns = time.monotonic_ns()
+            partition_ns = time.monotonic_ns()
             for node in cluster:
                 assert rejected(node), f"isolated node {node.id} served a linearizable read"
             heal_ns = time.monotonic_ns()
             cluster.heal()
             writers.wait_for("acknowledged", more=300)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
-        assert acknowledged(writes, cut_ns, heal_ns) == []
+        assert acknowledged_writes(writes, partition_ns, heal_ns) == []
         check_writes(cluster, writes)
 
 
@@ -163,21 +169,21 @@ def test_a_resumed_leader_does_not_serve_stale_reads(level: str) -> None:
         value = 0
         for _ in range(4):
             old = cluster.leader()
-            with BoltConnection(old.bolt, timeout_s=20.0) as asleep:
-                wait_until(f"a read to be {level}", lambda: _level_of(asleep, level) == level)
+            with BoltConnection(old.bolt, timeout_s=20.0) as paused:
+                wait_until(f"a read to be {level}", lambda: _level_of(paused, level) == level)
                 old.pause()
                 new = cluster.wait_for_leader(other_than=old.id)
                 value = increment(new, value)
                 # The request is already in the socket when the process resumes.
                 extra = {"mode": "r", "tx_metadata": {"samyama.read": level}}
-                asleep.send((0x10, "MATCH (c:Counter) RETURN c.n", {}, extra), (0x3F, {"n": -1}))
+                paused.send((0x10, "MATCH (c:Counter) RETURN c.n", {}, extra), (0x3F, {"n": -1}))
                 assert old.is_suspended(), "the node resumed too early"
                 old.resume()
                 rows: list[list[int]] = []
                 rejection = ""
                 try:
-                    asleep.summary()
-                    asleep.summary(rows)
+                    paused.summary()
+                    paused.summary(rows)
                 except BoltFailure as error:
                     rejection = error.code
                 assert rejection.startswith("Neo.TransientError") or rows == [[value]], (

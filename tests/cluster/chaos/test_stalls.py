@@ -14,11 +14,11 @@ pytestmark = pytest.mark.cluster
 
 def terms(cluster: Cluster) -> dict[str, int]:
     """Return the highest term of each database."""
-    found = {}
+    highest = {}
     for status in cluster.statuses("system").values():
         for replica in (status.system, *status.databases):
-            found[replica.name] = max(replica.term, found.get(replica.name, 0))
-    return found
+            highest[replica.name] = max(replica.term, highest.get(replica.name, 0))
+    return highest
 
 
 def test_a_host_stall_does_not_count_toward_the_election_timeout() -> None:

@@ -16,7 +16,7 @@ from datetime import date
 from typing import Any
 
 import pytest
-from tests.cluster.security.tenants import PASSWORD, secured
+from tests.cluster.security.tenants import PASSWORD, secure_cluster
 
 import samyama
 from samyama._client import connection
@@ -150,8 +150,8 @@ def test_a_write_whose_reply_is_lost_is_applied_once(
             WRITES[write](db, id)
         # The read loses its first reply too.
         proxy.lose.append(PULL)
-        found = db.execute_query("MATCH (o:Order {id: $id}) RETURN o", id=id, routing_="r")
-        assert (len(found.records), proxy.lose) == (1, [])
+        actual = db.execute_query("MATCH (o:Order {id: $id}) RETURN o", id=id, routing_="r")
+        assert (len(actual.records), proxy.lose) == (1, [])
 
 
 def test_an_idle_connection_is_checked_and_replaced(
@@ -341,7 +341,7 @@ def test_invalid_options_are_rejected(option: dict[str, Any]) -> None:
 
 
 def test_a_client_with_an_outdated_password_does_not_lock_its_user_out() -> None:
-    with secured(1, None) as cluster:
+    with secure_cluster(1, None) as cluster:
         with samyama.connect(cluster.uri, auth=("neo4j", PASSWORD)) as db:
             db.execute("ALTER CURRENT USER SET PASSWORD FROM $old TO 'new-password'", old=PASSWORD)
             # The transaction holds the only connection, so each statement needs a login.

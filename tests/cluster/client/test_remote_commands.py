@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 import pytest
 from click.testing import CliRunner, Result
-from tests.cluster.security.tenants import PASSWORD, administer, audit, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, audit, create_user, secure_cluster
 
 import samyama
 from samyama._base import codes
@@ -97,7 +97,7 @@ Run = Callable[..., Result]
 def cluster() -> Iterator[Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-        with secured(3, None) as shared:
+        with secure_cluster(3, None) as shared:
             administer(
                 shared.leader(),
                 "ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'",
@@ -185,14 +185,14 @@ def run_across_a_kill(leader: Node, run: Run) -> dict[Case, Result]:
         else:
             leader.kill()
 
-    def bolt(backend: BoltBackend, query: str, *rest: Any) -> Any:
-        reply = send(backend, query, *rest)
+    def bolt(backend: BoltBackend, query: str, *args: Any) -> Any:
+        reply = send(backend, query, *args)
         intercept(query)
         return reply
 
-    def http(admin: Admin, method: str, path: str, *rest: Any) -> Any:
+    def http(admin: Admin, method: str, path: str, *args: Any) -> Any:
         intercept(f"{admin.address} {path}".replace(leader.http, "leader"))
-        return request(admin, method, path, *rest)
+        return request(admin, method, path, *args)
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(BoltBackend, "run", bolt)
@@ -234,11 +234,11 @@ def test_a_deny_halfway_never_gives_a_partial_graph(
     deny, leader = "DENY TRAVERSE ON GRAPH neo4j RELATIONSHIPS R", cluster.leader()
     send, queries, deny_at = BoltBackend.run, [], -1
 
-    def deny_and_send(backend: BoltBackend, query: str, *rest: Any) -> Any:
+    def deny_and_send(backend: BoltBackend, query: str, *args: Any) -> Any:
         if len(queries) == deny_at:
             administer(leader, f"{deny} TO restricted")
         queries.append(query)
-        return send(backend, query, *rest)
+        return send(backend, query, *args)
 
     monkeypatch.setattr(BoltBackend, "run", deny_and_send)
     assert re.search(case.complete, run(case).stdout)
@@ -287,6 +287,6 @@ def test_a_login_before_the_cluster_is_initialized_is_retryable() -> None:
             Admin(node.http, Login(("neo4j", PASSWORD))).status(60)
         return error.type is Unavailable
 
-    with closing(secured(3, None)) as new:
+    with closing(secure_cluster(3, None)) as new:
         (node := new.nodes[0]).start()
         wait_until("the node to respond", responds)

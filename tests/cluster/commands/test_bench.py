@@ -10,8 +10,8 @@ from benchmarks.partitions import (
     MACHINES,
     Partitions,
     chart,
+    estimate_seconds,
     measure_partitions,
-    seconds_on,
 )
 from benchmarks.release.baselines import BASELINES, echo_us, sqlite_read_us
 from benchmarks.release.disk import sync_floor
@@ -66,12 +66,12 @@ def test_a_load_runs_as_specified() -> None:
             "--connections",
             "2",
         ]
-        done = CliRunner().invoke(
+        result = CliRunner().invoke(
             run,
             ["MATCH (n:U {id: $id}) RETURN n.age", *options, "--param", "id=random:100:600"],
         )
-        assert done.exit_code == 0, done.output
-        assert "operations per second" in done.output
+        assert result.exit_code == 0, result.output
+        assert "operations per second" in result.output
         failed = CliRunner().invoke(run, ["RETURN $missing", *options])
         assert failed.exit_code == 1, "errors are not counted as samples"
         assert "ParameterMissing" in failed.output
@@ -82,9 +82,9 @@ def test_a_plan_is_found_only_after_its_query_was_run() -> None:
         query = "RETURN $a + 1 AS b"
         assert db._node.plan_hit_ns(query, {"a": 1}, 10) is None
         db.execute(query, a=1).consume()
-        found = db._node.plan_hit_ns(query, {"a": 1}, 10)
-        assert found is not None
-        assert found > 0
+        actual = db._node.plan_hit_ns(query, {"a": 1}, 10)
+        assert actual is not None
+        assert actual > 0
         assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "another type is another plan"
         with samyama.open() as other:
             assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a separate cache"
@@ -95,21 +95,27 @@ def test_partitioned_results_match_the_full_result_and_scaling_is_computed(
     tmp_path: Path,
 ) -> None:
     # It raises an error if the results differ.
-    found = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, on_progress=lambda _: None)
-    assert found.sales == 4_000
-    assert min(found.whole, found.joined, found.single, found.overhead) > 0
+    actual = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, on_progress=lambda _: None)
+    assert actual.sales == 4_000
+    assert min(actual.unpartitioned, actual.joined, actual.single, actual.overhead) > 0
     steady = Partitions(
-        sales=4, partitions=4, processors=2, whole=1.0, joined=0.6, single=0.25, overhead=0.01
+        sales=4,
+        partitions=4,
+        cpus=2,
+        unpartitioned=1.0,
+        joined=0.6,
+        single=0.25,
+        overhead=0.01,
     )
-    assert seconds_on(steady, 4) == pytest.approx(0.25 * 4 / 8 + 0.02)
+    assert estimate_seconds(steady, 4) == pytest.approx(0.25 * 4 / 8 + 0.02)
     assert len(list(chart(steady))) == 1 + len(MACHINES)
 
 
 def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
     unreachable = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
     assert CliRunner().invoke(run, ["RETURN 1", *unreachable]).exit_code == 2
-    done = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
-    assert "NAME=VALUE" in done.output
+    result = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
+    assert "NAME=VALUE" in result.output
     floor = sync_floor(tmp_path, 0.05)
     assert 0 < floor.p50_us <= floor.p99_us <= floor.max_us
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
@@ -125,10 +131,10 @@ def test_a_ratio_is_the_time_of_one_operation_over_its_baseline() -> None:
 
 
 def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
-    enough_per_s = 1.01 * 1e6 / (10 * METRICS["reads_64x1"].floor)
-    assert _evaluate("reads_64x1", enough_per_s, {"echo": 10}).reached
-    assert not _evaluate("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
-    assert _evaluate("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
+    required_per_s = 1.01 * 1e6 / (10 * METRICS["reads_64x1"].floor)
+    assert _evaluate("reads_64x1", required_per_s, {"echo": 10}).reached
+    assert not _evaluate("reads_64x1", required_per_s * 0.98, {"echo": 10}).reached
+    assert _evaluate("reads_64x1", required_per_s / 4, {"echo": 40}).reached
     assert not _evaluate("reads_64x1", 0, {"echo": 10}).reached
 
 

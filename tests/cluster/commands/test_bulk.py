@@ -13,15 +13,15 @@ import samyama
 CREATE = "UNWIND $rows AS row CREATE (:P {id: row.id})"
 
 
-def test_the_command_prints_figures_of_every_part() -> None:
-    done = CliRunner().invoke(bulk, ["--nodes", "2000"], catch_exceptions=False)
+def test_the_command_reports_every_measurement() -> None:
+    result = CliRunner().invoke(bulk, ["--nodes", "2000"], catch_exceptions=False)
     for name in (
         "memory: a number",
         "200 nodes: creating relationships",
         "from a snapshot",
         "deleting",
     ):
-        assert name in done.output
+        assert name in result.output
 
 
 def test_a_large_write_is_atomic_and_preserves_reserved_ids(
@@ -40,11 +40,11 @@ def test_a_large_write_is_atomic_and_preserves_reserved_ids(
         database.execute_query(CREATE, rows=[{"id": -id} for id in range(1, 5_001)])
         second.commit()
     with samyama.open(tmp_path) as database:
-        (found,) = database.execute("MATCH (n) RETURN count(n), count(n.id), sum(n.id)")
-        assert list(found) == [10_001, 10_000, -5_000]
+        (actual,) = database.execute("MATCH (n) RETURN count(n), count(n.id), sum(n.id)")
+        assert list(actual) == [10_001, 10_000, -5_000]
 
 
-def test_a_map_literal_is_stored_alike_with_new_keys_and_with_known_ones() -> None:
+def test_a_map_literal_is_stored_identically_with_new_and_existing_keys() -> None:
     with samyama.open() as database:
         rows = database.execute(
             "UNWIND [1, 2, null] AS i CREATE (n {b: i, a: 0}), (m {a: 7, a: i}) RETURN properties(n), m.a"

@@ -33,10 +33,10 @@ def _in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None
 def run(arguments: str, code: int = 0, **contents: str) -> str:
     for name, text in contents.items():
         Path(f"{name}.csv").write_bytes(text.encode("utf-8", "surrogateescape"))
-    done = CliRunner().invoke(main, ["import", "--to", "db", *arguments.split()])
-    assert done.exit_code == code, done.output
+    result = CliRunner().invoke(main, ["import", "--to", "db", *arguments.split()])
+    assert result.exit_code == code, result.output
     assert [path.name for path in Path().glob("db*")] == (["db"] if code == 0 else [])
-    return done.output
+    return result.output
 
 
 def run_query(query: str) -> list[list[Any]]:
@@ -50,9 +50,9 @@ def rejects() -> list[tuple[str, int, str]]:
 
 
 def assert_properties(node: int, literals: list[str]) -> None:
-    pairs = ", ".join(f"[n.p{at}, {literal}]" for at, literal in enumerate(literals))
+    pairs = ", ".join(f"[n.p{i}, {literal}]" for i, literal in enumerate(literals))
     [row] = run_query(f"MATCH (n) WHERE id(n) = {node} RETURN {pairs}")
-    assert [repr(found) for found, _ in row] == [repr(expected) for _, expected in row]
+    assert [repr(actual) for actual, _ in row] == [repr(expected) for _, expected in row]
 
 
 def test_every_header_type_imports_the_same_value_as_cypher() -> None:
@@ -82,7 +82,7 @@ def test_every_header_type_imports_the_same_value_as_cypher() -> None:
         (":duration", "P1M2DT3S", "duration('P1M2DT3S')"),
         (":point{crs:WGS-84}", '"{x:1, y:2.5}"', "point({longitude: 1, latitude: 2.5})"),
     ]
-    header = ",".join(f"p{at}{case[0]}" for at, case in enumerate(cases))
+    header = ",".join(f"p{i}{case[0]}" for i, case in enumerate(cases))
     row = ",".join(case[1] for case in cases)
     run("--nodes n.csv --multiline-fields", n=f"\ufeff{header},b:byte[]\r\n{row},1;-1\r\n")
     assert_properties(0, [case[2] for case in cases])
@@ -108,8 +108,8 @@ def test_columns_keep_their_types(suffix: str, monkeypatch: pytest.MonkeyPatch) 
         (pa.list_(pa.int64()), [], "[]"),
     ]
     columns = {
-        f"p{at}": pa.array([value, None, value, None, value], type)
-        for at, (type, value, _) in enumerate(cases)
+        f"p{i}": pa.array([value, None, value, None, value], type)
+        for i, (type, value, _) in enumerate(cases)
     }
     columns["v"] = pa.array([[row, 1] for row in range(5)], pa.list_(pa.float32(), 2))
     columns["d:string"] = pa.array([Decimal("1.50")] * 5)
@@ -164,11 +164,11 @@ def test_the_second_line_of_a_header_names_the_columns() -> None:
 
 @given(st.text('a,"\r\n', max_size=30), st.integers(1, 9))
 def test_quotes_are_rejected_where_a_strict_reader_rejects_them(
-    text: str, piece_bytes: int
+    text: str, chunk_bytes: int
 ) -> None:
     class ChunkedReader(io.BytesIO):
         def read(self, _: int | None = None) -> bytes:
-            return super().read(piece_bytes)
+            return super().read(chunk_bytes)
 
     def check() -> None:
         quotes.check_quotes(ChunkedReader(text.encode()), ",", '"', multiline=True, block_bytes=99)
@@ -240,13 +240,13 @@ def test_short_rows_keep_their_position(shapes: str, monkeypatch: pytest.MonkeyP
     """Each letter is a row: full, short, long, or short with the id of the first row."""
     monkeypatch.setattr(files, "BLOCK_BYTES", 48)
     forms = {"f": "{0},x,y", "s": '{0},"a,b"', "l": "{0},x,y,z", "d": "0"}
-    text = "".join(forms[shape].format(at) + "\n" for at, shape in enumerate(shapes))
+    text = "".join(forms[shape].format(i) + "\n" for i, shape in enumerate(shapes))
     run("--nodes n.csv --short-rows --bad-tolerance 9", n="id:ID,a,b\n" + text)
     stored = {"f": ["x", "y"], "s": ["a,b", None]}
     assert run_query("MATCH (n) RETURN n.id, n.a, n.b ORDER BY id(n)") == [
-        [str(at), *stored[shape]] for at, shape in enumerate(shapes) if shape in stored
+        [str(i), *stored[shape]] for i, shape in enumerate(shapes) if shape in stored
     ]
-    bad = [at + 2 for at, shape in enumerate(shapes) if shape not in stored]
+    bad = [i + 2 for i, shape in enumerate(shapes) if shape not in stored]
     assert not bad or [row for _, row, _ in rejects()] == bad
 
 
@@ -370,5 +370,5 @@ def test_a_bad_file_is_reported_and_nothing_is_created(
 
 def test_a_directory_that_exists_is_not_touched() -> None:
     run("--nodes n.csv", n="a\n1\n")
-    again = CliRunner().invoke(main, ["import", "--to", "db", "--nodes", "n.csv,n.csv"])
-    assert (again.exit_code, run_query("MATCH (n) RETURN n.a")) == (2, [["1"]])
+    repeated = CliRunner().invoke(main, ["import", "--to", "db", "--nodes", "n.csv,n.csv"])
+    assert (repeated.exit_code, run_query("MATCH (n) RETURN n.a")) == (2, [["1"]])

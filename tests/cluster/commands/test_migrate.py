@@ -78,8 +78,8 @@ def test_one_difference_is_found(
     database: samyama.Database, old: str, new: str, pattern: str
 ) -> None:
     assert GRAPH.count(old) == 1
-    found = differences(digest(database, GRAPH), digest(database, GRAPH.replace(old, new)))
-    assert any(line.startswith(f"{pattern}: ") for line in found), found
+    mismatches = differences(digest(database, GRAPH), digest(database, GRAPH.replace(old, new)))
+    assert any(line.startswith(f"{pattern}: ") for line in mismatches), mismatches
 
 
 @pytest.mark.parametrize(
@@ -155,7 +155,7 @@ def test_privileges_of_public_are_copied_to_every_role() -> None:
 
 
 @pytest.mark.parametrize(
-    ("change", "of_all", "of_some", "in_target", "is_problem"),
+    ("change", "home_of_all", "home_of_some", "in_target", "is_problem"),
     [
         ("GRANT", False, False, False, False),
         ("GRANT", True, True, False, False),
@@ -166,11 +166,11 @@ def test_privileges_of_public_are_copied_to_every_role() -> None:
         ("DENY", False, False, True, False),
     ],
 )
-def test_the_same_privilege_on_home_can_mean_more_in_the_target(
-    change: str, of_all: bool, of_some: bool, in_target: bool, is_problem: bool
+def test_a_privilege_on_home_can_be_broader_in_the_target(
+    change: str, home_of_all: bool, home_of_some: bool, in_target: bool, is_problem: bool
 ) -> None:
     roles = parse_commands([], [f"{change} TRAVERSE ON HOME GRAPH NODE * TO `PUBLIC`"])
-    plan = plan_roles(roles, roles, Scope("old", "new", of_all, of_some, in_target), "")
+    plan = plan_roles(roles, roles, Scope("old", "new", home_of_all, home_of_some, in_target), "")
     assert has_problems(plan.findings) == is_problem
 
 
@@ -220,17 +220,17 @@ def test_files_of_queries_are_checked(tmp_path: Path) -> None:
         "CREATE FULLTEXT INDEX i FOR (n:A) ON EACH [n.v] OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}"
     )
     log.write_text('{"query": "RETURN 1"}\n{"event": "commit"}\n{"query": "RETURN nothing(1)"}\n')
-    done = CliRunner().invoke(main, ["migrate", "check", str(script), str(log), "--json"])
-    assert done.exit_code == Exit.FAILED, done.output
-    response = json.loads(done.stdout)
-    places = [Path(finding["subject"]).name for finding in response["findings"]]
-    assert places == ["app.cypher:3", "app.cypher:8", "app.cypher:9", "query.log:3"]
+    result = CliRunner().invoke(main, ["migrate", "check", str(script), str(log), "--json"])
+    assert result.exit_code == Exit.FAILED, result.output
+    response = json.loads(result.stdout)
+    locations = [Path(finding["subject"]).name for finding in response["findings"]]
+    assert locations == ["app.cypher:3", "app.cypher:8", "app.cypher:9", "query.log:3"]
     assert response["queries"] == 10
-    assert "hunter22" not in done.output
+    assert "hunter22" not in result.output
 
 
 def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
-    wrong = [
+    invalid = [
         "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'CALL apoc.lock.read.nodes([n])', {})",
         "CALL apoc.do.case([true, 'RETURN apoc.coll.reverse(l)'], '', {l: []})",
         "CALL apoc.cypher.run('RETURN (', {})",
@@ -245,10 +245,10 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
         "CALL apoc.export.json.query('RETURN 1', null, {stream: true})",
         "RETURN apoc.text.replace('(', '\\\\(', '(')",
     ]
-    (script := tmp_path / "app.cypher").write_text(";\n".join(wrong + right))
-    done = CliRunner().invoke(main, ["migrate", "check", str(script), "--json"])
-    places = [Path(finding["subject"]).name for finding in json.loads(done.stdout)["findings"]]
-    assert places == [f"app.cypher:{line + 1}" for line in range(len(wrong))], done.output
+    (script := tmp_path / "app.cypher").write_text(";\n".join(invalid + right))
+    result = CliRunner().invoke(main, ["migrate", "check", str(script), "--json"])
+    locations = [Path(finding["subject"]).name for finding in json.loads(result.stdout)["findings"]]
+    assert locations == [f"app.cypher:{line + 1}" for line in range(len(invalid))], result.output
 
 
 @pytest.mark.parametrize(
@@ -273,7 +273,7 @@ def test_usage_errors_are_explained(
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("NEO4J_PASSWORD", raising=False)
     Path("empty.cypher").touch()
-    done = CliRunner().invoke(main, ["migrate", *arguments.split()])
-    assert (done.exit_code, message in done.output) == (code, True), done.output
-    assert "hunter22" not in done.output
+    result = CliRunner().invoke(main, ["migrate", *arguments.split()])
+    assert (result.exit_code, message in result.output) == (code, True), result.output
+    assert "hunter22" not in result.output
     assert not Path("data").exists()

@@ -36,9 +36,9 @@ def data(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("traces") / "data"
     with samyama.open(path) as database:
         for name in NAMES:
-            given = {"name": name, "map": {name: name}, "index": {name: [name]}}
-            database.execute("CREATE (n:$($name) $map)-[:$($name)]->(n)", given)
-            database.execute("CALL apoc.schema.assert($index, {}, false)", given).consume()
+            parameters = {"name": name, "map": {name: name}, "index": {name: [name]}}
+            database.execute("CREATE (n:$($name) $map)-[:$($name)]->(n)", parameters)
+            database.execute("CALL apoc.schema.assert($index, {}, false)", parameters).consume()
     return path
 
 
@@ -63,25 +63,25 @@ def test_data_files_are_accessible_only_to_their_owner(data: Path, tmp_path: Pat
     assert modes == dict.fromkeys(["backup", "dump", "restored", "imported", "rejects"], 0)
 
 
-def mistyped(text: str) -> Iterator[str]:
+def typos(text: str) -> Iterator[str]:
     """Yield the text with each character left out, replaced and preceded by another, and each word left out."""
-    for at in range(len(text)):
-        yield from (text[:at] + new + text[at + 1 :] for new in ("", "x", "'", ";", " " + text[at]))
+    for i in range(len(text)):
+        yield from (text[:i] + new + text[i + 1 :] for new in ("", "x", "'", ";", " " + text[i]))
     yield from (text[: word.start()] + text[word.end() :] for word in re.finditer(r"\w+", text))
 
 
 def test_no_error_shows_a_password() -> None:
-    texts = [
+    statements = [
         *SECRETS["mistyped"],
-        *(variant for text in SECRETS["right"] for variant in mistyped(text)),
+        *(variant for text in SECRETS["right"] for variant in typos(text)),
     ]
-    shown = []
-    for text in texts:
+    leaks = []
+    for text in statements:
         try:
             parse(text)
         except CypherError as error:
-            shown += [error.message] * bool(re.search("hunt|er22", f"{error!r}{error.message}"))
-    assert not shown
+            leaks += [error.message] * bool(re.search("hunt|er22", f"{error!r}{error.message}"))
+    assert not leaks
 
 
 def test_other_errors_keep_their_excerpt() -> None:
@@ -95,7 +95,7 @@ def test_no_error_shows_a_parameter_of_the_shell(text: str) -> None:
     assert "hunter22" not in run("shell", "--path", "MEMORY", "--param", text, code=2)
 
 
-def test_a_dump_means_the_same_here_and_in_neo4j(data: Path, tmp_path: Path) -> None:
+def test_a_dump_parses_identically_in_neo4j(data: Path, tmp_path: Path) -> None:
     """Neo4j replaces each Unicode escape before it looks for the end of a name."""
     run("dump", "--path", data, "--to", script := tmp_path / "dump")
     assert not re.search(r"(?<!\\)(\\\\)*\\u0060", script.read_text())
@@ -120,15 +120,15 @@ def test_generated_commands_escape_their_names() -> None:
 
 def test_a_procedure_escapes_the_names_of_parameters() -> None:
     with samyama.open() as database:
-        given = {"map": {NAMES[0]: 1}}
-        assert database.execute("CALL apoc.cypher.run('RETURN 1 AS x', $map)", given).value()
+        parameters = {"map": {NAMES[0]: 1}}
+        assert database.execute("CALL apoc.cypher.run('RETURN 1 AS x', $map)", parameters).value()
 
 
 def test_no_command_prints_control_characters(data: Path, tmp_path: Path) -> None:
     name, shell = f"`{NAMES[-1]}`", ["shell", "--path", data, "--summary"]
     query = f"PROFILE MATCH (n:{name}) RETURN n AS {name}, n.`\x1b[2J`"
     (nodes := tmp_path / "nodes.csv").write_text(f":ID,a:{NAMES[-1]}\n")
-    printed = {
+    outputs = {
         **{form: run(*shell, "--format", form, "-c", query) for form in ("table", "plain", "json")},
         "error": run(*shell, "-c", f"RETURN {name}", code=4),
         "dump": run("dump", "--path", data),
@@ -136,4 +136,4 @@ def test_no_command_prints_control_characters(data: Path, tmp_path: Path) -> Non
         "log as JSON": run("log", "show", data, "--json"),
         "import": run("import", "--nodes", nodes, "--to", tmp_path / "new", code=1),
     }
-    assert [what for what, text in printed.items() if CONTROL.search(text)] == []
+    assert [label for label, text in outputs.items() if CONTROL.search(text)] == []

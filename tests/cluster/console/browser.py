@@ -18,14 +18,14 @@ __all__ = [
     "CHROMIUM",
     "DESKTOP",
     "PHONE",
-    "PICTURES",
+    "SCREENSHOTS",
     "Console",
     "open_console",
     "open_page",
 ]
 
 BUILT = Path(samyama.__file__).parent / "_engine/console"
-PICTURES = ROOT / "target/pictures"
+SCREENSHOTS = ROOT / "target/pictures"
 CHROMIUM = next(
     filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
 )

@@ -9,7 +9,14 @@ import sys
 from collections.abc import Iterator
 
 from playwright.sync_api import Page, ViewportSize, expect
-from tests.cluster.console.browser import CHROMIUM, DESKTOP, PHONE, PICTURES, Console, open_console
+from tests.cluster.console.browser import (
+    CHROMIUM,
+    DESKTOP,
+    PHONE,
+    SCREENSHOTS,
+    Console,
+    open_console,
+)
 from tests.support.paths import ROOT
 
 from samyama.testing import Cluster
@@ -95,7 +102,9 @@ def take(page: Page, name: str) -> None:
         for colours in ("dark", "light"):
             page.emulate_media(color_scheme=colours)
             settle(page)
-            page.screenshot(path=PICTURES / f"{name}-{size['width']}-{colours}.png", full_page=True)
+            page.screenshot(
+                path=SCREENSHOTS / f"{name}-{size['width']}-{colours}.png", full_page=True
+            )
 
 
 def main() -> int:
@@ -106,7 +115,7 @@ def main() -> int:
         for tour in (queries(console), failures(console, cluster)):
             for name in tour:
                 take(console.page, name)
-    print(f"Tutorial screenshots: {TUTORIAL}; all pages: {PICTURES}")
+    print(f"Tutorial screenshots: {TUTORIAL}; all pages: {SCREENSHOTS}")
     return 0
 
 

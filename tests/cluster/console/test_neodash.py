@@ -14,7 +14,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from playwright.sync_api import Page, expect
-from tests.cluster.console.browser import CHROMIUM, PICTURES, open_page
+from tests.cluster.console.browser import CHROMIUM, SCREENSHOTS, open_page
 
 from samyama.testing import Cluster, Node, wait_until
 
@@ -80,5 +80,5 @@ def test_neodash_draws_reports_and_saves_its_dashboard(page: Page, nodes: int) -
         saved = "MATCH (d:_Neodash_Dashboard) WHERE d.content CONTAINS 'AS born' RETURN d"
         wait_until("the saved dashboard", lambda: driver.execute_query(saved).records, 60)
         expect(page.get_by_text("(Draft)")).to_have_count(0)
-        page.screenshot(path=PICTURES / f"neodash-{nodes}.png")
+        page.screenshot(path=SCREENSHOTS / f"neodash-{nodes}.png")
         assert not cluster.panics()

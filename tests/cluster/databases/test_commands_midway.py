@@ -59,7 +59,7 @@ def count(connection: BoltConnection, db: str) -> Any:
     return connection.run("MATCH (n) RETURN count(n)", db=db).value
 
 
-def running(operator: BoltConnection, query: str) -> list[str]:
+def running_transactions(operator: BoltConnection, query: str) -> list[str]:
     """Return the ids of the transactions that run a query."""
     find = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery WHERE currentQuery = $query RETURN id"
     return [id for [id] in operator.run(find, {"query": query}, **STALE).rows]
@@ -67,37 +67,39 @@ def running(operator: BoltConnection, query: str) -> list[str]:
 
 def terminate(address: str, query: str) -> None:
     with BoltConnection(address, timeout_s=TIMEOUT_S) as operator:
-        ids = wait_until(query, lambda: running(operator, query), TIMEOUT_S)
+        ids = wait_until(query, lambda: running_transactions(operator, query), TIMEOUT_S)
         operator.run("TERMINATE TRANSACTIONS $ids", {"ids": ids}, **STALE)
 
 
-def failure_of_pull(client: BoltConnection) -> BoltFailure:
+def pull_failure(client: BoltConnection) -> BoltFailure:
     with pytest.raises(BoltFailure) as caught:
         client.summary([])
     return caught.value
 
 
-@pytest.mark.parametrize("at", ["leader", "follower"])
+@pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_reported_as_rolled_back(
-    cluster: Cluster, at: str
+    cluster: Cluster, role: str
 ) -> None:
-    node = cluster.leader() if at == "leader" else cluster.followers()[0]
-    query = f"UNWIND range(1, 5000) AS i CREATE (:{at}) RETURN i"
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
+    query = f"UNWIND range(1, 5000) AS i CREATE (:{role}) RETURN i"
     with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as client:
         client.send((RUN, query, {}, {}), (PULL, {"n": 1}))
         client.summary()
         client.summary([])
         terminate(node.bolt, query)
         with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as other:
-            wait_until("the transaction to end", lambda: not running(other, query), TIMEOUT_S)
+            wait_until(
+                "the transaction to end", lambda: not running_transactions(other, query), TIMEOUT_S
+            )
             client.send((PULL, {"n": -1}))
-            assert failure_of_pull(client).code == COMMIT_FAILED
-            assert other.run(f"MATCH (n:{at}) RETURN count(n)").value == 5000
+            assert pull_failure(client).code == COMMIT_FAILED
+            assert other.run(f"MATCH (n:{role}) RETURN count(n)").value == 5000
 
 
-@pytest.mark.parametrize("by", ["operator", "client"])
+@pytest.mark.parametrize("method", ["operator", "client"])
 def test_a_write_that_is_terminated_while_it_is_replicated_is_not_reported_as_rolled_back(
-    cluster: Cluster, client: BoltConnection, by: str
+    cluster: Cluster, client: BoltConnection, method: str
 ) -> None:
     leader, followers, query = cluster.leader(), cluster.followers(), "CREATE (:Replicated)"
     client.run(query)
@@ -107,13 +109,13 @@ def test_a_write_that_is_terminated_while_it_is_replicated_is_not_reported_as_ro
             follower.pause()
         client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
         wait_until("the log entry", lambda: leader.status().last_log_index > before, TIMEOUT_S)
-        if by == "operator":
+        if method == "operator":
             terminate(leader.bolt, query)
         else:
             client.send((RESET,))
             with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as other:
                 # This round trip lets the node read the RESET before the followers resume.
-                running(other, query)
+                running_transactions(other, query)
     finally:
         for follower in followers:
             follower.resume()
@@ -126,7 +128,7 @@ def test_a_write_that_is_terminated_while_it_is_replicated_is_not_reported_as_ro
             raise
 
 
-def test_batches_that_are_terminated_or_fail_at_the_end_say_that_some_are_committed(
+def test_batches_that_are_terminated_or_fail_late_report_partial_commits(
     cluster: Cluster, client: BoltConnection, admin: BoltConnection
 ) -> None:
     before = count(admin, "neo4j")
@@ -134,7 +136,7 @@ def test_batches_that_are_terminated_or_fail_at_the_end_say_that_some_are_commit
     client.summary()
     wait_until("a batch", lambda: count(admin, "neo4j") > before, TIMEOUT_S)
     terminate(cluster.leader().bolt, BATCHES)
-    assert "are committed" in failure_of_pull(client).message
+    assert "are committed" in pull_failure(client).message
     before = count(admin, "neo4j")
     with BoltConnection(client.address, timeout_s=TIMEOUT_S) as other:
         other.send((RUN, BATCHES, {}, {}), (PULL, {"n": -1}))
@@ -165,7 +167,7 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
         batches.summary()
         wait_until("a batch", lambda: count(admin, "one") > 1, TIMEOUT_S)
         admin.run("ALTER DATABASE one SET ACCESS READ ONLY WAIT")
-        assert failure_of_pull(batches).code == READ_ONLY
+        assert pull_failure(batches).code == READ_ONLY
     with pytest.raises(BoltFailure, match=READ_ONLY):
         client.commit()
     before = count(admin, "one")
@@ -229,7 +231,7 @@ def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
     with samyama.open() as db:
         db.execute("CREATE DATABASE one WAIT")
 
-        def start_in_the_pause(_: Backoff, error: object) -> float:
+        def start_during_backoff(_: Backoff, error: object) -> float:
             failures.append(error)
             db.execute("START DATABASE one WAIT")
             return 0.0
@@ -237,7 +239,7 @@ def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
         def stop(_: object) -> None:
             db.execute("STOP DATABASE one WAIT")
 
-        monkeypatch.setattr(Backoff, "pause_s", start_in_the_pause)
+        monkeypatch.setattr(Backoff, "pause_s", start_during_backoff)
         stop(None)
         with db.session(database="one") as session:
             sink = BatchSink(session)
@@ -282,10 +284,10 @@ def test_a_read_that_waits_for_a_majority_fails_when_its_database_is_closed() ->
     with Cluster(3, settings={"reads": {"timeout_ms": 600_000}}) as cluster:
         with cluster.driver() as driver:
             driver.execute_query("CREATE DATABASE pair TOPOLOGY 2 PRIMARIES WAIT")
-            shown = driver.execute_query("SHOW DATABASE pair YIELD address").records
-        kept, lost = (node for node in cluster if node.bolt in {row[0] for row in shown})
+            rows = driver.execute_query("SHOW DATABASE pair YIELD address").records
+        survivor, lost = (node for node in cluster if node.bolt in {row[0] for row in rows})
         lost.kill()
-        with BoltConnection(kept.bolt) as reader, cluster.driver(kept) as driver:
+        with BoltConnection(survivor.bolt) as reader, cluster.driver(survivor) as driver:
             reader.send((RUN, "MATCH (n) RETURN count(n)", {}, {"db": "pair"}))
             reader.summary()
             reader.send((PULL, {"n": -1}))

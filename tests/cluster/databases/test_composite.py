@@ -43,16 +43,16 @@ def format_result(result: neo4j.Result) -> list[str]:
 def run(driver: neo4j.Driver, block: Block) -> str:
     """Run the statements of a block, and return the result of the last one or the first error."""
     name, *others = block.options.split()
-    texts = markdown.statements(block.text)
+    statements = markdown.statements(block.text)
     lines: list[str] = []
     try:
         with driver.session(database=name) as session:
             if others == ["transaction"]:
                 with session.begin_transaction() as transaction:
-                    for text in texts:
+                    for text in statements:
                         lines = format_result(transaction.run(text))  # type: ignore[arg-type]
             else:
-                for text in texts:
+                for text in statements:
                     lines = format_result(session.run(text))  # type: ignore[arg-type]
     except Neo4jError as error:
         lines = [str(error.code), *str(error.message).splitlines()]
@@ -63,13 +63,13 @@ def test_four_databases_are_queried_as_one(update: bool) -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
 
         def leader_of(name: str) -> int | None:
-            led = {
+            leaders = {
                 database.name: status.id
                 for status in cluster.statuses().values()
                 for database in status.databases
                 if database.role == "leader"
             }
-            return led.get(name)
+            return leaders.get(name)
 
         def attempt(block: Block) -> list[Block]:
             if block.language == "kill":
@@ -93,11 +93,11 @@ def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None
             driver.execute_query(f"CREATE DATABASE {name} WAIT")
             driver.execute_query(f"CREATE ALIAS both.{name} FOR DATABASE {name}")
             driver.execute_query("UNWIND [1, 2] AS i CREATE (:Counter {value: 0})", database_=name)
-        is_over = threading.Event()
+        stop = threading.Event()
         written = dict.fromkeys(parts, 0)
 
         def write(name: str) -> None:
-            while not is_over.is_set():
+            while not stop.is_set():
                 driver.execute_query("MATCH (c:Counter) SET c.value = c.value + 1", database_=name)
                 written[name] += 1
 
@@ -120,7 +120,7 @@ def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None
                     seen.add(tuple(value for _, value in first))
             assert len(seen) > 1
         finally:
-            is_over.set()
+            stop.set()
             for writer in writers:
                 writer.join()
 
@@ -239,8 +239,8 @@ def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
             with cluster.driver(node) as direct, direct.session(database="spread") as session:
                 for name in parts:
                     write = f"CALL {{ USE spread.{name} CREATE (c:Counter {{value: 1}}) RETURN c }} RETURN c"
-                    found = session.run(write).single(strict=True)["c"]  # type: ignore[arg-type]
-                    assert (set(found.labels), found["value"]) == ({"Counter"}, 1)
+                    actual = session.run(write).single(strict=True)["c"]  # type: ignore[arg-type]
+                    assert (set(actual.labels), actual["value"]) == ({"Counter"}, 1)
                 assert session.run(SUMS).values() == [
                     [f"spread.{name}", number + 1] for name in parts
                 ]
@@ -250,18 +250,18 @@ def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
                     assert transaction.run(SUMS).values() == before
                 # The LIMIT leaves rows unread in a part, which is then committed, or written to.
                 for name in parts:
-                    some = f"CALL {{ USE spread.{name} UNWIND range(1, 5000) AS v RETURN v }} RETURN v LIMIT 2"
-                    assert session.run(some).value() == [1, 2]
+                    limited = f"CALL {{ USE spread.{name} UNWIND range(1, 5000) AS v RETURN v }} RETURN v LIMIT 2"
+                    assert session.run(limited).value() == [1, 2]
                     with session.begin_transaction() as transaction:
-                        assert transaction.run(some).value() == [1, 2]
+                        assert transaction.run(limited).value() == [1, 2]
                         transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
         address = next(row["address"] for row in hosts if row["name"] == "part0")
         other = next(node for node in cluster if node.bolt != address)
         with BoltConnection(other.bolt, timeout_s=60) as connection:
             # The failure is in rows that were read ahead. It has ended the transaction of that part.
-            ahead = "CALL { USE spread.part0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
+            early = "CALL { USE spread.part0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
             with pytest.raises(BoltFailure, match="/ by zero"):
-                connection.run(ahead, db="spread")
+                connection.run(early, db="spread")
             connection.begin(db="spread")
             connection.run(SUMS)
             # The connections that the other nodes have pooled end with the process, too.
@@ -299,14 +299,14 @@ def test_users_query_only_the_parts_that_they_can_access() -> None:
                 assert session.run(SUMS).values() == [["all.open", 0]]
                 show = "SHOW DATABASE `all` YIELD constituents"
                 assert driver.execute_query(show, database_="system").records[0][0] == ["all.open"]
-                shut = "CALL { USE all.shut MATCH (n) RETURN count(n) AS n } RETURN n"
+                denied_query = "CALL { USE all.shut MATCH (n) RETURN count(n) AS n } RETURN n"
                 with pytest.raises(Neo4jError, match="access"):
-                    session.run(shut).consume()  # type: ignore[arg-type]
+                    session.run(denied_query).consume()  # type: ignore[arg-type]
             names = driver.execute_query("SHOW DATABASES YIELD name", database_="all").records
             assert {record["name"] for record in names} == {"all", "neo4j", "open", "system"}
 
 
-def test_a_query_over_several_graphs_ends_with_its_client() -> None:
+def test_a_disconnect_cancels_a_query_over_several_graphs() -> None:
     with Cluster(1) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE DATABASE slow WAIT")
         driver.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
@@ -321,7 +321,7 @@ def test_a_query_over_several_graphs_ends_with_its_client() -> None:
         assert "TransactionTimedOut" in failed.value.code
 
         def running() -> int:
-            found = driver.execute_query("SHOW TRANSACTIONS YIELD database").records
-            return sum(record["database"] in ("slow", "whole") for record in found)
+            actual = driver.execute_query("SHOW TRANSACTIONS YIELD database").records
+            return sum(record["database"] in ("slow", "whole") for record in actual)
 
         wait_until("the part to end", lambda: running() == 0)

@@ -27,15 +27,15 @@ NAMES = [f"shop-{i}" for i in range(6)]
 ROUTE = 0x66
 
 
-def wait_until_spread(cluster: Cluster, names: list[str], most: int) -> dict[str, int]:
-    """Wait until each database has a leader, and no node leads more than ``most``."""
+def wait_until_spread(cluster: Cluster, names: list[str], maximum: int) -> dict[str, int]:
+    """Wait until each database has a leader, and no node leads more than ``maximum``."""
 
     def spread() -> dict[str, int] | None:
-        found = cluster.database_leaders()
+        result = cluster.database_leaders()
         # The oldest database has no preferred leader.
-        found.pop("neo4j", None)
-        is_spread = set(found) == set(names) and max(Counter(found.values()).values()) <= most
-        return found if is_spread else None
+        result.pop("neo4j", None)
+        is_spread = set(result) == set(names) and max(Counter(result.values()).values()) <= maximum
+        return result if is_spread else None
 
     return wait_until("the leaders to be spread over the nodes", spread, 120)
 
@@ -48,10 +48,10 @@ def write(driver: neo4j.Driver, name: str, i: int) -> None:
 
 def sales(driver: neo4j.Driver, name: str) -> list[tuple[str, int]]:
     """Return the shop and the number of each sale in a database."""
-    found = driver.execute_query(
+    result = driver.execute_query(
         "MATCH (s:Sale) RETURN s.shop, s.i ORDER BY s.i", database_=name
     ).records
-    return [(record[0], record[1]) for record in found]
+    return [(record[0], record[1]) for record in result]
 
 
 def data(node: Node) -> Path:
@@ -63,10 +63,10 @@ def test_each_database_has_its_own_leader_and_survives_a_node_failure() -> None:
         for name in NAMES:
             driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
             write(driver, name, 0)
-        led = wait_until_spread(cluster, NAMES, most=2)
+        leaders = wait_until_spread(cluster, NAMES, maximum=2)
         # Some databases are idle when their leader dies, and some are not.
         victim = cluster.leader()
-        assert victim.id in led.values()
+        assert victim.id in leaders.values()
         for name in NAMES[:3]:
             write(driver, name, 1)
         victim.kill()
@@ -81,7 +81,7 @@ def test_each_database_has_its_own_leader_and_survives_a_node_failure() -> None:
             assert sales(driver, name) == [(name, i) for i in numbers]
         assert driver.execute_query("MATCH (n) RETURN count(n)").records[0][0] == 0
         cluster.wait_converged()
-        wait_until_spread(cluster, NAMES, most=2)
+        wait_until_spread(cluster, NAMES, maximum=2)
         assert cluster.panics() == []
 
 
@@ -90,7 +90,7 @@ def test_an_idle_leader_that_hangs_is_replaced_and_rejoins() -> None:
         for name in NAMES[:3]:
             driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
             write(driver, name, 0)
-        led = wait_until_spread(cluster, NAMES[:3], most=1)
+        leaders = wait_until_spread(cluster, NAMES[:3], maximum=1)
 
         def idle() -> float:
             return sum(
@@ -101,8 +101,8 @@ def test_an_idle_leader_that_hangs_is_replaced_and_rejoins() -> None:
             )
 
         wait_until("all databases to be idle on all nodes", lambda: idle() == 12)
-        name = next(name for name, id in led.items() if id != cluster.leader().id)
-        hanging = cluster.node(led[name])
+        name = next(name for name, id in leaders.items() if id != cluster.leader().id)
+        hanging = cluster.node(leaders[name])
         hanging.pause()
         wait_until(
             "another leader", lambda: cluster.database_leaders().get(name) not in (None, hanging.id)
@@ -126,18 +126,18 @@ def test_a_slow_node_sheds_leadership_until_it_has_recovered() -> None:
     with Cluster(3, settings={"raft": raft}) as cluster, cluster.driver() as driver:
         for name in NAMES:
             driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
-        wait_until_spread(cluster, NAMES, most=2)
+        wait_until_spread(cluster, NAMES, maximum=2)
         slow = cluster.followers()[0]
 
-        def leads_nothing_after_a_pause() -> bool:
+        def sheds_leadership() -> bool:
             slow.pause()
             time.sleep(0.5)
             slow.resume()
             leaders = cluster.database_leaders()
             return set(leaders) == {*NAMES, "neo4j"} and slow.id not in leaders.values()
 
-        wait_until("the slow node to lead nothing", leads_nothing_after_a_pause, 180)
-        wait_until_spread(cluster, NAMES, most=2)
+        wait_until("the slow node to lead nothing", sheds_leadership, 180)
+        wait_until_spread(cluster, NAMES, maximum=2)
 
 
 def test_a_killed_node_restarts_with_its_databases_and_without_dropped_ones() -> None:
@@ -159,7 +159,7 @@ def test_a_killed_node_restarts_with_its_databases_and_without_dropped_ones() ->
             write(driver, "read", 2)
         with pytest.raises(ClientError, match="dropped"):
             sales(driver, "dropped")
-        # Drivers would try this repeatedly, because the database may be started soon.
+        # Drivers would retry this, because the database may be started soon.
         with (
             BoltConnection(node.bolt) as connection,
             pytest.raises(BoltFailure, match="START DATABASE"),
@@ -177,12 +177,12 @@ def test_a_killed_node_restarts_with_its_databases_and_without_dropped_ones() ->
         for database in status.databases:
             group = group_of(data(node), database.name)
             assert group == database.group
-            found = replay(data(node), at=database.applied_index, group=group).graph
-            assert f"{found.fingerprint:032x}" == database.fingerprint, database.name
+            actual = replay(data(node), at=database.applied_index, group=group).graph
+            assert f"{actual.fingerprint:032x}" == database.fingerprint, database.name
 
 
 def test_databases_follow_the_members_of_the_cluster() -> None:
-    """Members come and go until one is left. Each is stopped as soon as the command that removes it has ended."""
+    """Members are added and removed until one is left. Each is stopped right after its removal."""
     names = [*NAMES[:3], "small"]
     with Cluster(3, spares=1) as cluster, cluster.driver() as driver:
         for name in names:
@@ -246,7 +246,10 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
                 connection.send((ROUTE, {}, [], {"db": "wide"}))
                 servers = connection.summary()["rt"]["servers"]
                 return {
-                    at for server in servers if server["role"] == role for at in server["addresses"]
+                    address
+                    for server in servers
+                    if server["role"] == role
+                    for address in server["addresses"]
                 }
 
             wait_until("two readers", lambda: routed("READ") >= {n.bolt for n in secondaries}, 60)
@@ -282,11 +285,11 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
             cluster.wait_converged()
 
 
-def test_the_benchmark_of_databases_prints_all_figures() -> None:
+def test_the_databases_benchmark_prints_all_results() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
-    done = CliRunner().invoke(benchmark, options, catch_exceptions=False)
-    assert done.output.count("ratio") == 4
-    assert "kill -9 of the node that leads 1:" in done.output
+    result = CliRunner().invoke(benchmark, options, catch_exceptions=False)
+    assert result.output.count("ratio") == 4
+    assert "kill -9 of the node that leads 1:" in result.output
 
 
 def test_users_start_in_their_home_database_and_see_only_accessible_ones() -> None:

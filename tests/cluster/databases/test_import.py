@@ -33,7 +33,7 @@ CREATE = "CREATE DATABASE $name OPTIONS {seed: $id}"
 
 
 @pytest.fixture(scope="module")
-def three() -> Iterator[Cluster]:
+def three_nodes() -> Iterator[Cluster]:
     with Cluster(3) as cluster:
         yield cluster
         assert not cluster.panics()
@@ -63,64 +63,64 @@ def run_query(node: Node, database: str, query: str, **parameters: Any) -> list[
 
 
 def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
-    three: Cluster, tmp_path: Path
+    three_nodes: Cluster, tmp_path: Path
 ) -> None:
     network.generate(tmp_path, 20_000, seed=1)
     arguments = ["import", *network.import_arguments(tmp_path), "--json", "--database", "Social"]
-    arguments += ["--to", three.followers()[0].bolt_uri]
-    done = samyama_command(*arguments)
-    assert done.returncode == 0, done.stderr
-    for node in three:
+    arguments += ["--to", three_nodes.followers()[0].bolt_uri]
+    result = samyama_command(*arguments)
+    assert result.returncode == 0, result.stderr
+    for node in three_nodes:
         [copy] = [replica for replica in node.status().databases if replica.name == "social"]
         assert (copy.relationships, copy.fingerprint) == (
             20_000,
-            json.loads(done.stdout)["fingerprint"],
+            json.loads(result.stdout)["fingerprint"],
         )
-    three.node(1).kill()
-    run_query(three.node(2), "social", "MATCH (p:Person {id: 1}) MERGE (p)-[:NEW]->(p)")
-    for node in three:
+    three_nodes.node(1).kill()
+    run_query(three_nodes.node(2), "social", "MATCH (p:Person {id: 1}) MERGE (p)-[:NEW]->(p)")
+    for node in three_nodes:
         node.kill()
-    three.start()
-    for node in three:
+    three_nodes.start()
+    for node in three_nodes:
         assert run_query(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[20_001]]
-    again = samyama_command(*arguments)
-    assert (again.returncode, "exists" in again.stderr) == (4, True)
+    repeated = samyama_command(*arguments)
+    assert (repeated.returncode, "exists" in repeated.stderr) == (4, True)
 
 
 def test_no_write_is_accepted_while_a_member_lacks_the_graph(
-    three: Cluster, seed: EncodedSeed
+    three_nodes: Cluster, seed: EncodedSeed
 ) -> None:
-    first = three.node(1)
+    first = three_nodes.node(1)
     id = Admin(first.http).send_seed(seed.chunks(), seed.size_bytes, 60)
-    three.node(2).kill()
+    three_nodes.node(2).kill()
     run_query(first, "system", CREATE, name="late", id=id)
     assert run_query(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
     with pytest.raises(BoltFailure, match="ReadOnly"):
         run_query(first, "late", "CREATE ()")
     first.kill()
-    three.start()
-    for node in three:
+    three_nodes.start()
+    for node in three_nodes:
         assert run_query(node, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
     with pytest.raises(BoltFailure, match="Another database has this seed"):
         run_query(first, "system", CREATE, name="twin", id=id)
 
 
 def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
-    three: Cluster, seed: EncodedSeed, monkeypatch: pytest.MonkeyPatch
+    three_nodes: Cluster, seed: EncodedSeed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     send_seed = Admin.send_seed
 
     def send_and_restart(*arguments: Any) -> str:
         id = send_seed(*arguments)
-        three.node(2).restart(120)
+        three_nodes.node(2).restart(120)
         return id
 
-    target = NewDatabase(connect(three.node(2).bolt_uri), "lost", 120)
+    target = NewDatabase(connect(three_nodes.node(2).bolt_uri), "lost", 120)
     with monkeypatch.context() as patch:
         patch.setattr(Admin, "send_seed", send_and_restart)
         with pytest.raises(Unfinished, match=r"lost the graph.*DROP DATABASE `lost`"):
             target.load(seed, (), print)
-    statuses = [node.status() for node in three]
+    statuses = [node.status() for node in three_nodes]
     states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
     assert states <= {"starting", None}
     assert all(db.name != "lost" for status in statuses for db in status.databases)
@@ -131,23 +131,23 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         NewDatabase(target.client, "lost", 120)
     target.client.execute_query("DROP DATABASE lost")
     NewDatabase(target.client, "lost", 120).load(seed, (), print)
-    assert run_query(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+    assert run_query(three_nodes.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
 
-def test_damaged_seeds_and_other_uses_of_the_option_are_rejected(
-    three: Cluster, seed: EncodedSeed
+def test_corrupt_seeds_and_other_uses_of_the_option_are_rejected(
+    three_nodes: Cluster, seed: EncodedSeed
 ) -> None:
-    whole = b"".join(seed.chunks())
-    for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
+    original = b"".join(seed.chunks())
+    for bad in (original[:-1], original[:-10] + b"\x7f" + original[-9:], bytes(20 << 20)):
         with pytest.raises(Rejected, match="the seed was rejected"):
-            Admin(three.node(1).http).send_seed([bad], len(bad), 60)
+            Admin(three_nodes.node(1).http).send_seed([bad], len(bad), 60)
     for statement, message in (
         ("CREATE DATABASE bad OPTIONS {seed: 'x'}", "must be a UUID"),
         ("CREATE OR REPLACE DATABASE bad OPTIONS {seed: 'x'}", "Only a plain"),
         ("CREATE DATABASE bad OPTIONS {seedURI: 'x'}", "not supported"),
     ):
         with pytest.raises(BoltFailure, match=message):
-            run_query(three.node(1), "system", statement)
+            run_query(three_nodes.node(1), "system", statement)
 
 
 def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: Path) -> None:
@@ -157,7 +157,7 @@ def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: 
         writer.write_table(table)
     with Cluster(1, settings={"limits": {"memory_bytes_max": 200 << 20}}) as cluster:
         node = cluster.node(1)
-        done = samyama_command(
+        result = samyama_command(
             "import",
             "--nodes",
             "n.arrow",
@@ -167,7 +167,7 @@ def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: 
             "large",
             cwd=tmp_path,
         )
-        assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
+        assert (result.returncode, "does not fit" in result.stderr) == (4, True), result.stderr
         assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] == 1
         assert [replica.name for replica in node.status().databases] == ["neo4j"]
 

@@ -75,7 +75,7 @@ def test_after_reset_exactly_the_writes_that_were_acknowledged_are_committed(
             numbers = range(first, first + 4)
             pairs = [((RUN, write, {"i": i}, IN_DEFAULT), (PULL, {"n": -1})) for i in numbers]
             client.send(*(message for pair in pairs for message in pair))
-            # The first RUN is answered just before the writes begin, so RESET mostly arrives while they are flushed.
+            # The first RUN returns just before the writes begin, so RESET usually arrives during their flush.
             tags = [client.receive().tag]
             client.send((RESET,))
             tags += [client.receive().tag for _ in range(8)]

@@ -12,11 +12,11 @@ def replicas(placement: Placement) -> set[int]:
 
 
 def rebalance(
-    demands: list[PlacementRequest], members: dict[int, bool], new: set[int]
+    requests: list[PlacementRequest], members: dict[int, bool], new: set[int]
 ) -> list[PlacementRequest]:
     return [
-        replace(demand, current=now)
-        for demand, now in zip(demands, place(demands, members, new), strict=True)
+        replace(request, current=now)
+        for request, now in zip(requests, place(requests, members, new), strict=True)
     ]
 
 

@@ -25,7 +25,7 @@ pytestmark = pytest.mark.cluster
 
 TIMEOUT_S = 120
 #: Two strings with the same CRC32C. No checksum notices if one replaces the other on a disk.
-WRITTEN, CORRUPTED = "qrilgnwziymt", "cjxthztarzdi"
+ORIGINAL, CORRUPTED = "qrilgnwziymt", "cjxthztarzdi"
 
 
 @pytest.fixture
@@ -40,15 +40,15 @@ def run(cluster: Cluster, statement: str, database: str = "system") -> list[list
     return [list(record) for record in records]
 
 
-def tool(cluster: Cluster, *arguments: str) -> Result:
+def run_cli(cluster: Cluster, *arguments: str) -> Result:
     """Run ``samyama cluster`` with the addresses of all members."""
     addresses = [node.http for node in cluster]
     return CliRunner().invoke(main, ["cluster", *arguments, *addresses], catch_exceptions=False)
 
 
 def wait_healthy(cluster: Cluster) -> None:
-    done = tool(cluster, "wait", "--timeout-s", str(TIMEOUT_S))
-    assert done.exit_code == 0, done.output
+    result = run_cli(cluster, "wait", "--timeout-s", str(TIMEOUT_S))
+    assert result.exit_code == 0, result.output
 
 
 def replica_directories(node: Node) -> set[str]:
@@ -66,9 +66,9 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
 ) -> None:
     names = [f"shop{i}" for i in range(4)]
 
-    def alter(rest: str) -> None:
+    def alter(tail: str) -> None:
         for name in names:
-            run(cluster, f"ALTER DATABASE {name} SET TOPOLOGY {rest}")
+            run(cluster, f"ALTER DATABASE {name} SET TOPOLOGY {tail}")
 
     def check(count: int) -> None:
         for name in names:
@@ -106,7 +106,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     for name in names:
         run(cluster, f"START DATABASE {name} WAIT {TIMEOUT_S} SECONDS")
     check(102)
-    assert replica_directories(new), "a database has moved to the new node, or the test proves less"
+    assert replica_directories(new), "a database must move to the new node"
     wait_healthy(cluster)
     assert cluster.panics() == []
     cluster.node(1).stop()
@@ -119,35 +119,35 @@ def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster
     run(cluster, "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT")
     wait_healthy(cluster)
     [only] = replica_statuses(cluster, "single")
-    rejected = tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S))
+    rejected = run_cli(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S))
     assert rejected.exit_code == 1
     assert "database single would be unavailable: it has only 1 primary" in rejected.output
-    allowed = tool(cluster, "can-stop", only, "--allow-downtime", "--timeout-s", str(TIMEOUT_S))
+    allowed = run_cli(cluster, "can-stop", only, "--allow-downtime", "--timeout-s", str(TIMEOUT_S))
     assert allowed.exit_code == 0, allowed.output
-    assert tool(cluster, "can-stop", "9").exit_code == 4
+    assert run_cli(cluster, "can-stop", "9").exit_code == 4
 
     cluster.node(int(only)).kill()
-    found = json.loads(tool(cluster, "status", "--json").output)["findings"]
-    assert any("database single has no leader" in entry["text"] for entry in found)
-    assert tool(cluster, "wait", "--leader", "--timeout-s", "0").exit_code == 1
+    actual = json.loads(run_cli(cluster, "status", "--json").output)["findings"]
+    assert any("database single has no leader" in entry["text"] for entry in actual)
+    assert run_cli(cluster, "wait", "--leader", "--timeout-s", "0").exit_code == 1
     assert replica_statuses(cluster, "single") == {only: "unknown"}
     with pytest.raises(DatabaseError, match=r"has taken effect, but .* it has no leader"):
         run(cluster, "START DATABASE single WAIT 0 SECONDS")
     cluster.node(int(only)).start()
     run(cluster, "STOP DATABASE single WAIT")
     wait_healthy(cluster)
-    assert tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S)).exit_code == 0
+    assert run_cli(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S)).exit_code == 0
 
     down, other, _ = sorted(replica_statuses(cluster, "three"))
     cluster.node(int(down)).kill()
-    rejected = tool(cluster, "can-stop", other)
+    rejected = run_cli(cluster, "can-stop", other)
     assert rejected.exit_code == 1
     assert "database three would be unavailable" in rejected.output
 
 
 def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> None:
     files = [file for file in directory.glob(pattern) if old in file.read_bytes()]
-    assert files, f"{old!r} is in no file"
+    assert files, f"{old!r} not found in any file"
     for file in files:
         file.write_bytes(file.read_bytes().replace(old, new))
 
@@ -155,11 +155,11 @@ def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> N
 def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     cluster: Cluster,
 ) -> None:
-    assert crc32c(WRITTEN.encode()) == crc32c(CORRUPTED.encode())
+    assert crc32c(ORIGINAL.encode()) == crc32c(CORRUPTED.encode())
     for name in ("differs", "damaged", "sound", "stopped"):
         run(cluster, f"CREATE DATABASE {name} WAIT")
     run(cluster, "STOP DATABASE stopped WAIT")
-    run(cluster, f"CREATE (:Note {{text: '{WRITTEN}'}})", "differs")
+    run(cluster, f"CREATE (:Note {{text: '{ORIGINAL}'}})", "differs")
     victim = cluster.node(2)
     data = victim.directory / "data"
     with cluster.driver() as driver:
@@ -168,7 +168,7 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     wait_until("a snapshot", lambda: any(data.glob("groups/*/snapshots/snap-*[0-9a-f]")), TIMEOUT_S)
     cluster.wait_converged()
     victim.stop()
-    replace_in_files(data, "log/*.wal", WRITTEN.encode(), CORRUPTED.encode())
+    replace_in_files(data, "log/*.wal", ORIGINAL.encode(), CORRUPTED.encode())
     snapshots = data / f"groups/{group_of(data, 'damaged')}/snapshots"
     replace_in_files(snapshots, "snap-*", b"in a snapshot", b"in a snapshoT")
 
@@ -205,17 +205,17 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
         "2": "quarantined",
         "3": "online",
     }
-    for verdict in (tool(cluster, "status"), tool(cluster, "verify")):
+    for verdict in (run_cli(cluster, "status"), run_cli(cluster, "verify")):
         assert verdict.exit_code == 1
         assert "its graph differs" in " ".join(verdict.output.split())
-    assert tool(cluster, "can-stop", "1").exit_code == 1
-    assert run(cluster, "MATCH (n) RETURN n.text", "differs") == [[WRITTEN]]
+    assert run_cli(cluster, "can-stop", "1").exit_code == 1
+    assert run(cluster, "MATCH (n) RETURN n.text", "differs") == [[ORIGINAL]]
 
-    assert tool(cluster, "rebuild", "sound", "2").exit_code == 4
+    assert run_cli(cluster, "rebuild", "sound", "2").exit_code == 4
     for name in ("differs", "damaged"):
-        assert tool(cluster, "rebuild", name, "2", "--timeout-s", str(TIMEOUT_S)).exit_code == 0
+        assert run_cli(cluster, "rebuild", name, "2", "--timeout-s", str(TIMEOUT_S)).exit_code == 0
     wait_healthy(cluster)
-    verified = tool(cluster, "verify", "--timeout-s", str(TIMEOUT_S))
+    verified = run_cli(cluster, "verify", "--timeout-s", str(TIMEOUT_S))
     assert verified.exit_code == 0
     assert "stopped: not compared" in verified.output
     assert "damaged: nodes 1, 2, 3 have the same graph" in verified.output
@@ -239,11 +239,11 @@ def test_a_changed_alias_applies_on_every_node_when_the_command_returns() -> Non
         for name in ("one", "two"):
             run(cluster, f"CREATE DATABASE {name} WAIT")
         run(cluster, "CREATE ALIAS current FOR DATABASE two")
-        leader, late = cluster.leader(), cluster.followers()[0]
-        cluster.links.delay(leader.id, late.id, 30)
+        leader, lagging = cluster.leader(), cluster.followers()[0]
+        cluster.links.delay(leader.id, lagging.id, 30)
         with (
             BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin,
-            BoltConnection(late.bolt, timeout_s=TIMEOUT_S) as writer,
+            BoltConnection(lagging.bolt, timeout_s=TIMEOUT_S) as writer,
         ):
             admin.run("ALTER ALIAS current SET DATABASE TARGET one")
             writer.run("CREATE (:Meant {for: 'one'})", db="current")
@@ -275,35 +275,35 @@ def test_a_node_that_has_missed_a_change_of_an_alias_does_not_write_to_the_old_d
 def test_a_bookmark_of_a_new_database_is_not_served_from_the_one_that_it_has_replaced() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE films WAIT")
-        far = cluster.followers()[0]
-        cluster.isolate(far.id)
+        isolated = cluster.followers()[0]
+        cluster.isolate(isolated.id)
         with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as admin:
             admin.run("CREATE OR REPLACE DATABASE films")
             bookmark = admin.run("CREATE ()", db="films").summary["bookmark"]
         metadata = {"samyama.read": "bookmark"}
         with (
-            BoltConnection(far.bolt) as reader,
+            BoltConnection(isolated.bolt) as reader,
             pytest.raises(BoltFailure, match="a newer incarnation of database"),
         ):
             reader.run("RETURN 1", db="films", mode="r", bookmarks=[bookmark], tx_metadata=metadata)
 
 
-def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> None:
+def test_wait_fails_while_a_partitioned_node_can_still_accept_writes() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE everywhere WAIT")
         run(cluster, "CREATE DATABASE solo TOPOLOGY 1 PRIMARY WAIT")
-        [far] = [cluster.node(int(id)) for id in replica_statuses(cluster, "solo")]
-        cluster.isolate(far.id)
-        leader = cluster.wait_for_leader(other_than=far.id)
+        [isolated] = [cluster.node(int(id)) for id in replica_statuses(cluster, "solo")]
+        cluster.isolate(isolated.id)
+        leader = cluster.wait_for_leader(other_than=isolated.id)
         with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin:
             admin.run("DROP DATABASE everywhere WAIT")
             for command in ("STOP", "CREATE OR REPLACE"):
-                with pytest.raises(BoltFailure, match=f"node {far.id} did not confirm"):
+                with pytest.raises(BoltFailure, match=f"node {isolated.id} did not confirm"):
                     admin.run(f"{command} DATABASE solo WAIT 0 SECONDS")
                 admin.reset()
 
 
-def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
+def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_corrupt() -> None:
     snapshots = {"snapshot_log_entries": 10, "snapshot_log_percent": 0}
     with Cluster(1, spares=1, settings={"raft": snapshots}) as cluster:
         [node] = cluster.nodes
@@ -311,9 +311,9 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
             run(cluster, "CREATE ()", "neo4j")
         wait_until("a snapshot", lambda: node.status().snapshot_index >= 25, TIMEOUT_S)
         for file in (node.directory / "data/groups/1/snapshots").glob("snap-*[0-9a-f]"):
-            with file.open("r+b") as damaged:
-                damaged.seek(-12, 2)
-                damaged.write(b"damage")
-        added = tool(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
+            with file.open("r+b") as corrupted:
+                corrupted.seek(-12, 2)
+                corrupted.write(b"damage")
+        added = run_cli(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
         assert added.exit_code == 0, added.output
         assert "a peer reported this node's snapshot as corrupt" in node.log_text()

@@ -62,21 +62,21 @@ class Page:
         """Raises: ValueError: a fence is not closed."""
         page = cls(path)
         prose = ""
-        for piece in markdown.read(path):
-            if isinstance(piece, str):
-                prose = piece
+        for part in markdown.read(path):
+            if isinstance(part, str):
+                prose = part
                 if needs := _NEEDS.search(prose):
                     page.needs = needs[1]
                 if run_by := _RUN_BY.search(prose):
                     page.run_by = run_by[1]
                 continue
-            spared, file = _NOT_RUN.search(prose), _FILE.match(piece.options)
+            skip, file = _NOT_RUN.search(prose), _FILE.match(part.options)
             page.blocks.append(
                 Block(
-                    piece.language,
-                    piece.text,
-                    piece.line,
-                    spared[1] if spared else None,
+                    part.language,
+                    part.text,
+                    part.line,
+                    skip[1] if skip else None,
                     file[1] if file else None,
                 )
             )
@@ -90,36 +90,38 @@ class ConsoleCommand:
     line: str
     expected: str
     exit_code: int
-    at: int
+    line_number: int
 
 
 def commands(block: Block) -> list[ConsoleCommand]:
     """The commands of a ``console`` block; a ``\\`` continues a line."""
-    found: list[ConsoleCommand] = []
+    parsed: list[ConsoleCommand] = []
     output: list[str] = []
     current: tuple[str, int] | None = None
 
     def close() -> None:
         nonlocal current
         if current is not None:
-            line, at = current
+            line, line_number = current
             code = re.search(r"\s+# exit (\d+)$", line)
             text = line[: code.start()] if code else line
-            found.append(ConsoleCommand(text, "\n".join(output), int(code[1]) if code else 0, at))
+            parsed.append(
+                ConsoleCommand(text, "\n".join(output), int(code[1]) if code else 0, line_number)
+            )
         output.clear()
         current = None
 
     lines = iter(enumerate(block.text.splitlines(), block.line))
-    for at, line in lines:
+    for line_number, line in lines:
         if line.startswith("$ "):
             close()
             text = line[2:]
             while text.endswith("\\"):
                 text = text[:-1] + next(lines)[1].removeprefix("> ").lstrip()
-            current = (text, at)
+            current = (text, line_number)
         elif current is not None:
             output.append(line)
         else:
-            raise ValueError(f"line {at}: output without a command")
+            raise ValueError(f"line {line_number}: output without a command")
     close()
-    return found
+    return parsed

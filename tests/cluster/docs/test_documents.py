@@ -50,8 +50,8 @@ class PageRunner:
         self._database: samyama.Database | None = None
 
     def substitute(self, text: str) -> str:
-        for shown, real in self.addresses.items():
-            text = text.replace(shown, real)
+        for documented, real in self.addresses.items():
+            text = text.replace(documented, real)
         return text
 
     def defaults(self) -> dict[str, str]:
@@ -60,8 +60,8 @@ class PageRunner:
         return {"SAMYAMA_URI": f"bolt://{bolt}", "SAMYAMA_HTTP": str(http)} if bolt else {}
 
     def restore(self, text: str) -> str:
-        for shown, real in self.addresses.items():
-            text = text.replace(real, shown)
+        for documented, real in self.addresses.items():
+            text = text.replace(real, documented)
         return text
 
     def close(self) -> None:
@@ -89,7 +89,7 @@ class PageRunner:
 
     def _console(self, block: Block) -> None:
         for command in commands(block):
-            done = subprocess.run(
+            result = subprocess.run(
                 ["bash", "-c", self.substitute(command.line)],
                 cwd=self.directory,
                 env=environment() | self.defaults(),
@@ -100,15 +100,16 @@ class PageRunner:
                 timeout=COMMAND_TIMEOUT_S,
             )
             # Only a slow machine prints progress lines.
-            printed = re.sub(r"(?m)^\[\d+ s\] .*\n", "", self.restore(done.stdout))
-            assert done.returncode == command.exit_code, (
-                f"{self.location(command.at)}: $ {command.line}\nexit code {done.returncode}:\n{printed}"
+            output = re.sub(r"(?m)^\[\d+ s\] .*\n", "", self.restore(result.stdout))
+            assert result.returncode == command.exit_code, (
+                f"{self.location(command.line_number)}: $ {command.line}\nexit code {result.returncode}:\n{output}"
             )
             if command.expected.strip():
                 options = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
                 checker = doctest.OutputChecker()
-                assert checker.check_output(command.expected + "\n", printed + "\n", options), (
-                    f"{self.location(command.at)}: $ {command.line}\nprints\n{printed}\ninstead of\n{command.expected}"
+                assert checker.check_output(command.expected + "\n", output + "\n", options), (
+                    f"{self.location(command.line_number)}: $ {command.line}\n"
+                    f"prints\n{output}\ninstead of\n{command.expected}"
                 )
 
     def _cypher(self, block: Block) -> None:
@@ -165,15 +166,17 @@ def check_usage(words: list[str]) -> None:
         rest = [*context._protected_args, *context.args]
         if not rest:
             return
-        found, inner, words = command.resolve_command(context, rest)
+        result, inner, words = command.resolve_command(context, rest)
         assert inner is not None, "an unknown command is a usage error"
-        name, command = str(found), inner
+        name, command = str(result), inner
 
 
 def environment() -> dict[str, str]:
-    kept = {k: v for k, v in os.environ.items() if not k.startswith("SAMYAMA_")}
-    kept["PATH"] = os.pathsep.join([str(Path(sys.executable).parent), kept.get("PATH", "")])
-    return {**kept, "COLUMNS": "80", "NO_COLOR": "1", "TERM": "dumb"}
+    inherited = {k: v for k, v in os.environ.items() if not k.startswith("SAMYAMA_")}
+    inherited["PATH"] = os.pathsep.join(
+        [str(Path(sys.executable).parent), inherited.get("PATH", "")]
+    )
+    return {**inherited, "COLUMNS": "80", "NO_COLOR": "1", "TERM": "dumb"}
 
 
 @pytest.fixture
@@ -185,16 +188,16 @@ def runner(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
         shutil.copytree(page.path.parent, tmp_path, ignore=output, dirs_exist_ok=True)
     addresses: dict[str, str] = {}
     if page.needs is None:
-        found = PageRunner(page, tmp_path, addresses)
-        yield found
-        found.close()
+        result = PageRunner(page, tmp_path, addresses)
+        yield result
+        result.close()
         return
     with Cluster(3 if page.needs == "cluster" else 1) as cluster:
         for node, (bolt, http) in zip(cluster, PORTS, strict=False):
             addresses |= {f"127.0.0.1:{bolt}": node.bolt, f"127.0.0.1:{http}": node.http}
-        found = PageRunner(page, tmp_path, addresses)
-        yield found
-        found.close()
+        result = PageRunner(page, tmp_path, addresses)
+        yield result
+        result.close()
 
 
 @pytest.mark.parametrize(
@@ -212,7 +215,7 @@ def test_page_examples_work(page: Page, runner: PageRunner) -> None:
             runner.run_block(block)
 
 
-def test_a_wrong_command_in_a_document_is_found() -> None:
+def test_an_invalid_documented_command_is_detected() -> None:
     for words in (["clutser", "status"], ["cluster", "status", "--jsn"], ["config", "show", "x"]):
         with pytest.raises(click.ClickException):
             check_usage(words)
@@ -222,7 +225,7 @@ def test_a_wrong_command_in_a_document_is_found() -> None:
 def test_the_examples_in_recipes_are_lines_of_the_files_that_they_name() -> None:
     """A recipe in docs/contributing.md names a file and shows a line of it. Both go stale when the code changes."""
 
-    def bare(text: str) -> str:
+    def normalize(text: str) -> str:
         """Formatters break long lines, and add a comma at the end of each list."""
         return re.sub(r",(?=[)\]}])", "", re.sub(r"\s", "", text))
 
@@ -238,10 +241,14 @@ def test_the_examples_in_recipes_are_lines_of_the_files_that_they_name() -> None
     for paths, text in examples:
         assert paths, f"the recipe names no file with {text.strip()}"
         code = "".join(
-            bare((ROOT / path).read_text("utf-8")) for path in paths if not (ROOT / path).is_dir()
+            normalize((ROOT / path).read_text("utf-8"))
+            for path in paths
+            if not (ROOT / path).is_dir()
         )
         lines = [line.strip() for line in text.splitlines()]
-        old += [f"{line} is not in {paths}" for line in lines if bare(line).rstrip(",") not in code]
+        old += [
+            f"{line} is not in {paths}" for line in lines if normalize(line).rstrip(",") not in code
+        ]
     assert not old, "docs/contributing.md shows lines that the code does not have:\n" + "\n".join(
         old
     )

@@ -24,7 +24,7 @@ pytestmark = pytest.mark.cluster
 
 #: The first one starts the program. The others need libraries that only long targets install.
 NOT_IMPORTED = {"samyama.__main__", "samyama.tables.spark"}
-WITH_A_CLUSTER = ("samyama.testing.", "samyama.tables.", "samyama._client.client.")
+NEEDS_CLUSTER = ("samyama.testing.", "samyama.tables.", "samyama._client.client.")
 MODULES = [
     "samyama",
     *(
@@ -37,8 +37,8 @@ MODULES = [
 
 def _examples() -> list[doctest.DocTest]:
     finder = doctest.DocTestFinder(exclude_empty=True)
-    found = [test for name in MODULES for test in finder.find(importlib.import_module(name))]
-    return [test for test in found if test.examples]
+    result = [test for name in MODULES for test in finder.find(importlib.import_module(name))]
+    return [test for test in result if test.examples]
 
 
 def _names_for(example: doctest.DocTest) -> dict[str, Any]:
@@ -63,18 +63,18 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture
 def names(example: doctest.DocTest, request: pytest.FixtureRequest) -> Iterator[dict[str, Any]]:
-    found = _names_for(example)
+    result = _names_for(example)
     source = "".join(step.source for step in example.examples)
     with ExitStack() as stack:
         if re.search(r"\bdb\.", source) and " as db" not in source:
-            found["db"] = stack.enter_context(samyama.open())
-        if example.name.startswith(WITH_A_CLUSTER) and re.search(r"\bcluster\b", source):
-            found["cluster"] = cluster = request.getfixturevalue("cluster")
+            result["db"] = stack.enter_context(samyama.open())
+        if example.name.startswith(NEEDS_CLUSTER) and re.search(r"\bcluster\b", source):
+            result["cluster"] = cluster = request.getfixturevalue("cluster")
             # In reverse order: the next example gets a healthy cluster.
             stack.callback(cluster.wait_converged)
             stack.callback(cluster.start)
             stack.callback(cluster.heal)
-        yield found
+        yield result
 
 
 @pytest.mark.parametrize("example", _examples(), ids=lambda test: test.name)

@@ -24,8 +24,8 @@ public class OrdinaryUse {
         return "J" + UUID.randomUUID().toString().replace("-", "");
     }
 
-    static void expect(boolean holds, Object what) {
-        if (!holds) throw new AssertionError(String.valueOf(what));
+    static void expect(boolean condition, Object message) {
+        if (!condition) throw new AssertionError(String.valueOf(message));
     }
 
     static Value value(Driver driver, String query, Map<String, Object> parameters) {
@@ -62,7 +62,7 @@ public class OrdinaryUse {
                         tx.run("CREATE (:" + name + " {i: 100})").consume();
                         throw new IllegalStateException("planted");
                     });
-                    throw new AssertionError("the function's own error was due");
+                    throw new AssertionError("expected the function's error");
                 } catch (IllegalStateException planted) {
                     // expected
                 }
@@ -120,7 +120,7 @@ public class OrdinaryUse {
             codes.forEach((query, code) -> {
                 Neo4jException error = raised(() -> driver.executableQuery(query).execute());
                 expect(error.code().equals(code), query + ": " + error.code());
-                expect(!(error instanceof RetryableException), query + " would be tried again for nothing");
+                expect(!(error instanceof RetryableException), query + " would be retried needlessly");
             });
         });
         CHECKS.put("timeouts_stop_a_query", driver -> {

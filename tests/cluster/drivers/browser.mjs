@@ -8,7 +8,7 @@ import { createRequire } from 'node:module'
 import { extname, join, normalize } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const [, , what, address] = process.argv
+const [, , program, address] = process.argv
 const packages = join(process.cwd(), 'node_modules')
 const { chromium } = createRequire(process.cwd() + '/')('playwright-core')
 const TIME_MAX_MS = 120_000
@@ -102,7 +102,7 @@ function serve (request, response) {
   const path = normalize(new URL(request.url, 'http://localhost').pathname)
   if (path === '/') {
     response.setHeader('Content-Type', 'text/html; charset=utf-8')
-    return response.end('<!doctype html><meta charset="utf-8"><body>' + (PAGES[what] ?? ''))
+    return response.end('<!doctype html><meta charset="utf-8"><body>' + (PAGES[program] ?? ''))
   }
   const [, folder, ...rest] = path.split('/')
   const scripts = fileURLToPath(new URL('.', import.meta.url))
@@ -123,8 +123,8 @@ try {
   page.on('pageerror', error => console.log(error.stack))
   await page.goto(`http://localhost:${server.address().port}/`)
   page.setDefaultTimeout(TIME_MAX_MS)
-  if (PROGRAMS[what]) {
-    failures = await PROGRAMS[what](page)
+  if (PROGRAMS[program]) {
+    failures = await PROGRAMS[program](page)
   } else {
     await page.waitForFunction(() => globalThis.failures !== undefined)
     failures = await page.evaluate(() => globalThis.failures)

@@ -18,14 +18,14 @@ export async function raised (work) {
 }
 
 /** Runs all checks, and prints a line of JSON about each. Returns the number of failures. */
-export async function run (checks, ...given) {
+export async function run (checks, ...args) {
   const { version } = require('neo4j-driver/package.json')
   console.log(JSON.stringify({ driver: `neo4j-driver ${version}`, checks: Object.keys(checks) }))
   let failed = 0
   for (const [name, work] of Object.entries(checks)) {
     const began = performance.now()
     try {
-      await work(...given)
+      await work(...args)
       console.log(JSON.stringify({ check: name, error: null, seconds: (performance.now() - began) / 1000 }))
     } catch (error) {
       failed++

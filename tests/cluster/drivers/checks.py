@@ -25,13 +25,13 @@ def run(driver: str, checks: Mapping[str, Callable[..., None]], *arguments: Any)
     failed = 0
     print(json.dumps({"driver": driver, "checks": list(checks)}))
     for name, function in checks.items():
-        began = time.monotonic()
+        started = time.monotonic()
         try:
             function(*arguments)
         except Exception:
             failed += 1
             print(json.dumps({"check": name, "error": traceback.format_exc(limit=-3)}))
         else:
-            seconds = round(time.monotonic() - began, 2)
+            seconds = round(time.monotonic() - started, 2)
             print(json.dumps({"check": name, "error": None, "seconds": seconds}))
     return failed

@@ -111,10 +111,10 @@ class Session:
         return self.by_key(self.gds.run_cypher(query, {"key": key}), "value")
 
 
-def assert_close(found: dict[Any, Any], expected: dict[Any, Any]) -> None:
-    assert found.keys() == expected.keys(), (found, expected)
+def assert_close(actual: dict[Any, Any], expected: dict[Any, Any]) -> None:
+    assert actual.keys() == expected.keys(), (actual, expected)
     for key, value in expected.items():
-        assert found[key] == pytest.approx(value, rel=1e-5, abs=1e-9), (key, found[key], value)
+        assert actual[key] == pytest.approx(value, rel=1e-5, abs=1e-9), (key, actual[key], value)
 
 
 def describes_a_projection(session: Session) -> None:
@@ -136,22 +136,24 @@ def describes_a_projection(session: Session) -> None:
 
 def runs_all_modes(name: str, session: Session) -> None:
     column, keys, expected = PER_NODE[name]
-    found = session.by_key(session.call(f"{name}.stream", **keys), column)
+    actual = session.by_key(session.call(f"{name}.stream", **keys), column)
     if expected is None:
         direct = session.gds.run_cypher(f"CALL gds.{name}.stream('club', $keys)", {"keys": keys})
-        assert_close(found, session.by_key(direct, column))
+        assert_close(actual, session.by_key(direct, column))
     elif column == "componentId":
-        assert {k: min(j for j in found if found[j] == id) for k, id in found.items()} == expected
+        assert {
+            k: min(j for j in actual if actual[j] == id) for k, id in actual.items()
+        } == expected
     else:
-        assert_close(found, expected)
-    check_summary(session.call(f"{name}.stats", **keys), column, list(found.values()))
+        assert_close(actual, expected)
+    check_summary(session.call(f"{name}.stats", **keys), column, list(actual.values()))
     mutated = session.call(f"{name}.mutate", mutateProperty=name, **keys)
     assert field(mutated, "nodePropertiesWritten") == len(CLUB)
     streamed = session.call("graph.nodeProperties.stream", [name])
-    assert_close(session.by_key(streamed, "propertyValue" if IS_VERSION_1 else name), found)
+    assert_close(session.by_key(streamed, "propertyValue" if IS_VERSION_1 else name), actual)
     written = session.call(f"{name}.write", writeProperty=name, **keys)
     assert field(written, "nodePropertiesWritten") == len(CLUB)
-    assert_close(session.stored(name), found)
+    assert_close(session.stored(name), actual)
     estimate = session.call(
         f"{name}.stream.estimate" if IS_VERSION_1 else f"{name}.estimate", **keys
     )
@@ -162,19 +164,19 @@ def runs_all_modes(name: str, session: Session) -> None:
 def check_summary(summary: Any, column: str, values: list[Any]) -> None:
     match column:
         case "score":
-            found, expected = field(summary, "centralityDistribution")["max"], max(values)
+            actual, expected = field(summary, "centralityDistribution")["max"], max(values)
         case "componentId" | "communityId":
-            found, expected = field(summary, column.replace("Id", "Count")), len(set(values))
+            actual, expected = field(summary, column.replace("Id", "Count")), len(set(values))
         case "triangleCount":
-            found, expected = field(summary, "globalTriangleCount"), sum(values) // 3
+            actual, expected = field(summary, "globalTriangleCount"), sum(values) // 3
         case "localClusteringCoefficient":
-            found = field(summary, "averageClusteringCoefficient")
+            actual = field(summary, "averageClusteringCoefficient")
             expected = sum(values) / len(values)
         case "coreValue":
-            found, expected = field(summary, "degeneracy"), max(values)
+            actual, expected = field(summary, "degeneracy"), max(values)
         case _:
-            found, expected = field(summary, "nodeCount"), len(values)
-    assert found == pytest.approx(expected), (found, expected)
+            actual, expected = field(summary, "nodeCount"), len(values)
+    assert actual == pytest.approx(expected), (actual, expected)
 
 
 def writes_similarities(session: Session) -> None:
@@ -189,10 +191,10 @@ def writes_similarities(session: Session) -> None:
 
 def finds_nearest_neighbors(session: Session) -> None:
     """The search is approximate, but the similarity of each pair is exact."""
-    found = session.call("knn.stream", nodeProperties=["square"], topK=3)
-    assert sorted(session.keys(found["node1"])) == sorted([*CLUB] * 3)
-    pairs = zip(session.keys(found["node1"]), session.keys(found["node2"]), strict=True)
-    assert list(found["similarity"]) == pytest.approx(
+    result = session.call("knn.stream", nodeProperties=["square"], topK=3)
+    assert sorted(session.keys(result["node1"])) == sorted([*CLUB] * 3)
+    pairs = zip(session.keys(result["node1"]), session.keys(result["node2"]), strict=True)
+    assert list(result["similarity"]) == pytest.approx(
         [1 / (1 + abs(a * a - b * b)) for a, b in pairs]
     )
 
@@ -206,17 +208,17 @@ def finds_paths(session: Session) -> None:
         "shortestPath.dijkstra.stream", targetNodes=[target], **keys
     ).itertuples()
     assert best.totalCost == nx.path_weight(CLUB, session.keys(best.nodeIds), "weight") == costs[0]
-    several = session.call("shortestPath.yens.stream", targetNode=target, k=3, **keys)
-    assert list(several["totalCost"]) == costs
+    k_shortest = session.call("shortestPath.yens.stream", targetNode=target, k=3, **keys)
+    assert list(k_shortest["totalCost"]) == costs
     (order,) = session.call("bfs.stream", sourceNode=source)["nodeIds"]
     depths = nx.shortest_path_length(CLUB, 16)
     assert [depths[k] for k in session.keys(order)] == sorted(depths.values())
 
 
 def reads_and_writes_properties(session: Session) -> None:
-    found = session.call("graph.relationships.stream")
+    result = session.call("graph.relationships.stream")
     pairs = zip(
-        session.keys(found["sourceNodeId"]), session.keys(found["targetNodeId"]), strict=True
+        session.keys(result["sourceNodeId"]), session.keys(result["targetNodeId"]), strict=True
     )
     assert sorted(pairs) == sorted(CLUB.to_directed().edges)
     session.call("degree.mutate", mutateProperty="strength", relationshipWeightProperty="w")

@@ -52,14 +52,14 @@ def run(*command: str, cwd: Path | None = None, timeout_s: float = 240.0) -> str
     if shutil.which(command[0]) is None:
         raise FetchError(f"{command[0]} is not installed")
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command, cwd=cwd, capture_output=True, text=True, timeout=timeout_s, check=False
         )
     except subprocess.TimeoutExpired:
         raise FetchError(f"{' '.join(command)}: timed out after {timeout_s:g} s") from None
-    if done.returncode != 0:
-        raise FetchError(f"{' '.join(command)}: {done.stdout[-1500:]}{done.stderr[-1500:]}")
-    return done.stdout
+    if result.returncode != 0:
+        raise FetchError(f"{' '.join(command)}: {result.stdout[-1500:]}{result.stderr[-1500:]}")
+    return result.stdout
 
 
 def python_driver(version: str) -> dict[str, str]:
@@ -71,27 +71,27 @@ def python_driver(version: str) -> dict[str, str]:
 
     if neo4j.__version__ == version:
         return dict(os.environ)
-    place = python_packages(f"python-{version}", f"neo4j=={version}")
-    return {**os.environ, "PYTHONPATH": str(place)}
+    directory = python_packages(f"python-{version}", f"neo4j=={version}")
+    return {**os.environ, "PYTHONPATH": str(directory)}
 
 
 def python_packages(name: str, *packages: str) -> Path:
     """The directory from which Python imports these packages. Raises: FetchError."""
-    place = CACHE / name
-    if not place.is_dir():
+    directory = CACHE / name
+    if not directory.is_dir():
         fresh = workspace(f"{name}.new")
         command = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
         run(*command, "--target", str(fresh), *packages, timeout_s=900)
-        fresh.rename(place)
-    return place
+        fresh.rename(directory)
+    return directory
 
 
 def workspace(name: str) -> Path:
     """An empty directory in the cache."""
-    place = CACHE / name
-    shutil.rmtree(place, ignore_errors=True)
-    place.mkdir(parents=True)
-    return place
+    directory = CACHE / name
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
+    return directory
 
 
 def javascript_driver() -> Path:
@@ -104,53 +104,53 @@ def browser() -> tuple[Path, dict[str, str]]:
 
     Raises: FetchError: there is no browser, or a package cannot be fetched.
     """
-    found = next(
+    executable = next(
         filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
     )
-    if found is None:
+    if executable is None:
         raise FetchError("chromium is not installed")
     packages = (
         f"neo4j-driver@{JAVASCRIPT}",
         f"neovis.js@{NEOVIS}",
         f"playwright-core@{PLAYWRIGHT}",
     )
-    place = node_packages(f"browser-{JAVASCRIPT}-{NEOVIS}-{PLAYWRIGHT}", *packages)
-    return place, {**os.environ, "CHROMIUM": found}
+    directory = node_packages(f"browser-{JAVASCRIPT}-{NEOVIS}-{PLAYWRIGHT}", *packages)
+    return directory, {**os.environ, "CHROMIUM": executable}
 
 
 def node_packages(name: str, *packages: str) -> Path:
     """The directory from which Node finds these packages. Raises: FetchError."""
-    place = CACHE / name
-    if not (place / "package-lock.json").is_file():
+    directory = CACHE / name
+    if not (directory / "package-lock.json").is_file():
         fresh = workspace(f"{name}.new")
         (fresh / "package.json").write_text('{"name": "drivers", "private": true}\n', "utf-8")
         options = ("--no-audit", "--no-fund", "--save-exact", "--ignore-scripts")
         run("npm", "install", *options, *packages, cwd=fresh)
-        shutil.rmtree(place, ignore_errors=True)
-        fresh.rename(place)
+        shutil.rmtree(directory, ignore_errors=True)
+        fresh.rename(directory)
     if shutil.which("node") is None:
         raise FetchError("node is not installed")
-    return place
+    return directory
 
 
 def go_program(source: Path) -> Path:
     """The program built from ``source`` with the Go driver. Raises: FetchError."""
-    place = CACHE / f"go-{GO}"
-    place.mkdir(parents=True, exist_ok=True)
-    (place / "main.go").write_text(source.read_text("utf-8"), "utf-8")
-    if not (place / "go.sum").exists():
-        (place / "go.mod").unlink(missing_ok=True)
-        run("go", "mod", "init", "ordinary_use", cwd=place)
-        run("go", "get", f"github.com/neo4j/neo4j-go-driver/v5@{GO}", cwd=place)
+    directory = CACHE / f"go-{GO}"
+    directory.mkdir(parents=True, exist_ok=True)
+    (directory / "main.go").write_text(source.read_text("utf-8"), "utf-8")
+    if not (directory / "go.sum").exists():
+        (directory / "go.mod").unlink(missing_ok=True)
+        run("go", "mod", "init", "ordinary_use", cwd=directory)
+        run("go", "get", f"github.com/neo4j/neo4j-go-driver/v5@{GO}", cwd=directory)
     built = subprocess.run(
         ["go", "build", "-o", "ordinary_use", "."],
-        cwd=place,
+        cwd=directory,
         capture_output=True,
         text=True,
         check=False,
     )
     assert built.returncode == 0, f"{source.name} does not compile: {built.stderr}"
-    return place / "ordinary_use"
+    return directory / "ordinary_use"
 
 
 def java_command(source: Path) -> list[str]:
@@ -161,8 +161,8 @@ def java_command(source: Path) -> list[str]:
 
 def cypher_shell() -> list[str]:
     """The command that runs Neo4j's own shell. Raises: FetchError."""
-    place = f"cypher-shell-{CYPHER_SHELL}"
-    libraries = jars(place, "org.neo4j", "cypher-shell", CYPHER_SHELL)
+    directory = f"cypher-shell-{CYPHER_SHELL}"
+    libraries = jars(directory, "org.neo4j", "cypher-shell", CYPHER_SHELL)
     return ["java", "-cp", libraries, "org.neo4j.shell.Main"]
 
 
@@ -171,28 +171,28 @@ def neo4j_browser() -> str:
     libraries = jars(
         f"neo4j-browser-{NEO4J_BROWSER}", "org.neo4j.client", "neo4j-browser", NEO4J_BROWSER
     )
-    place = Path(libraries).parent.parent / "page"
-    if not place.is_dir():
+    directory = Path(libraries).parent.parent / "page"
+    if not directory.is_dir():
         (jar,) = Path(libraries).parent.glob("neo4j-browser-*.jar")
         with ZipFile(jar) as files:
-            files.extractall(place)
-    return str(place / "browser")
+            files.extractall(directory)
+    return str(directory / "browser")
 
 
 def jars(name: str, group: str, artifact: str, version: str) -> str:
     """The class path of a package from Maven Central with its dependencies. Raises: FetchError."""
     if shutil.which("java") is None:
         raise FetchError("java is not installed")
-    place = CACHE / name
-    if not (place / "jars").is_dir():
+    directory = CACHE / name
+    if not (directory / "jars").is_dir():
         fresh = workspace(f"{name}.new")
         pom = POM.format(group=group, artifact=artifact, version=version)
         (fresh / "pom.xml").write_text(pom, "utf-8")
         copy = ("dependency:copy-dependencies", "-DoutputDirectory=jars", "-DincludeScope=runtime")
         run("mvn", "-q", *copy, cwd=fresh)
-        shutil.rmtree(place, ignore_errors=True)
-        fresh.rename(place)
-    return str(place / "jars/*")
+        shutil.rmtree(directory, ignore_errors=True)
+        fresh.rename(directory)
+    return str(directory / "jars/*")
 
 
 POM = """<project xmlns="http://maven.apache.org/POM/4.0.0">

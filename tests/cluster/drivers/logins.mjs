@@ -122,10 +122,10 @@ checks.administrators_can_impersonate = async () => {
 
 checks.a_changed_password_triggers_reauthentication = async () => {
   const name = await newUser()
-  const given = []
+  const supplied = []
   let known = FIRST
   const tokenProvider = async () => {
-    given.push(known)
+    supplied.push(known)
     return neo4j.auth.basic(name, known)
   }
   await withDriver(neo4j.authTokenManagers.basic({ tokenProvider }), async driver => {
@@ -141,7 +141,7 @@ checks.a_changed_password_triggers_reauthentication = async () => {
     await raised(() => who(driver))
     assert.equal(await who(driver), name)
   }, { scheme: 'bolt', maxConnectionPoolSize: 1 })
-  assert.deepEqual(given, [FIRST, SECOND])
+  assert.deepEqual(supplied, [FIRST, SECOND])
 }
 
 checks.every_scheme_and_trust = async () => {

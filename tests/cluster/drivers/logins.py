@@ -43,7 +43,7 @@ def check(function: Callable[[Server], None]) -> Callable[[Server], None]:
 def run_query(
     server: Server, auth: Any, query: str = CURRENT_USER, *, scheme: str = "bolt", **settings: Any
 ) -> Any:
-    """Run a query with a driver of its own. Returns the only value of its only row, if there is one."""
+    """Run a query with a new driver. Returns the only value of its only row, if there is one."""
     uri = f"{scheme}://{server.address}"
     with GraphDatabase.driver(uri, auth=auth, max_transaction_retry_time=0, **settings) as driver:
         records = driver.execute_query(query, database_="system").records
@@ -79,7 +79,7 @@ def invalid_credentials_are_rejected(server: Server) -> None:
 
 
 @check
-def every_form_of_the_right_password_is_accepted(server: Server) -> None:
+def valid_credentials_are_accepted(server: Server) -> None:
     name = new_user(server)
     for auth in (
         (name, FIRST),
@@ -103,7 +103,7 @@ def failed_logins_are_throttled(server: Server) -> None:
 
 
 @check
-def passwords_can_be_verified_alone(server: Server) -> None:
+def verify_authentication(server: Server) -> None:
     name = new_user(server)
     with GraphDatabase.driver(f"neo4j://{server.address}", auth=server.administrator) as driver:
         assert driver.verify_authentication((name, FIRST))
@@ -166,10 +166,10 @@ def administrators_can_impersonate(server: Server) -> None:
 @check
 def a_changed_password_triggers_reauthentication(server: Server) -> None:
     name = new_user(server)
-    known, given = [FIRST], []
+    known, supplied = [FIRST], []
 
     def provide() -> tuple[str, str]:
-        given.append(known[-1])
+        supplied.append(known[-1])
         return name, known[-1]
 
     change = f"ALTER USER {name} SET PASSWORD '{SECOND}' CHANGE NOT REQUIRED"
@@ -184,7 +184,7 @@ def a_changed_password_triggers_reauthentication(server: Server) -> None:
             driver.execute_query(query, auth_=server.administrator, database_="system")
         known.append(SECOND)
         assert driver.execute_query(CURRENT_USER).records[0].value() == name
-    assert given == [FIRST, SECOND]
+    assert supplied == [FIRST, SECOND]
 
 
 @check
@@ -193,13 +193,13 @@ def every_scheme_and_trust(server: Server) -> None:
         settings = {"encrypted": True, "trusted_certificates": trust}
         return run_query(server, server.administrator, scheme=scheme, **settings)
 
-    own, other = (
+    trusted, other = (
         neo4j.TrustCustomCAs(str(server.certificates / file)) for file in ("ca.pem", "other_ca.pem")
     )
     for scheme in ("bolt", "neo4j"):
         assert run_query(server, server.administrator, scheme=f"{scheme}+ssc") == "neo4j"
         assert encrypted(scheme, neo4j.TrustAll()) == "neo4j"
-        assert encrypted(scheme, own) == "neo4j"
+        assert encrypted(scheme, trusted) == "neo4j"
         expect_error(ServiceUnavailable, lambda: encrypted(scheme, other))  # noqa: B023
         # The system does not trust the CA.
         secure = f"{scheme}+s"
@@ -207,9 +207,11 @@ def every_scheme_and_trust(server: Server) -> None:
             ServiceUnavailable,
             lambda: run_query(server, server.administrator, scheme=secure),  # noqa: B023
         )
-    named = server._replace(address=f"localhost:{server.address.rpartition(':')[2]}")
-    settings = {"encrypted": True, "trusted_certificates": own}
-    expect_error(ServiceUnavailable, lambda: run_query(named, server.administrator, **settings))
+    by_hostname = server._replace(address=f"localhost:{server.address.rpartition(':')[2]}")
+    settings = {"encrypted": True, "trusted_certificates": trusted}
+    expect_error(
+        ServiceUnavailable, lambda: run_query(by_hostname, server.administrator, **settings)
+    )
 
 
 if __name__ == "__main__":

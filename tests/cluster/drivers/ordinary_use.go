@@ -74,7 +74,7 @@ var checks = []check{
 			}
 			return nil, planted
 		}); !errors.Is(err, planted) {
-			return fmt.Errorf("the function's own error was due, there came %v", err)
+			return fmt.Errorf("expected the function's error, got %v", err)
 		}
 		sum, err := session.ExecuteRead(ctx, func(tx neo4j.ManagedTransaction) (any, error) {
 			result, err := tx.Run(ctx, "MATCH (n:"+name+") RETURN sum(n.i)", nil)
@@ -185,7 +185,7 @@ var checks = []check{
 				return fmt.Errorf("%s: %v", text, err)
 			}
 			if neo4j.IsRetryable(err) {
-				return fmt.Errorf("%s would be tried again for nothing", text)
+				return fmt.Errorf("%s would be retried needlessly", text)
 			}
 		}
 		return nil

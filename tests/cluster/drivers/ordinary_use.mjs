@@ -268,8 +268,8 @@ checks.timeouts_stop_a_query = async driver => {
   const session = driver.session()
   const error = await raised(() => session.run(SLOW, {}, { timeout: 300 }))
   assert.match(error.code, /^Neo\.ClientError\.Transaction\.TransactionTimedOut/)
-  const again = await raised(() => session.executeRead(tx => tx.run(SLOW), { timeout: 300 }))
-  assert.match(again.code, /^Neo\.ClientError\.Transaction\.TransactionTimedOut/)
+  const repeated = await raised(() => session.executeRead(tx => tx.run(SLOW), { timeout: 300 }))
+  assert.match(repeated.code, /^Neo\.ClientError\.Transaction\.TransactionTimedOut/)
   assert.equal((await session.run('RETURN 1')).records[0].get(0).toNumber(), 1)
   await session.close()
 }
@@ -321,8 +321,8 @@ checks.nodes_relationships_and_paths = async driver => {
   assert.equal(p.length, 2)
   assert.deepEqual(p.segments.map(s => s.relationship.type), ['KNOWS', 'LIKES'])
   assert.equal(p.segments[1].relationship.endNodeElementId, b.elementId)
-  const again = await one(driver, 'MATCH (n) WHERE elementId(n) = $id RETURN n.i', { id: a.elementId })
-  assert.equal(again.toNumber(), 1)
+  const repeated = await one(driver, 'MATCH (n) WHERE elementId(n) = $id RETURN n.i', { id: a.elementId })
+  assert.equal(repeated.toNumber(), 1)
 }
 
 // --- main

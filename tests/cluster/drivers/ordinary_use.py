@@ -85,13 +85,13 @@ def vectors_and_uuids(driver: Driver, _: str) -> None:
         assert vector == {"originalType": "VECTOR(2, INTEGER16)", "reason": "UNKNOWN_TYPE"}, vector
         return
     assert (vector.to_native(), vector.dtype.value, id) == ([1, -2], "i16", uuid.UUID(int=7))
-    again = driver.execute_query("RETURN [$v, $id]", v=vector, id=id).records[0][0]
+    echoed = driver.execute_query("RETURN [$v, $id]", v=vector, id=id).records[0][0]
     # The driver's vectors are only equal to themselves.
-    assert repr(again) == repr([vector, id]), again
+    assert repr(echoed) == repr([vector, id]), echoed
 
 
 @check
-def credentials_are_accepted_where_none_are_needed(_: Driver, address: str) -> None:
+def credentials_are_ignored_without_authentication(_: Driver, address: str) -> None:
     with GraphDatabase.driver(f"neo4j://{address}", auth=("neo4j", "secret")) as driver:
         assert driver.verify_authentication()
         assert driver.execute_query("RETURN 1 AS one").records[0]["one"] == 1
@@ -171,7 +171,7 @@ def an_exception_rolls_the_transaction_back(driver: Driver, _: str) -> None:
 
 
 @check
-def a_transient_failure_is_retried_with_the_whole_function(driver: Driver, _: str) -> None:
+def a_transient_failure_retries_the_function(driver: Driver, _: str) -> None:
     attempts = []
 
     def work(transaction: neo4j.ManagedTransaction) -> int:
@@ -227,8 +227,8 @@ def explicit_transactions(driver: Driver, _: str) -> None:
                 raise ZeroDivisionError
 
         expect_error(ZeroDivisionError, exit_with_error)
-        found = session.run(f"MATCH (n:{name}) RETURN collect(n.i) AS i").single(strict=True)["i"]
-    assert sorted(found) == [1, 3], found
+        result = session.run(f"MATCH (n:{name}) RETURN collect(n.i) AS i").single(strict=True)["i"]
+    assert sorted(result) == [1, 3], result
 
 
 @check
@@ -256,7 +256,7 @@ def a_transaction_sees_its_own_writes_and_others_do_not(driver: Driver, _: str) 
 
 
 @check
-def metadata_of_a_transaction(driver: Driver, _: str) -> None:
+def transaction_metadata(driver: Driver, _: str) -> None:
     mark = uuid.uuid4().hex
 
     @unit_of_work(metadata={"application": mark})
@@ -331,7 +331,7 @@ def a_large_value(driver: Driver, _: str) -> None:
 
 
 @check
-def results_that_are_not_read_to_the_end(driver: Driver, _: str) -> None:
+def partially_consumed_results(driver: Driver, _: str) -> None:
     with driver.session(fetch_size=5) as session:
         result = session.run("UNWIND range(1, 1000000) AS i RETURN i")
         assert next(iter(result))["i"] == 1
@@ -496,7 +496,7 @@ def timeouts_stop_a_query(driver: Driver, _: str) -> None:
         "Neo.ClientError.Transaction.TransactionTimedOutClientConfiguration",
         "Neo.ClientError.Transaction.TransactionTimedOut",
     }
-    began = time.monotonic()
+    started = time.monotonic()
     with driver.session() as session:
         error = expect_error(ClientError, lambda: session.run(Query(SLOW, timeout=0.3)).consume())
         assert error.code in codes, error.code
@@ -508,7 +508,7 @@ def timeouts_stop_a_query(driver: Driver, _: str) -> None:
         error = expect_error(ClientError, lambda: session.execute_read(work))
         assert error.code in codes, error.code
         assert session.run("RETURN 1 AS one").single(strict=True)["one"] == 1
-    assert time.monotonic() - began < 20, "both should have stopped promptly"
+    assert time.monotonic() - started < 20, "both should have stopped promptly"
 
 
 @check
@@ -545,7 +545,7 @@ def round_trip(driver: Driver, value: Any) -> Any:
     return driver.execute_query("RETURN $value AS value", value=value).records[0]["value"]
 
 
-def stored(driver: Driver, value: Any) -> Any:
+def store_and_read(driver: Driver, value: Any) -> Any:
     name = label()
     driver.execute_query(f"CREATE (:{name} {{v: $value}})", value=value)
     return driver.execute_query(f"MATCH (n:{name}) RETURN n.v AS value").records[0]["value"]
@@ -566,7 +566,7 @@ SCALARS: list[Any] = [
 ]  # fmt: skip
 
 
-def same(sent: Any, received: Any) -> bool:
+def values_equal(sent: Any, received: Any) -> bool:
     if isinstance(sent, float):
         return (
             isinstance(received, float)
@@ -586,7 +586,7 @@ def same(sent: Any, received: Any) -> bool:
         )
     if isinstance(sent, list | tuple):
         return len(sent) == len(received) and all(
-            same(a, b) for a, b in zip(sent, received, strict=True)
+            values_equal(a, b) for a, b in zip(sent, received, strict=True)
         )
     return type(sent) is type(received) and bool(sent == received)
 
@@ -595,9 +595,9 @@ def same(sent: Any, received: Any) -> bool:
 def scalars_round_trip(driver: Driver, _: str) -> None:
     for value in SCALARS:
         received = round_trip(driver, value)
-        assert same(value, received), f"sent {value!r}, came {received!r}"
-        kept = stored(driver, value)
-        assert same(value, kept), f"stored {value!r}, came {kept!r}"
+        assert values_equal(value, received), f"sent {value!r}, came {received!r}"
+        persisted = store_and_read(driver, value)
+        assert values_equal(value, persisted), f"stored {value!r}, came {persisted!r}"
     assert math.isnan(round_trip(driver, math.nan))
     assert round_trip(driver, None) is None
 
@@ -613,7 +613,7 @@ def lists_and_maps_round_trip(driver: Driver, _: str) -> None:
     ):
         assert round_trip(driver, value) == value
     for values in ([1, 2, 3], ["a", "b"], [1.5, 2.5], [True, False], [SCALARS[30], SCALARS[31]]):
-        assert stored(driver, values) == values
+        assert store_and_read(driver, values) == values
     many = {f"key{i}": i for i in range(300)}
     assert round_trip(driver, many) == many
 
@@ -650,10 +650,10 @@ def nodes_relationships_and_paths(driver: Driver, _: str) -> None:
     end = p.relationships[1].end_node
     assert end is not None
     assert end.element_id == b.element_id, "it was walked against its direction"
-    again = driver.execute_query(
+    echoed = driver.execute_query(
         "MATCH (n) WHERE elementId(n) = $id RETURN n.i AS i", id=a.element_id
     )
-    assert again.records[0]["i"] == 1
+    assert echoed.records[0]["i"] == 1
 
 
 @check

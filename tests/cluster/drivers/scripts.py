@@ -45,16 +45,16 @@ def python(version: str, script: str) -> Command:
 
 
 def javascript(script: str) -> Command:
-    place = javascript_driver()
+    directory = javascript_driver()
     file = HERE / f"{script}.mjs"
-    return lambda *arguments: run(["node", str(file), *arguments], cwd=place)
+    return lambda *arguments: run(["node", str(file), *arguments], cwd=directory)
 
 
 def in_browser(script: str) -> Command:
     """The browser build of the JavaScript driver."""
-    place, environment = browser()
+    directory, environment = browser()
     command = ["node", str(HERE / "browser.mjs"), script]
-    return lambda *arguments: run([*command, *arguments], cwd=place, env=environment)
+    return lambda *arguments: run([*command, *arguments], cwd=directory, env=environment)
 
 
 def go(script: str) -> Command:
@@ -99,16 +99,16 @@ def fetch_or_skip(fetch: Callable[..., T], *arguments: str) -> T:
         pytest.skip(f"not run: {error}")
 
 
-def check_output(name: str, done: subprocess.CompletedProcess[str]) -> None:
+def check_output(name: str, completed: subprocess.CompletedProcess[str]) -> None:
     """Check that the driver of this name has run all checks of its script, and that none has failed."""
-    lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
-    assert lines, f"the script printed nothing: {done.stderr}"
+    lines = [json.loads(line) for line in completed.stdout.splitlines() if line.startswith("{")]
+    assert lines, f"the script printed nothing: {completed.stderr}"
     plan, results = lines[0], lines[1:]
     print(f"{plan['driver']}: {len(results)} checks")
     assert plan["driver"].endswith(name.rsplit("-", 1)[1].removeprefix("v")), plan["driver"]
     assert [result["check"] for result in results] == plan["checks"], (
-        f"the script aborted: {done.stderr}"
+        f"the script aborted: {completed.stderr}"
     )
     failed = [f"{result['check']}: {result['error']}" for result in results if result["error"]]
     assert not failed, "\n".join(failed)
-    assert done.returncode == 0
+    assert completed.returncode == 0

@@ -40,7 +40,7 @@ authentication = "off"
         yield port
 
 
-def address_of_server(uri: str) -> tuple[str, int]:
+def server_address(uri: str) -> tuple[str, int]:
     """The IP address and port to which the driver sends a query, after it has asked for the routing table."""
     with neo4j.GraphDatabase.driver(uri) as driver:
         server = driver.execute_query("CREATE (:Visit)").summary.server
@@ -50,9 +50,9 @@ def address_of_server(uri: str) -> tuple[str, int]:
 def test_a_wildcard_listener_advertises_the_address_that_the_client_used() -> None:
     with single_node() as port:
         for host, ip in {"localhost": "127.0.0.1", "127.0.0.2": "127.0.0.2"}.items():
-            assert address_of_server(f"neo4j://{host}:{port}") == (ip, port)
+            assert server_address(f"neo4j://{host}:{port}") == (ip, port)
 
 
 def test_an_advertised_address_wins() -> None:
     with single_node(advertised="127.0.0.3:{port}") as port:
-        assert address_of_server(f"neo4j://localhost:{port}") == ("127.0.0.3", port)
+        assert server_address(f"neo4j://localhost:{port}") == ("127.0.0.3", port)

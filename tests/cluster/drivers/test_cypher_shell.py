@@ -50,7 +50,7 @@ class Shell:
         trusts: bool = True,
     ) -> tuple[int, str]:
         """Returns the exit code, and what was printed."""
-        done = subprocess.run(
+        result = subprocess.run(
             [*self.arguments(scheme, user, password), "--format", "plain", query],
             env=self.environment(trusts=trusts),
             stdin=subprocess.DEVNULL,
@@ -59,8 +59,8 @@ class Shell:
             timeout=START_TIMEOUT_S,
             check=False,
         )
-        notes = [line for line in done.stderr.splitlines() if "JAVA_TOOL_OPTIONS" not in line]
-        return done.returncode, done.stdout + "\n".join(notes)
+        notes = [line for line in result.stderr.splitlines() if "JAVA_TOOL_OPTIONS" not in line]
+        return result.returncode, result.stdout + "\n".join(notes)
 
 
 @pytest.fixture(scope="module")

@@ -17,10 +17,10 @@ pytestmark = pytest.mark.cluster
 def test_neovis_draws_a_graph(nodes: int) -> None:
     command = fetch_or_skip(in_browser, "neovis")
     with Cluster(nodes) as cluster:
-        done = command((cluster.followers() or cluster.nodes)[0].bolt)
-    assert done.returncode == 0, done.stdout + done.stderr
+        result = command((cluster.followers() or cluster.nodes)[0].bolt)
+    assert result.returncode == 0, result.stdout + result.stderr
     # The messages of the browser's console can come before or after the result.
-    drawn = json.loads([line for line in done.stdout.splitlines() if line.startswith("{")][-1])
+    drawn = json.loads([line for line in result.stdout.splitlines() if line.startswith("{")][-1])
     assert drawn == {"nodes": ["a", "b"], "relationships": 1}
 
 
@@ -29,5 +29,5 @@ def test_neo4j_browser_connects_and_draws(monkeypatch: pytest.MonkeyPatch) -> No
     monkeypatch.setenv("NEO4J_BROWSER", fetch_or_skip(neo4j_browser))
     command = fetch_or_skip(in_browser, "neo4j_browser")
     with Cluster(3) as cluster:
-        done = command(cluster.followers()[0].bolt)
-    assert done.returncode == 0, done.stdout + done.stderr
+        result = command(cluster.followers()[0].bolt)
+    assert result.returncode == 0, result.stdout + result.stderr

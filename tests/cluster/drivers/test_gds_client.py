@@ -19,10 +19,10 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long]
 @pytest.mark.parametrize("version", GDS_CLIENTS)
 def test_the_client_gets_the_right_values(version: str, nodes: int) -> None:
     name = f"graphdatascience-{version}"
-    place = fetch_or_skip(python_packages, name, f"graphdatascience=={version}")
+    directory = fetch_or_skip(python_packages, name, f"graphdatascience=={version}")
     with Cluster(nodes) as cluster:
         uri = (cluster.followers() or cluster.nodes)[0].neo4j_uri
         command = [sys.executable, str(HERE / "gds_client.py"), uri]
-        done = run(command, env={**os.environ, "PYTHONPATH": str(place)})
+        result = run(command, env={**os.environ, "PYTHONPATH": str(directory)})
         assert not cluster.panics()
-    check_output(name, done)
+    check_output(name, result)

@@ -22,6 +22,6 @@ def test_driver_authentication(
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with secured_cluster(nodes, tmp_path) as cluster:
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
-        done = command(node.bolt, PASSWORD, str(tmp_path))
+        result = command(node.bolt, PASSWORD, str(tmp_path))
         assert not cluster.panics()
-    check_output(name, done)
+    check_output(name, result)

@@ -11,14 +11,14 @@ from tests.cluster.drivers.scripts import DRIVERS, check_output, fetch_or_skip
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
-LATER = pytest.mark.long  # compilers and many downloads
+LONG = pytest.mark.long  # compilers and many downloads
 
 
 @pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.long), 3])
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=LATER) if name.startswith(("java-", "go-")) else name
+        pytest.param(name, marks=LONG) if name.startswith(("java-", "go-")) else name
         for name in DRIVERS
     ],
 )
@@ -27,8 +27,8 @@ def test_driver_compatibility(name: str, nodes: int) -> None:
     with Cluster(nodes) as cluster:
         # Use a follower if there is one, to cover routing and forwarding.
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
-        done = command(node.bolt)
+        result = command(node.bolt)
         if nodes > 1:
             cluster.wait_converged()
         assert not cluster.panics()
-    check_output(name, done)
+    check_output(name, result)

@@ -24,7 +24,7 @@ def main() -> int:
     options = parser.parse_args()
     seeds = range(options.seed, options.seed + options.generated)
     scripts = [*map(generated_script, seeds), *feature_scripts()]
-    began, runs, differences = time.monotonic(), 0, 0
+    started, runs, differences = time.monotonic(), 0, 0
     with Comparison(options.timeout_s) as comparison:
         for script in (script for script in scripts if fnmatch(script.name, options.scripts)):
             paths = [path for path in PATHS if fnmatch(str(path), options.paths)]
@@ -35,9 +35,9 @@ def main() -> int:
             paths = paths[: options.sample]
             for difference in comparison.differences(script, paths):
                 differences += 1
-                print(f"after {time.monotonic() - began:.0f} s, {difference}", flush=True)
+                print(f"after {time.monotonic() - started:.0f} s, {difference}", flush=True)
             runs += len(paths)
-    print(f"{runs} runs in {time.monotonic() - began:.0f} s, {differences} with a difference")
+    print(f"{runs} runs in {time.monotonic() - started:.0f} s, {differences} with a difference")
     return int(differences > 0 or runs == 0)
 
 

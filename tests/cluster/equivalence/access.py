@@ -119,7 +119,7 @@ def send(
         }
         requests.append((text, values, options))
     if path.delivery == "pipelined" and isinstance(connection, BoltConnection):
-        yield from _pipelined(connection, requests)
+        yield from _send_pipelined(connection, requests)
         return
     for text, values, options in requests:
         try:
@@ -135,7 +135,7 @@ def send(
             yield succeeded(reply.fields, from_bolt(reply.rows), reply.summary.get("stats", {}))
 
 
-def _pipelined(connection: BoltConnection, requests: list[_Request]) -> Iterator[Outcome]:
+def _send_pipelined(connection: BoltConnection, requests: list[_Request]) -> Iterator[Outcome]:
     """Send all requests in one write. The node ignores those after a failure, so they are sent again."""
     # A node treats a statement differently if its plan is cached. RUN without PULL compiles, and runs nothing.
     for request in requests:

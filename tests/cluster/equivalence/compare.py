@@ -29,7 +29,7 @@ _CLUSTER_SETTINGS = {
 }
 
 #: The rows of these statements describe the server, the connection or the user, which differ between paths.
-_ABOUT_THE_SERVER = re.compile(
+_SERVER_SPECIFIC = re.compile(
     r"\bSHOW (\w+ )?(DATABASES?|TRANSACTIONS?|SERVERS?|SETTINGS?)\b|\bSHOW CURRENT USER\b|\bdbms\.",
     re.IGNORECASE,
 )
@@ -56,12 +56,12 @@ class Difference:
     #: The statement, or the part of the content, that differs.
     subject: str
     embedded: object
-    found: object
+    actual: object
 
     def __str__(self) -> str:
         return (
             f"{self.script} by {self.path}:\n  {self.subject}\n"
-            f"  embedded: {str(self.embedded)[:600]}\n  found:    {str(self.found)[:600]}"
+            f"  embedded: {str(self.embedded)[:600]}\n  found:    {str(self.actual)[:600]}"
         )
 
 
@@ -74,7 +74,7 @@ def _content(run_query: _RunQuery) -> dict[str, tuple[str, ...]]:
     }
 
 
-def _embedded(script: Script) -> tuple[list[Outcome], dict[str, tuple[str, ...]]]:
+def _run_embedded(script: Script) -> tuple[list[Outcome], dict[str, tuple[str, ...]]]:
     with samyama.open(settings=SETTINGS) as db:
 
         def run_query(text: str, database: str) -> list[list[object]]:
@@ -103,7 +103,7 @@ class Comparison(ExitStack):
     """Keeps a cluster of three nodes for as long as the scripts leave it in a known state.
 
     Args:
-        timeout_s: A node that is silent for this long counts as a difference.
+        timeout_s: A node that is unresponsive for this long counts as a difference.
     """
 
     def __init__(self, timeout_s: float = 60.0) -> None:
@@ -113,16 +113,16 @@ class Comparison(ExitStack):
 
     def differences(self, script: Script, paths: Iterable[AccessPath]) -> Iterator[Difference]:
         """Run the script along each path, and yield the first difference of each."""
-        outcomes, content = _embedded(script)
+        outcomes, content = _run_embedded(script)
         for path in paths:
             if self._cluster is None:
                 self._cluster = self.enter_context(Cluster(3, settings=_CLUSTER_SETTINGS))
-            found = self._first_difference(self._cluster, script, path, outcomes, content)
-            if found or script.administers:
+            actual = self._first_difference(self._cluster, script, path, outcomes, content)
+            if actual or script.administers:
                 self.close()
                 self._cluster = None
-            if found:
-                yield Difference(script.name, path, *found)
+            if actual:
+                yield Difference(script.name, path, *actual)
 
     def _connect(self, node: Node, path: AccessPath) -> BoltConnection | QueryConnection:
         if path.is_http:
@@ -147,13 +147,13 @@ class Comparison(ExitStack):
                 for statement, expected in zip(script.statements, outcomes, strict=True):
                     text = path.request(statement)[0]
                     try:
-                        found = next(responses)
+                        actual = next(responses)
                     except ConnectionLost as lost:
                         return text, expected, lost
-                    if _ABOUT_THE_SERVER.search(text):
-                        found = replace(found, rows=expected.rows)
-                    if found != expected:
-                        return text, expected, found
+                    if _SERVER_SPECIFIC.search(text):
+                        actual = replace(actual, rows=expected.rows)
+                    if actual != expected:
+                        return text, expected, actual
                 stored = _content(lambda text, name: from_bolt(connection.run(text, db=name).rows))
             for key in sorted(content.keys() | stored.keys()):
                 if content.get(key) != stored.get(key):

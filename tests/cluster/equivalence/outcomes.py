@@ -108,11 +108,11 @@ def _path(
     nodes: list[types.Node], relationships: list[types.Relationship], steps: list[int]
 ) -> types.Path:
     path = types.Path([nodes[0]], [])
-    for signed, to in zip(steps[::2], steps[1::2], strict=True):
-        known, ends = relationships[abs(signed) - 1], (path.nodes[-1], nodes[to])
+    for signed, target in zip(steps[::2], steps[1::2], strict=True):
+        known, ends = relationships[abs(signed) - 1], (path.nodes[-1], nodes[target])
         start, end = ends if signed > 0 else ends[::-1]
         path.relationships.append(
             types.Relationship(known.id, known.element_id, known.type, known, start, end)
         )
-        path.nodes.append(nodes[to])
+        path.nodes.append(nodes[target])
     return path

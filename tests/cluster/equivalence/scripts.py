@@ -49,21 +49,21 @@ class Script:
 
     @property
     def administers(self) -> bool:
-        """Whether it changes users or databases, so that it needs a cluster of its own."""
+        """Whether it changes users or databases, so that it needs a dedicated cluster."""
         return any(_ADMINISTRATION.match(statement.text) for statement in self.statements)
 
 
 def feature_scripts() -> list[Script]:
-    found = []
+    scripts = []
     for page in features.load_all():
         statements = []
         for block in markdown.blocks(page.path, "cypher"):
-            texts, parameters = features.parameters_of(block)
-            statements += [Statement(text, parameters) for text in markdown.statements(texts)]
+            queries, parameters = features.parameters_of(block)
+            statements += [Statement(text, parameters) for text in markdown.statements(queries)]
         # Whether a number of primaries is possible depends on the size of the cluster.
         statements = [statement for statement in statements if "TOPOLOGY" not in statement.text]
-        found.append(_with_other_writes(page.path.stem, statements, Choices(Seeded(0))))
-    return found
+        scripts.append(_with_other_writes(page.path.stem, statements, Choices(Seeded(0))))
+    return scripts
 
 
 def generated_script(seed: int, length: int = 30) -> Script:
@@ -79,9 +79,9 @@ def generated_script(seed: int, length: int = 30) -> Script:
 def _with_other_writes(name: str, statements: list[Statement], choices: Choices) -> Script:
     """Put writes to another database between the statements, so that one connection alternates between two."""
     mixed = []
-    for at, statement in enumerate(statements):
+    for i, statement in enumerate(statements):
         if choices.chance(40):
-            mixed.append(Statement("CREATE (:Other {at: $at})", {"at": str(at)}, (), False))
+            mixed.append(Statement("CREATE (:Other {at: $at})", {"at": str(i)}, (), False))
         mixed.append(statement)
     return Script(name, mixed)
 
@@ -103,16 +103,16 @@ def _failing_write(choices: Choices) -> Statement:
 def _subqueries(choices: Choices) -> Statement:
     """Return a statement whose subqueries read and write the same nodes. Each has to see what those before it did."""
     bodies = []
-    for at in range(choices.between(2, 4)):
+    for i in range(choices.between(2, 4)):
         reads = [
-            f"MATCH (n:Counted) RETURN count(n) AS c{at}",
-            f"UNWIND [1, 2] AS i OPTIONAL MATCH (n:Counted) RETURN i + count(n) AS c{at}",
+            f"MATCH (n:Counted) RETURN count(n) AS c{i}",
+            f"UNWIND [1, 2] AS i OPTIONAL MATCH (n:Counted) RETURN i + count(n) AS c{i}",
         ]
         writes = [
             "CREATE (:Counted {v: 0})",
-            f"CREATE (n:Counted {{v: 0}}) RETURN n.v AS c{at}",
+            f"CREATE (n:Counted {{v: 0}}) RETURN n.v AS c{i}",
             "MATCH (n:Counted) SET n.v = n.v + 1",
         ]
         bodies.append(choices.pick(choices.pick([reads, writes])))
-    columns = [f"c{at}" for at, body in enumerate(bodies) if "RETURN" in body]
+    columns = [f"c{i}" for i, body in enumerate(bodies) if "RETURN" in body]
     return Statement("RETURN " + ", ".join(["1 AS one", *columns]), subqueries=tuple(bodies))

@@ -1,4 +1,4 @@
-"""Takes the picture of the notebook ``communities.ipynb`` for the how-to, with the code that draws in a notebook.
+"""Takes a screenshot of the notebook ``communities.ipynb`` for the how-to, with the code that draws in a notebook.
 
 ``python -m tests.cluster.examples.communities_picture`` is a part of ``make pictures``.
 """
@@ -14,7 +14,7 @@ from tests.cluster.console.browser import open_page
 from tests.support.paths import ROOT
 
 NOTEBOOK = ROOT / "examples/notebook/communities.ipynb"
-PICTURE = ROOT / "docs/pictures/communities.png"
+SCREENSHOT = ROOT / "docs/pictures/communities.png"
 ORIGIN = "http://localhost/"
 RENDER = """async ([source, drawn]) => {
   const widget = await import(URL.createObjectURL(new Blob([source], { type: "text/javascript" })));
@@ -22,7 +22,7 @@ RENDER = """async ([source, drawn]) => {
   // A document cannot zoom in, so its picture is higher than that of a notebook.
   document.body.lastElementChild.style.height = "680px";
 }"""
-#: The layout is done when the picture has not changed for this long.
+#: The layout is done when the image has not changed for this long.
 STABLE_MS = 3_000
 IS_STABLE = """() => {
   const before = window.picture;
@@ -31,20 +31,20 @@ IS_STABLE = """() => {
 }"""
 
 
-def widget_of_the_graph() -> Any:
+def graph_widget() -> Any:
     """Run the cells, and return the widget that the cell ``graph`` shows."""
     shell = InteractiveShell.instance()
     for cell in json.loads(NOTEBOOK.read_text("utf-8"))["cells"]:
         if cell["cell_type"] == "code":
-            done = shell.run_cell("".join(cell["source"]))
-            done.raise_error()
+            result = shell.run_cell("".join(cell["source"]))
+            result.raise_error()
             if cell["id"] == "graph":
-                view = done.result._repr_mimebundle_()["application/vnd.jupyter.widget-view+json"]
+                view = result.result._repr_mimebundle_()["application/vnd.jupyter.widget-view+json"]
     return widget_serialization["from_json"](f"IPY_MODEL_{view['model_id']}", None)
 
 
 def main() -> None:
-    widget = widget_of_the_graph()
+    widget = graph_widget()
     with open_page() as page:
         page.set_viewport_size({"width": 900, "height": 800})
         # The layout runs in a worker, which a page without an origin cannot start.
@@ -52,7 +52,7 @@ def main() -> None:
         page.goto(ORIGIN)
         page.evaluate(RENDER, [widget._esm, widget.drawn])
         page.wait_for_function(IS_STABLE, polling=STABLE_MS)
-        page.locator("div:has(> canvas)").screenshot(path=PICTURE)
+        page.locator("div:has(> canvas)").screenshot(path=SCREENSHOT)
 
 
 if __name__ == "__main__":

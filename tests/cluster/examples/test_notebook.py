@@ -28,19 +28,19 @@ def outputs(notebook: Any) -> dict[str, Any]:
 
 
 def test_the_notebook_draws_its_results_and_finds_the_medici(tmp_path: Path) -> None:
-    shown = outputs(execute("florence.ipynb", tmp_path))
+    output = outputs(execute("florence.ipynb", tmp_path))
     for cell in ("graph", "path", "plan"):
-        assert WIDGET in shown[cell], f"{cell} is not drawn"
-    assert shown["table"]["text/plain"][1].split() == ["0", "Medici", "6"]
-    assert "('Medici', 0.52)" in shown["centrality"]["text/plain"][0]
+        assert WIDGET in output[cell], f"{cell} is not drawn"
+    assert output["table"]["text/plain"][1].split() == ["0", "Medici", "6"]
+    assert "('Medici', 0.52)" in output["centrality"]["text/plain"][0]
 
 
 def test_the_notebook_draws_each_community_in_a_colour(tmp_path: Path) -> None:
     notebook = execute("communities.ipynb", tmp_path)
-    shown = outputs(notebook)
-    assert float(shown["leiden"]["text/plain"][1].split()[-1]) > 0.56, "the modularity"
+    output = outputs(notebook)
+    assert float(output["leiden"]["text/plain"][1].split()[-1]) > 0.56, "the modularity"
     widgets = notebook["metadata"]["widgets"]["application/vnd.jupyter.widget-state+json"]["state"]
-    nodes = widgets[shown["graph"][WIDGET]["model_id"]]["state"]["drawn"]["graph"]["nodes"]
+    nodes = widgets[output["graph"][WIDGET]["model_id"]]["state"]["drawn"]["graph"]["nodes"]
     # The first label decides the colour.
     colours = {node["properties"]["name"]: node["labels"][0] for node in nodes}
     assert colours["Cosette"] == "AroundValjean"

@@ -17,9 +17,9 @@ __all__ = ["background", "run"]
 
 def run(*arguments: object, code: int = 0, password: str = PASSWORD, user: str = "neo4j") -> str:
     """Run a command, check its exit code, and return its output."""
-    done = samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
-    assert done.returncode == code, f"{arguments}: {done.stdout}{done.stderr}"
-    return done.stdout + done.stderr
+    result = samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
+    assert result.returncode == code, f"{arguments}: {result.stdout}{result.stderr}"
+    return result.stdout + result.stderr
 
 
 @contextmanager

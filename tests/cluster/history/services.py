@@ -78,21 +78,21 @@ class Service(ABC):
         self._block.close()
 
 
-def _weed() -> str:
+def _seaweedfs_binary() -> str:
     """Return the SeaweedFS binary: the installed one, or else conda-forge's. Raises: FetchError."""
-    place = CACHE / f"seaweedfs-{SEAWEEDFS}"
-    if (installed := shutil.which("weed")) is None and not (place / "bin/weed").exists():
+    directory = CACHE / f"seaweedfs-{SEAWEEDFS}"
+    if (installed := shutil.which("weed")) is None and not (directory / "bin/weed").exists():
         run(
             "micromamba",
             "create",
             "-y",
             "-p",
-            str(place),
+            str(directory),
             "-c",
             "conda-forge",
             f"seaweedfs={SEAWEEDFS}",
         )
-    return installed or str(place / "bin/weed")
+    return installed or str(directory / "bin/weed")
 
 
 class SeaweedFs(Service):
@@ -124,7 +124,7 @@ class SeaweedFs(Service):
             "-master.volumeSizeLimitMB=64",
             *(f"-{name}={port}" for name, port in self._ports.items()),
         ]
-        super().__init__(directory, [_weed(), "server", *options], self.environment)
+        super().__init__(directory, [_seaweedfs_binary(), "server", *options], self.environment)
 
     def is_ready(self) -> bool:
         # A bucket is a directory of the filer, and a write shows that a volume is there, too.

@@ -12,7 +12,13 @@ from typing import Any
 
 import pytest
 from tests.cluster.history.archives import run
-from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    connect,
+    create_user,
+    secure_cluster,
+)
 
 import samyama
 from samyama._client.login import PASSWORD_VARIABLE
@@ -37,7 +43,7 @@ pytestmark = pytest.mark.cluster
 def cluster() -> Iterator[Cluster]:
     with (
         pytest.MonkeyPatch.context() as patch,
-        secured(1, None, history={"bytes_max": 200_000}) as started,
+        secure_cluster(1, None, history={"bytes_max": 200_000}) as started,
     ):
         patch.setenv(PASSWORD_VARIABLE, PASSWORD)
         yield started
@@ -125,26 +131,26 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
     assert "intact" in run("backup", "verify", source.store)
 
     for file in (source.files("run")[1], source.files("run")[-1]):
-        whole, reached = file.read_bytes(), int(file.name.partition("-")[0]) - 1
+        original, reached = file.read_bytes(), int(file.name.partition("-")[0]) - 1
         for content in (
-            whole[:-1],
-            whole[:-9] + b"x" + whole[-8:],
+            original[:-1],
+            original[:-9] + b"x" + original[-8:],
             source.files("run")[0].read_bytes(),
             None,
         ):
             file.unlink() if content is None else file.write_bytes(content)
-            named = (
+            message = (
                 f"has no run with the transactions {reached + 1} to"
                 if content is None
                 else file.name
             )
             with pytest.raises(
-                CorruptBackup, match=f"(?s){named}.*recoverable point is transaction {reached} "
+                CorruptBackup, match=f"(?s){message}.*recoverable point is transaction {reached} "
             ):
                 source.fingerprint(Until())
-            assert named in source.problems()
+            assert message in source.problems()
             assert source.fingerprint(Until(reached + 1)) == source.fingerprints[reached]
-        file.write_bytes(whole)
+        file.write_bytes(original)
     source.files("graph")[0].write_bytes(b"")
     assert source.files("graph")[0].name in run("backup", "verify", source.store, code=1)
 
@@ -208,7 +214,7 @@ def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
     assert source.fingerprint(Until()) == source.fingerprints[number]
 
 
-def test_a_run_without_keep_has_the_retention_of_the_archive(source: Source) -> None:
+def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) -> None:
     once = ("archive", source.cluster.uri, "--to", source.store, "--once")
     source.archive(keep_s=30 * 86_400)
     source.write()
@@ -464,8 +470,8 @@ def test_time_travel_and_the_feed_use_current_privileges(source: Source) -> None
         "GRANT ROLE blind TO ada",
     )
     with connect(source.node, "ada") as connection:
-        past = {"db": "films", "mode": "r", "tx_metadata": {"samyama.as_of": number}}
-        assert connection.run("MATCH (n) RETURN labels(n)", **past).rows == [[["Film"]]]
+        time_travel = {"db": "films", "mode": "r", "tx_metadata": {"samyama.as_of": number}}
+        assert connection.run("MATCH (n) RETURN labels(n)", **time_travel).rows == [[["Film"]]]
         connection.run("CREATE (:Film)", db="films", imp_user="neo4j")
     for call in (
         "db.cdc.query()",

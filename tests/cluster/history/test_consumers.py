@@ -33,12 +33,12 @@ def cluster() -> Iterator[Cluster]:
 
 
 def test_graphql_delivers_subscriptions(cluster: Cluster) -> None:
-    place, script = (
+    directory, script = (
         installed.node_packages("graphql-7.6.8", *GRAPHQL),
         Path(__file__).with_name("subscriptions.mjs"),
     )
-    printed = installed.run("node", str(script), cluster.node(1).neo4j_uri, cwd=place)
-    assert [json.loads(line)["data"] for line in printed.splitlines()] == [
+    output = installed.run("node", str(script), cluster.node(1).neo4j_uri, cwd=directory)
+    assert [json.loads(line)["data"] for line in output.splitlines()] == [
         {"filmCreated": {"createdFilm": {"title": "Metropolis"}}},
         {"filmUpdated": {"previousState": {"year": None}, "updatedFilm": {"year": 1927}}},
         {"filmDeleted": {"deletedFilm": {"title": "Metropolis", "year": 1927}}},

@@ -17,7 +17,7 @@ from tests.cluster.docs.documents import Page
 from tests.cluster.docs.test_documents import PageRunner
 from tests.cluster.history.archives import background
 from tests.cluster.history.services import SeaweedFs
-from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secure_cluster
 from tests.support.paths import ROOT
 
 from samyama._client.login import PASSWORD_VARIABLE
@@ -32,18 +32,18 @@ DATABASES = ("shop", "billing", "visits")
 
 
 class Administrator(PageRunner):
-    """Has the password in the environment. ``mistake`` is the real number of the page's transaction 4711."""
+    """Has the password in the environment. ``bad_transaction`` is the real number of the page's transaction 4711."""
 
-    mistake = 0
+    bad_transaction = 0
 
     def defaults(self) -> dict[str, str]:
         return super().defaults() | {"SAMYAMA_PASSWORD": PASSWORD}
 
     def substitute(self, text: str) -> str:
-        return super().substitute(text.replace("4711", str(self.mistake)))
+        return super().substitute(text.replace("4711", str(self.bad_transaction)))
 
     def restore(self, text: str) -> str:
-        return super().restore(re.sub(rf"(?m)^{self.mistake} ", "4711 ", text))
+        return super().restore(re.sub(rf"(?m)^{self.bad_transaction} ", "4711 ", text))
 
     def switch_to(self, cluster: Cluster) -> None:
         self.addresses |= {
@@ -97,10 +97,10 @@ def wait_for_archive(location: str, *names: str) -> None:
 
 
 def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> None:
-    archiver, mistake, undo, verify, restore = PAGE.blocks
+    archiver, bad_transaction, undo, verify, restore = PAGE.blocks
     runner = Administrator(PAGE, directory, {"/mnt/archive": location})
     with ExitStack() as stack:
-        cluster = stack.enter_context(secured(3, directory / "old"))
+        cluster = stack.enter_context(secure_cluster(3, directory / "old"))
         runner.switch_to(cluster)
         first = cluster.node(1)
         create_user(first, "ada", "editor")
@@ -118,9 +118,9 @@ def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> 
         next(node for node in cluster if not node.alive).restart()
         wait_for_archive(location)
 
-        runner.run_block(mistake)
+        runner.run_block(bad_transaction)
         find = "CALL samyama.history.transactions() YIELD txId, nodesDeleted WHERE nodesDeleted > 0 RETURN txId"
-        [[runner.mistake]] = administer(first, find, db="shop").rows
+        [[runner.bad_transaction]] = administer(first, find, db="shop").rows
         wait_for_archive(location)
         runner.run_block(undo)
         wait_for_archive(location, "shop-before")
@@ -128,7 +128,7 @@ def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> 
             node.kill()
     archived_us = complete_us(location)
     runner.run_block(verify)
-    with secured(1, directory / "new") as cluster:
+    with secure_cluster(1, directory / "new") as cluster:
         runner.switch_to(cluster)
         runner.run_block(restore)
         for name in DATABASES:
@@ -137,9 +137,9 @@ def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> 
                 for db, number, at_us in acknowledged
                 if db == name and at_us < archived_us[name]
             }
-            found = administer(cluster.node(1), "MATCH (w:Write) RETURN w.number", db=name).rows
+            result = administer(cluster.node(1), "MATCH (w:Write) RETURN w.number", db=name).rows
             assert due
-            assert due <= {number for [number] in found}
+            assert due <= {number for [number] in result}
 
 
 @pytest.fixture(autouse=True)

@@ -42,7 +42,7 @@ def db() -> Iterator[samyama.Database]:
         yield database
 
 
-def at(db: samyama.Database, as_of: object, query: str, **options: Any) -> list[list[Any]]:
+def read_as_of(db: samyama.Database, as_of: object, query: str, **options: Any) -> list[list[Any]]:
     with db.session(**options) as session:
         return session.run(samyama.Query(query, {"samyama.as_of": as_of})).values()
 
@@ -51,7 +51,7 @@ def latest(db: samyama.Database) -> list[Any]:
     return db.execute("CALL samyama.history.range() YIELD latest, latestTime").values()[0]
 
 
-def test_every_past_state_is_readable_after_a_snapshot_and_a_restart(tmp_path: Path) -> None:
+def test_every_historical_state_is_readable_after_a_snapshot_and_a_restart(tmp_path: Path) -> None:
     settings = samyama.Settings(raft=Raft(snapshot_log_entries=5, snapshot_log_percent=0))
     states = []
     with samyama.open(tmp_path, settings=settings) as db:
@@ -64,15 +64,24 @@ def test_every_past_state_is_readable_after_a_snapshot_and_a_restart(tmp_path: P
     with samyama.open(tmp_path, settings=settings) as db:
         for number, time, responses in states:
             for as_of in (number, time, str(number), time.isoformat()):
-                assert [at(db, as_of, query) for query in (GRAPH, *STATE)] == responses, as_of
-        assert at(db, 0, GRAPH) == []
+                assert [read_as_of(db, as_of, query) for query in (GRAPH, *STATE)] == responses, (
+                    as_of
+                )
+        assert read_as_of(db, 0, GRAPH) == []
         before_all = states[0][1] - dt.timedelta(microseconds=1)
-        assert at(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0] < states[0][0]
+        assert (
+            read_as_of(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0]
+            < states[0][0]
+        )
         words = "CALL db.index.fulltext.queryNodes('texts', 'fox') YIELD node RETURN node.name"
         nearest = (
             "CALL db.index.vector.queryNodes('vectors', 1, [1.0, 0.1]) YIELD node RETURN node.name"
         )
-        assert at(db, states[3][0], words) == at(db, states[3][0], nearest) == [["Ada"]]
+        assert (
+            read_as_of(db, states[3][0], words)
+            == read_as_of(db, states[3][0], nearest)
+            == [["Ada"]]
+        )
 
 
 def test_a_new_constraint_does_not_change_historical_results(
@@ -82,9 +91,11 @@ def test_a_new_constraint_does_not_change_historical_results(
     number = latest(db)[0]
     db.execute("MATCH (p:P) SET p.k = id(p)")
     db.execute("CREATE CONSTRAINT FOR (p:P) REQUIRE p.k IS NODE KEY")
-    assert at(db, number, "MATCH (p:P {k: 1}) RETURN count(p)") == [[2]]
-    assert at(db, number, "MATCH (p:P) RETURN DISTINCT p.k ORDER BY p.k") == [[1], [None]]
-    assert at(db, number, "MATCH (p:P) WHERE p.k >= 0 RETURN p.k ORDER BY p.k DESC LIMIT 5") == [
+    assert read_as_of(db, number, "MATCH (p:P {k: 1}) RETURN count(p)") == [[2]]
+    assert read_as_of(db, number, "MATCH (p:P) RETURN DISTINCT p.k ORDER BY p.k") == [[1], [None]]
+    assert read_as_of(
+        db, number, "MATCH (p:P) WHERE p.k >= 0 RETURN p.k ORDER BY p.k DESC LIMIT 5"
+    ) == [
         [1],
         [1],
     ]
@@ -130,7 +141,7 @@ def test_a_point_in_time_is_obeyed_or_rejected(
 ) -> None:
     db.execute("CREATE ()")
     with pytest.raises(samyama.SamyamaError, match=message):
-        at(db, as_of, query)
+        read_as_of(db, as_of, query)
 
 
 def test_a_write_transaction_cannot_time_travel(db: samyama.Database) -> None:
@@ -151,12 +162,12 @@ def test_the_history_is_bounded_and_an_open_reader_keeps_its_snapshot() -> None:
         with pytest.raises(
             samyama.SamyamaError, match="history begins after transaction"
         ) as caught:
-            at(db, 2, "RETURN 1")
+            read_as_of(db, 2, "RETURN 1")
         assert caught.value.code == "Neo.ClientError.Transaction.HistoryNotKept"
         db.execute("MATCH (a:A) SET a.text = $text", text="x" * 30_000)
         db.execute("MATCH (a:A) DELETE a")
         with pytest.raises(samyama.SamyamaError, match="too large for the history"):
-            at(db, latest(db)[0] - 1, "RETURN 1")
+            read_as_of(db, latest(db)[0] - 1, "RETURN 1")
 
 
 def test_an_idle_database_evicts_expired_history() -> None:
@@ -167,7 +178,7 @@ def test_an_idle_database_evicts_expired_history() -> None:
             lambda: not db.execute("CALL samyama.history.transactions()").values(),
             60,
         )
-        assert at(db, 1, "MATCH (n) RETURN n.secret") == [[1]]
+        assert read_as_of(db, 1, "MATCH (n) RETURN n.secret") == [[1]]
 
 
 def test_a_point_in_time_copy_keeps_the_denials_of_its_source(db: samyama.Database) -> None:
@@ -181,7 +192,7 @@ def test_a_point_in_time_copy_keeps_the_denials_of_its_source(db: samyama.Databa
     with db.session(database="before") as session:
         assert entities(session.run(GRAPH).values()) == graph
         session.run("CREATE (:Later)").consume()
-    assert entities(at(db, number, GRAPH, database="before")) == graph
+    assert entities(read_as_of(db, number, GRAPH, database="before")) == graph
     assert db.execute(GRAPH).values() == []
     denied = "SHOW PRIVILEGES YIELD access, graph WHERE access = 'DENIED' RETURN graph, count(*) ORDER BY graph"
     copied = [["HOME", 4], ["before", 4], ["neo4j", 2]]
@@ -200,8 +211,8 @@ def test_a_large_transaction_is_undone_separately_from_its_tokens(db: samyama.Da
         tx.commit()
     states = [
         (
-            at(db, number, "RETURN COUNT { () }")[0][0],
-            at(db, number, "RETURN COUNT { (:Bulk) }")[0][0],
+            read_as_of(db, number, "RETURN COUNT { () }")[0][0],
+            read_as_of(db, number, "RETURN COUNT { (:Bulk) }")[0][0],
         )
         for number in range(latest(db)[0] + 1)
     ]

@@ -25,15 +25,15 @@ LIMITS = {
 GROWTH_MIB_MAX, CPU_S_MAX = 100, 1.0
 
 
-def _doubled(start: str, times: int) -> str:
+def _doubling_expression(start: str, times: int) -> str:
     return f"reduce(s = {start}, i IN range(1, {times}) | s + s)"
 
 
 LARGE = {
-    "words": _doubled("'d '", 21),
-    "json": "'[' + " + _doubled("""'{"a":[]},'""", 18) + " + '1]'",
-    "shared": _doubled("[" + _doubled("'d'", 16) + "]", 11),
-    "nested": "[[" + _doubled("[range(1, 3000)]", 12) + "]]",
+    "words": _doubling_expression("'d '", 21),
+    "json": "'[' + " + _doubling_expression("""'{"a":[]},'""", 18) + " + '1]'",
+    "shared": _doubling_expression("[" + _doubling_expression("'d'", 16) + "]", 11),
+    "nested": "[[" + _doubling_expression("[range(1, 3000)]", 12) + "]]",
     "numbers": "range(1, 100000)",
 }
 #: The other arguments. `f` is a full-text index.
@@ -71,9 +71,9 @@ STATEMENTS = (
 
 def _arguments(counts: range) -> Iterator[str]:
     lists = (
-        ", ".join(large if at == place else other for at in range(count))
+        ", ".join(large if i == position else other for i in range(count))
         for count in counts
-        for place, other in itertools.product(range(count), OTHERS)
+        for position, other in itertools.product(range(count), OTHERS)
         for large in ([other] if "v" in other else ["v"])
     )
     return iter(dict.fromkeys(lists))
@@ -86,8 +86,8 @@ def _statements(connection: BoltConnection) -> Iterator[str]:
         for function in FUNCTIONS
         if function.body
     ]
-    for name, (least, most) in [*_core.functions(), *defined]:
-        for arguments in _arguments(range(least, min(most or 2, 3) + 1)):
+    for name, (min_arity, max_arity) in [*_core.functions(), *defined]:
+        for arguments in _arguments(range(min_arity, min(max_arity or 2, 3) + 1)):
             yield f"RETURN {name}({arguments}) IS NULL"
     for name, inputs, outputs in connection.run(
         "SHOW PROCEDURES YIELD name, argumentDescription, returnDescription"

@@ -39,59 +39,61 @@ def short_query(client: int, number: int) -> str:
     return f"MATCH ({name}:Z)-[:R]->(m) WHERE m.x > 3 RETURN {name}.name AS name, count(m) AS c ORDER BY c"
 
 
-def _numbered(until: float) -> Iterator[int]:
+def _count_until(deadline: float) -> Iterator[int]:
     for number in count():
-        if time.monotonic() >= until:
+        if time.monotonic() >= deadline:
             return
         yield number
 
 
-def _send_short(node: Node, client: int, until: float, waited_ms: list[float]) -> None:
+def _send_short(node: Node, client: int, deadline: float, waited_ms: list[float]) -> None:
     with BoltConnection(node.bolt) as connection:
-        for number in _numbered(until):
+        for number in _count_until(deadline):
             begin = time.monotonic()
             connection.run(short_query(client, number))
             waited_ms.append((time.monotonic() - begin) * 1e3)
             time.sleep(0.25)
 
 
-def _send_huge(address: str, seconds: float, ended: Queue[str | None]) -> None:
+def _send_huge(address: str, seconds: float, outcomes: Queue[str | None]) -> None:
     """Runs in a separate process, so that building these queries does not delay the short ones."""
-    until = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds
     with BoltConnection(address, timeout_s=60.0) as connection:
-        for number in _numbered(until):
+        for number in _count_until(deadline):
             for text in huge_queries(number):
                 begin = time.monotonic()
                 try:
                     connection.run(text)
-                    how = "completed"
+                    outcome = "completed"
                 except BoltFailure as error:
-                    how = str(error)[:80]
+                    outcome = str(error)[:80]
                     connection.reset()
-                ended.put(f"{how} after {time.monotonic() - begin:.1f} s")
-    ended.put(None)
+                outcomes.put(f"{outcome} after {time.monotonic() - begin:.1f} s")
+    outcomes.put(None)
 
 
 def measure(
-    node: Node, seconds: float, clients: int, *, disturbed: bool
+    node: Node, seconds: float, clients: int, *, under_load: bool
 ) -> tuple[list[float], list[str]]:
     """Return the sorted latencies of the short queries in milliseconds, and the outcomes of the huge ones."""
     first = time.monotonic_ns() % 10**12
-    until = time.monotonic() + seconds
+    deadline = time.monotonic() + seconds
     waited_ms: list[float] = []
-    ended: Queue[str | None] = get_context("spawn").Queue()
+    outcomes: Queue[str | None] = get_context("spawn").Queue()
     threads = [
-        threading.Thread(target=_send_short, args=(node, first + client, until, waited_ms))
+        threading.Thread(target=_send_short, args=(node, first + client, deadline, waited_ms))
         for client in range(clients)
     ]
-    if disturbed:
-        sender = get_context("spawn").Process(target=_send_huge, args=(node.bolt, seconds, ended))
+    if under_load:
+        sender = get_context("spawn").Process(
+            target=_send_huge, args=(node.bolt, seconds, outcomes)
+        )
         sender.start()
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    return sorted(waited_ms), list(iter(ended.get, None)) if disturbed else []
+    return sorted(waited_ms), list(iter(outcomes.get, None)) if under_load else []
 
 
 @click.command()
@@ -102,15 +104,15 @@ def main(seconds: float, clients: int) -> None:
     console = Console()
     with Cluster(1) as cluster:
         (node,) = cluster
-        for disturbed in (False, True):
-            waited_ms, ended = measure(node, seconds, clients, disturbed=disturbed)
+        for under_load in (False, True):
+            waited_ms, outcomes = measure(node, seconds, clients, under_load=under_load)
             p50, p99 = (waited_ms[int(part * len(waited_ms))] for part in (0.5, 0.99))
             console.print(
-                f"{'with' if disturbed else 'without'} huge queries: {len(waited_ms)} short queries, "
+                f"{'with' if under_load else 'without'} huge queries: {len(waited_ms)} short queries, "
                 f"p50 {p50:.1f} ms, p99 {p99:.1f} ms, worst {waited_ms[-1]:.0f} ms",
                 highlight=False,
             )
-            for outcome in ended:
+            for outcome in outcomes:
                 console.print(f"  a huge query was {outcome}", highlight=False)
 
 

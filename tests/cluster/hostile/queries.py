@@ -53,8 +53,8 @@ class HostileQuery:
     @property
     def timeout_s(self) -> float:
         """The timeout that the client sends with the query."""
-        is_certain = self.ends in ("succeeds", "memory", "bad argument", "failed call")
-        return LONG_TIMEOUT_S if is_certain else SHORT_TIMEOUT_S
+        must_finish = self.ends in ("succeeds", "memory", "bad argument", "failed call")
+        return LONG_TIMEOUT_S if must_finish else SHORT_TIMEOUT_S
 
 
 #: Each puts the value `v` into a new list or map.
@@ -82,7 +82,7 @@ HOSTILE = (
         "rejected",
     ),
     HostileQuery(
-        "tests of labels inside each other",
+        "nested label tests",
         f"MATCH (n:K) RETURN {'CASE WHEN (' * 40}n{'):$($l)&$($l) THEN n END' * 40}",
         "succeeds",
         {"l": "K"},
@@ -170,7 +170,7 @@ HOSTILE = (
         "either",
     ),
     HostileQuery(
-        "a list in a list in a list",
+        "a deeply nested list",
         "RETURN size(reduce(l = [], i IN range(1, 2000000) | [l])) AS s",
         "rejected",
     ),
@@ -269,7 +269,7 @@ HOSTILE = (
         "rejected",
     ),
     HostileQuery(
-        "patterns one after the other",
+        "consecutive patterns",
         "UNWIND range(1, 10000000) AS x WITH 'a{' + (x % 900) + '}b*c?' AS p WHERE 'x' =~ p RETURN count(*) AS c",
         "either",
     ),
@@ -289,7 +289,7 @@ HOSTILE = (
         "either",
     ),
     HostileQuery(
-        "writes in loops in loops",
+        "writes in nested loops",
         "FOREACH (a IN range(1, 100000) | FOREACH (b IN range(1, 100000) | MERGE (:Never {x: a * b})))",
         "either",
     ),
@@ -317,7 +317,7 @@ HOSTILE = (
         "a one-megabyte query", "RETURN " + " + ".join(["1"] * 250_000) + " AS x", "rejected"
     ),
     HostileQuery(
-        "cases in cases",
+        "nested CASE expressions",
         "RETURN " + "CASE 1 WHEN " * 40 + "1" + ", 2 THEN 3 END" * 40 + " AS x",
         "any",
     ),
@@ -337,6 +337,6 @@ def check_outcome(query: HostileQuery, code: str | None) -> str | None:
         return f"{query.name}: succeeded unexpectedly"
     if query.ends == "rejected":
         # A slow compilation may be aborted before it finds the error.
-        is_own = code.startswith("Neo.ClientError.Statement.") or code in _CODES["time"]
-        return None if is_own else f"{query.name}: {code} is not a statement error"
+        is_expected = code.startswith("Neo.ClientError.Statement.") or code in _CODES["time"]
+        return None if is_expected else f"{query.name}: {code} is not a statement error"
     return None if code in _CODES[query.ends] else f"{query.name}: {code}"

@@ -42,15 +42,17 @@ def test_embedded_database_survives_every_hostile_query() -> None:
     assert child.returncode == 0, (
         f"died of {reports[-1] if reports else '?'}: {child.stderr[-2000:]}"
     )
-    found = [line for line in reports if "name" in line]
-    assert [line["name"] for line in found] == [query.name for query in HOSTILE]
-    assert [line["wrong"] for line in found if line["wrong"]] == []
-    assert [line["name"] for line in found if not line["unchanged"]] == []
-    greedy = [line for line in found if line["resident_mib"] > RESIDENT_MIB_MAX]
+    actual = [line for line in reports if "name" in line]
+    assert [line["name"] for line in actual] == [query.name for query in HOSTILE]
+    assert [line["problem"] for line in actual if line["problem"]] == []
+    assert [line["name"] for line in actual if not line["unchanged"]] == []
+    greedy = [line for line in actual if line["resident_mib"] > RESIDENT_MIB_MAX]
     assert greedy == []
 
 
-def _cancel(execute: Callable[[str], object], listed: Callable[[], list[str]], text: str) -> str:
+def _cancel(
+    execute: Callable[[str], object], list_running: Callable[[], list[str]], text: str
+) -> str:
     """Run a query on a thread, terminate it, and return its outcome."""
     codes: list[str] = []
 
@@ -63,16 +65,16 @@ def _cancel(execute: Callable[[str], object], listed: Callable[[], list[str]], t
 
     thread = threading.Thread(target=run)
     thread.start()
-    until = time.monotonic() + DEADLINE_S
-    while thread.is_alive() and time.monotonic() < until:
-        for number in listed():
+    deadline = time.monotonic() + DEADLINE_S
+    while thread.is_alive() and time.monotonic() < deadline:
+        for number in list_running():
             execute(f"TERMINATE TRANSACTION '{number}'")
         thread.join(0.05)
     assert codes, "the query kept running after termination"
     return codes[0]
 
 
-_SHOWN = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS text WHERE text STARTS WITH $start RETURN id"
+_SHOW = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS text WHERE text STARTS WITH $start RETURN id"
 
 
 @pytest.mark.parametrize("query", CANCELLED, ids=lambda query: query.name)
@@ -82,15 +84,17 @@ def test_an_embedded_query_can_be_terminated_from_another_session(query: Hostile
         for statement in GRAPH:
             database.execute(statement).consume()
 
-        def listed() -> list[str]:
-            return [str(record[0]) for record in database.execute(_SHOWN, start=text[:40])]
+        def list_running() -> list[str]:
+            return [str(record[0]) for record in database.execute(_SHOW, start=text[:40])]
 
-        code = _cancel(lambda t: database.execute(t, query.parameters).fetch_all(), listed, text)
+        code = _cancel(
+            lambda t: database.execute(t, query.parameters).fetch_all(), list_running, text
+        )
         assert code == "Neo.ClientError.Transaction.Terminated"
         assert database.execute("RETURN 1").value() == [1]
 
 
-def _timed(text: str, timeout_s: float = LONG_TIMEOUT_S) -> neo4j.Query:
+def _with_timeout(text: str, timeout_s: float = LONG_TIMEOUT_S) -> neo4j.Query:
     return neo4j.Query(text, timeout=timeout_s)  # type: ignore[arg-type]
 
 
@@ -105,25 +109,27 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.mark.cluster
 def test_a_node_survives_every_hostile_query_over_bolt(cluster: Cluster) -> None:
-    counts = _timed("MATCH (n) RETURN count(n) AS n, count(n.i) AS i, count(n.never) AS never")
-    wrong: list[str] = []
+    counts = _with_timeout(
+        "MATCH (n) RETURN count(n) AS n, count(n.i) AS i, count(n.never) AS never"
+    )
+    problems: list[str] = []
     with cluster.driver() as driver, driver.session() as session:
         for statement in GRAPH:
-            session.run(_timed(statement)).consume()
+            session.run(_with_timeout(statement)).consume()
         before = session.run(counts).data()
         for query in HOSTILE:
             try:
                 # Reading every row, because the rest of a result that is discarded is not computed.
-                for _ in session.run(_timed(query.text, query.timeout_s), query.parameters):
+                for _ in session.run(_with_timeout(query.text, query.timeout_s), query.parameters):
                     pass
                 code = None
             except neo4j.exceptions.Neo4jError as error:
                 code = error.code
-            found = check_outcome(query, code)
-            if found is not None:
-                wrong.append(found)
+            actual = check_outcome(query, code)
+            if actual is not None:
+                problems.append(actual)
             assert session.run(counts).data() == before, query.name
-    assert wrong == []
+    assert problems == []
     assert cluster.panics() == []
 
 
@@ -137,17 +143,20 @@ def test_a_bolt_query_can_be_terminated_from_another_connection(
 
         def execute(text: str) -> None:
             with driver.session() as session:
-                for _ in session.run(_timed(text), query.parameters):
+                for _ in session.run(_with_timeout(text), query.parameters):
                     pass
 
-        def listed() -> list[str]:
+        def list_running() -> list[str]:
             with driver.session() as session:
-                records = session.run(_timed(_SHOWN), start=query.text[:40])
+                records = session.run(_with_timeout(_SHOW), start=query.text[:40])
                 return [str(record[0]) for record in records]
 
         with driver.session() as session:
-            if session.run(_timed("MATCH (n:K) RETURN count(n)")).single(strict=True)[0] == 0:
+            if (
+                session.run(_with_timeout("MATCH (n:K) RETURN count(n)")).single(strict=True)[0]
+                == 0
+            ):
                 for statement in GRAPH:
-                    session.run(_timed(statement)).consume()
-        assert _cancel(execute, listed, query.text).endswith("Terminated")
+                    session.run(_with_timeout(statement)).consume()
+        assert _cancel(execute, list_running, query.text).endswith("Terminated")
         execute("RETURN 1")

@@ -12,7 +12,7 @@ from uuid import uuid4
 
 import psutil
 import pytest
-from tests.cluster.security.tenants import administer, connect, create_user, secured
+from tests.cluster.security.tenants import administer, connect, create_user, secure_cluster
 
 from samyama._cypher import CypherError, compile
 from samyama._cypher.lexer import tokenize
@@ -60,8 +60,8 @@ ATTACKS: dict[str, tuple[str, dict[str, Any], str]] = {
     "arguments of open calls": (
         f"WITH {doubled('[$s]', 8)} AS v "
         + " ".join(
-            f"CALL apoc.meta.nodeTypeProperties({{includeLabels: ['Wide'], excludeLabels: v}}) YIELD mandatory AS m{at}"
-            for at in range(25)
+            f"CALL apoc.meta.nodeTypeProperties({{includeLabels: ['Wide'], excludeLabels: v}}) YIELD mandatory AS m{i}"
+            for i in range(25)
         )
         + " RETURN 1 LIMIT 1",
         {"s": "x" * 100_000},
@@ -88,7 +88,7 @@ ATTACKS: dict[str, tuple[str, dict[str, Any], str]] = {
 @pytest.fixture(scope="module")
 def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     limits = {"memory_bytes_max": LIMIT_BYTES, "query_memory_bytes_max": 128 << 20}
-    with secured(1, tmp_path_factory.mktemp("interpreter"), limits=limits) as cluster:
+    with secure_cluster(1, tmp_path_factory.mktemp("interpreter"), limits=limits) as cluster:
         for user in ("eve", "mallory", "trudy"):
             create_user(cluster.nodes[0], user, "editor")
         with connect(cluster.nodes[0]) as connection:
@@ -96,9 +96,9 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
                 "CREATE (n:Large {text: $text})-[:R]->(n), (:Wide $short), (:$($labels) $long)",
                 {
                     "text": "x" * 300_000,
-                    "short": {f"k{at}": 1 for at in range(200)},
-                    "long": {f"{at:016000}": 1 for at in range(200)},
-                    "labels": [f"L{at}" for at in range(150)],
+                    "short": {f"k{i}": 1 for i in range(200)},
+                    "long": {f"{i:016000}": 1 for i in range(200)},
+                    "labels": [f"L{i}" for i in range(150)],
                 },
             )
         yield cluster.nodes[0]
@@ -210,17 +210,19 @@ def test_a_long_token_needs_no_memory_for_backtracking(start: str, part: str, en
         assert peak_bytes < 12 * len(text)
 
 
-def composed() -> Iterator[tuple[str, dict[str, Any]]]:
+def composed_attacks() -> Iterator[tuple[str, dict[str, Any]]]:
     """Yields every attack and every long token in several places, directly and as an inner query."""
-    places = (
+    templates = (
         "RETURN {0}",
         "WITH 1 AS {0} MATCH ({0}) RETURN 1",
         "ALTER USER a SET {0} PASSWORD {0}",
         "SHOW USER {0} PRIVILEGES",
     )
     tokens = (
-        (place.format(start + part * (size // len(part)) + end), dict[str, Any]())
-        for (start, part, end), place, size in itertools.product(TOKENS, places, (8_000, 3_000_000))
+        (template.format(start + part * (size // len(part)) + end), dict[str, Any]())
+        for (start, part, end), template, size in itertools.product(
+            TOKENS, templates, (8_000, 3_000_000)
+        )
     )
     for query, parameters in itertools.chain((attack[:2] for attack in ATTACKS.values()), tokens):
         yield query, parameters
@@ -231,7 +233,7 @@ def composed() -> Iterator[tuple[str, dict[str, Any]]]:
 @pytest.mark.long
 def test_composed_attacks_of_several_users(node: Node) -> None:
     def attack(user: str) -> None:
-        for query, parameters in composed():
+        for query, parameters in composed_attacks():
             code = ""
             try:
                 with connect(node, user) as connection:

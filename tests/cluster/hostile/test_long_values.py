@@ -10,11 +10,11 @@ import pytest
 import samyama
 from samyama.errors import SamyamaError
 
-#: The lists are equal, but not the same in memory. Each has a quarter of a million parts.
+#: The lists are equal, but not the same in memory. Each has 250,000 elements.
 DOUBLED = "reduce(l = [1], i IN range(1, 16) | [l, l])"
 LISTS = f"WITH [{DOUBLED}, 1] AS a, [{DOUBLED}, 1] AS b"
 ROWS = f"{LISTS} UNWIND range(1, 900) AS i WITH a, i, CASE i WHEN 1 THEN a ELSE b END AS v"
-#: Each goes through the lists about 900 times.
+#: Each traverses the lists about 900 times.
 STATEMENTS = {
     "a quantifier": f"{LISTS} RETURN all(i IN range(1, 900) WHERE a = b)",
     "a comparison": f"{ROWS} RETURN count(v = a)",
@@ -32,11 +32,11 @@ def test_a_timeout_is_checked_between_two_operations(runtime: str) -> None:
 
         def cpu_s(text: str, timeout_s: float | None = None) -> float:
             database.execute(f"EXPLAIN CYPHER runtime={runtime} {text}").consume()
-            began = time.process_time()
+            started = time.process_time()
             query = samyama.Query(f"CYPHER runtime={runtime} {text}", timeout=timeout_s)
             with pytest.raises(SamyamaError, match="timeout") if timeout_s else nullcontext():
                 database.execute(query).fetch_all()
-            return time.process_time() - began
+            return time.process_time() - started
 
         hundred_s = cpu_s(f"{LISTS} RETURN all(i IN range(1, 100) WHERE a = b)")
         for name, text in STATEMENTS.items():

@@ -46,12 +46,12 @@ def state(database: samyama.Database) -> list[int]:
 
 def _attempt(database: samyama.Database, query: HostileQuery) -> dict[str, object]:
     try:
-        timed = samyama.Query(query.text, timeout=query.timeout_s)
-        database.execute(timed, query.parameters).fetch_all()
-        return {"code": None, "wrong": check_outcome(query, None)}
+        limited = samyama.Query(query.text, timeout=query.timeout_s)
+        database.execute(limited, query.parameters).fetch_all()
+        return {"code": None, "problem": check_outcome(query, None)}
     except SamyamaError as error:
-        wrong = check_outcome(query, error.code)
-        return {"code": error.code, "message": error.message[:200], "wrong": wrong}
+        problem = check_outcome(query, error.code)
+        return {"code": error.code, "message": error.message[:200], "problem": problem}
 
 
 def main() -> None:
@@ -65,15 +65,15 @@ def main() -> None:
             if expected and query.name not in expected:
                 continue
             print(json.dumps({"begins": query.name}), flush=True)
-            began = time.monotonic()
-            found = _attempt(database, query)
-            found |= {
+            started = time.monotonic()
+            actual = _attempt(database, query)
+            actual |= {
                 "name": query.name,
-                "seconds": round(time.monotonic() - began, 2),
+                "seconds": round(time.monotonic() - started, 2),
                 "unchanged": state(database) == before,
                 "resident_mib": process.memory_info().rss >> 20,
             }
-            print(json.dumps(found), flush=True)
+            print(json.dumps(actual), flush=True)
 
 
 if __name__ == "__main__":

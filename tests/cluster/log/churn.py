@@ -70,9 +70,9 @@ def snapshot_bytes(node: Node) -> int:
 
 
 def _elapsed_ms(work: Callable[[], object]) -> float:
-    began = time.perf_counter()
+    started = time.perf_counter()
     work()
-    return 1_000 * (time.perf_counter() - began)
+    return 1_000 * (time.perf_counter() - started)
 
 
 def _scan_ms(query: str, node: Node) -> float:
@@ -87,7 +87,7 @@ def _memory_mb(node: Node) -> float:
 
 @click.command(help=__doc__)
 @click.option("--entities", default=50_000_000, help="How many are created and deleted.")
-@click.option("--nodes", default=1_000_000, help="How many stay.")
+@click.option("--nodes", default=1_000_000, help="How many are retained.")
 @click.option("--parts", default=1_000, help="The content is written in this many parts.")
 def main(entities: int, nodes: int, parts: int) -> None:
     # The history is bounded by its own setting, and would hide other costs of churn.
@@ -102,8 +102,8 @@ def main(entities: int, nodes: int, parts: int) -> None:
             name: str, measure: Callable[[Node], float], repetitions: int = REPETITIONS
         ) -> None:
             rounds = [[*map(measure, both)] for _ in range(repetitions)]
-            in_new, in_old = map(min, zip(*rounds, strict=True))
-            click.echo(f"| {name} | {in_new:.1f} | {in_old:.1f} | {in_old / in_new:.2f} |")
+            new_time, old_time = map(min, zip(*rounds, strict=True))
+            click.echo(f"| {name} | {new_time:.1f} | {old_time:.1f} | {old_time / new_time:.2f} |")
 
         fill(both[0], nodes, 0, parts)
         fill(both[1], nodes, entities, parts)

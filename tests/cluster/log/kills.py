@@ -74,7 +74,7 @@ class KillReport:
         assert self.serials is not None, "the campaign has not ended"
         times = self.restarts_ms
         yield f"{len(self.kills)} kills: " + ", ".join(
-            f"{count} in {what}" for what, count in sorted(self.interrupted.items())
+            f"{count} in {kind}" for kind, count in sorted(self.interrupted.items())
         )
         yield (
             f"{self.serials.acknowledged} writes acknowledged, {len(self.serials.lost)} lost, "
@@ -133,18 +133,18 @@ def _kill(node: Node, chosen: random.Random) -> Kill:
         time.sleep(chosen.random() * 0.003)
     node.kill()
     interrupted, torn_bytes = _interrupted_work(node)
-    began = time.monotonic()
+    started = time.monotonic()
     node.start()
     try:
         node.wait_ready()
     except Timeout as timeout:
         # Keep the directory and the log as evidence.
-        kept = node.directory.parent / f"{node.directory.name}-not-ready"
-        shutil.copytree(node.directory, kept)
+        saved = node.directory.parent / f"{node.directory.name}-not-ready"
+        shutil.copytree(node.directory, saved)
         raise AssertionError(
-            f"{timeout} after a kill in {interrupted}; kept in {kept}:\n{node.log_tail(40)}"
+            f"{timeout} after a kill in {interrupted}; kept in {saved}:\n{node.log_tail(40)}"
         ) from timeout
-    return Kill(trigger, interrupted, (time.monotonic() - began) * 1000, torn_bytes)
+    return Kill(trigger, interrupted, (time.monotonic() - started) * 1000, torn_bytes)
 
 
 def _wait_for_trigger(node: Node, trigger: str) -> None:
@@ -173,9 +173,9 @@ def _names(snapshots: Path) -> set[str]:
 def _interrupted_work(node: Node) -> tuple[str, int]:
     """Infer the interrupted work from a dead node's directory. Raises: AssertionError: it is corrupt."""
     verdict = verify(node.directory / "data")
-    assert not verdict.corruptions, f"a kill left damage: {verdict.corruptions}"
+    assert not verdict.corruptions, f"a kill caused corruption: {verdict.corruptions}"
     log = verdict.log
-    assert log is not None, "there is a log"
+    assert log is not None, "the log exists"
     torn_bytes = log.tear.bytes if log.tear is not None else 0
     newest = log.segments[-1]
     if verdict.unfinished:
@@ -185,10 +185,10 @@ def _interrupted_work(node: Node) -> tuple[str, int]:
     purged = log.groups[1].state.purged
     oldest = [record.value for record in log.segments[0].records if record.group == 1]
     indexes = [value.id.index for value in oldest if hasattr(value, "id")]
-    superfluous = (
+    obsolete = (
         purged is not None and len(log.segments) > 1 and max(indexes, default=-1) <= purged.index
     )
-    if superfluous or _purge_is_due(node, -1 if purged is None else purged.index):
+    if obsolete or _purge_is_due(node, -1 if purged is None else purged.index):
         return "a purge", torn_bytes
     return "writes", torn_bytes
 
@@ -203,14 +203,14 @@ def _purge_is_due(node: Node, purged: int) -> bool:
 def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
     """Compare the clients' outcomes, the node and the offline reader, with writers stopped."""
     with BoltConnection(node.bolt) as connection:
-        found = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
+        result = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
     by_outcome: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "rejected": []}
     for write in writes:
         by_outcome[write.outcome].append(write.serial)
-    report.serials = check_serials(found, **by_outcome)
+    report.serials = check_serials(result, **by_outcome)
     assert report.serials.passed, f"guarantees violated: {report.serials}"
     status = node.status()
-    assert status.nodes == len(found), f"{status.nodes} counted, {len(found)} found"
+    assert status.nodes == len(result), f"{status.nodes} counted, {len(result)} found"
     read = replay(node.directory / "data", status.applied_index)
     fingerprint = f"{read.graph.fingerprint:032x}"
     assert fingerprint == status.fingerprint, (
@@ -230,11 +230,11 @@ def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
 @click.option("--json", "json_file", type=click.Path(path_type=Path), help="JSON report file.")
 def main(kills: int, seed: int, directory: Path | None, json_file: Path | None) -> None:
     """Kill one node under load, repeatedly."""
-    began = time.monotonic()
+    started = time.monotonic()
 
     def show(report: KillReport) -> None:
         """Save partial results in case the campaign is interrupted."""
-        click.echo(f"after {time.monotonic() - began:.0f} s:")
+        click.echo(f"after {time.monotonic() - started:.0f} s:")
         for line in report.lines():
             click.echo(f"  {line}")
         if json_file is not None:

@@ -26,7 +26,7 @@ STATEMENTS = (
     "CREATE (:Person {name: 'Alice', born: 1971})-[:KNOWS {since: date('2020-02-01')}]->(:Person {name: 'Bob'})",
     *["MERGE (p:Person {name: 'Counter'}) SET p.count = coalesce(p.count, 0) + 1"] * 14,
 )
-LATER = (
+LATER_WRITES = (
     "MATCH (p:Person {name: 'Bob'}) SET p:Friend, p.names = ['Bob', 'Robert']",
     "MATCH (p:Person {name: 'Counter'}) DELETE p",
 )
@@ -43,15 +43,15 @@ def make(file: Path) -> bool:
                     statement, tx_metadata={KEY: f"no {number}"} if number % 5 == 0 else {}
                 )
             wait_until("a snapshot", lambda: any(data.glob("groups/1/snapshots/snap-*")), 20)
-            for number, statement in enumerate(LATER, 1):
+            for number, statement in enumerate(LATER_WRITES, 1):
                 connection.run(
                     statement, tx_metadata={KEY: f"later {number}"} if number == 2 else {}
                 )
         node.stop()
-        with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as kept:
+        with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as archive:
             for path in sorted(data.rglob("*")):
                 if path.is_file() and path.name != "LOCK":
-                    kept.write(path, path.relative_to(data))
+                    archive.write(path, path.relative_to(data))
         return (data / SNAPSHOT).exists()
 
 

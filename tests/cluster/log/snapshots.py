@@ -55,11 +55,13 @@ class Latencies:
     def of(cls, writes: Sequence[Write]) -> Latencies:
         times = sorted((write.returned_ns - write.called_ns) / 1e6 for write in writes) or [0.0]
 
-        def at(share: float) -> float:
+        def percentile(share: float) -> float:
             return round(times[min(int(len(times) * share), len(times) - 1)], 2)
 
         slow = sum(duration > SLOW_MS for duration in times)
-        return cls(len(writes), at(0.5), at(0.99), at(0.999), at(1), slow)
+        return cls(
+            len(writes), percentile(0.5), percentile(0.99), percentile(0.999), percentile(1), slow
+        )
 
     def __str__(self) -> str:
         return (
@@ -95,31 +97,31 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
         1, settings={"raft": {"snapshot_log_entries": every, "snapshot_log_percent": 0}}
     ) as cluster:
         node = cluster.nodes[0]
-        began = time.monotonic()
+        started = time.monotonic()
         load_graph(node, nodes, relationships)
-        load_s = time.monotonic() - began
+        load_s = time.monotonic() - started
         _settle(node)
         writes, built = _write(node, seconds)
         _settle(node)
         acknowledged = [write for write in writes if write.outcome == "acknowledged"]
         assert len(acknowledged) == len(writes), "a write failed without a fault"
         with BoltConnection(node.bolt, timeout_s=60) as connection:
-            found = connection.run("MATCH (w:W) RETURN count(w)").value
-        assert found == len(acknowledged), f"{len(acknowledged)} acknowledged, {found} there"
+            result = connection.run("MATCH (w:W) RETURN count(w)").value
+        assert result == len(acknowledged), f"{len(acknowledged)} acknowledged, {result} there"
         newest = snapshot_files(node.directory / "data/groups/1/snapshots")[0]
         with open_snapshot(newest) as snapshot:
             snapshot.scan()
         size = newest.stat().st_size
         status = node.status()
     during, between = _split(writes, built)
-    lasted = (writes[-1].returned_ns - writes[0].called_ns) / 1e9
+    duration_s = (writes[-1].returned_ns - writes[0].called_ns) / 1e9
     return SnapshotReport(
-        status.nodes - found,
+        status.nodes - result,
         status.relationships,
         load_s,
         [round(end - start, 2) for start, end in built],
         size,
-        len(writes) / lasted,
+        len(writes) / duration_s,
         Latencies.of(during),
         Latencies.of(between),
     )

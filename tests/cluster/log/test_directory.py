@@ -32,7 +32,7 @@ def test_a_data_directory_is_accessible_only_to_its_owner(tmp_path: Path, exists
         assert path.stat().st_mode & 0o777 == (0o700 if path.is_dir() else 0o600), path
     data.chmod(0o750)
     samyama.open(data).close()
-    assert data.stat().st_mode & 0o777 == 0o750, "the operator has chosen that"
+    assert data.stat().st_mode & 0o777 == 0o750, "existing permissions are preserved"
 
 
 def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_path: Path) -> None:
@@ -51,17 +51,17 @@ def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_pat
         wait_until("the reason", lambda: "was deleted" in failure(), 60)
 
 
-@pytest.mark.parametrize("which", [0, 1], ids=["older", "newest"])
-def test_a_node_stops_when_a_segment_was_deleted(which: int) -> None:
+@pytest.mark.parametrize("index", [0, 1], ids=["older", "newest"])
+def test_a_node_stops_when_a_segment_was_deleted(index: int) -> None:
     with Cluster(1, settings={"storage": {"segment_bytes": 1 << 20}}) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             while len(segments := sorted(node.directory.glob("data/log/*.wal"))) < 2:
                 connection.run("CREATE ({text: $text})", {"text": os.urandom(50_000).hex()})
-            segments[which].unlink()
+            segments[index].unlink()
             with pytest.raises((BoltFailure, ConnectionLost)):
                 connection.run("CREATE ()")
         wait_until("the node to stop", lambda: not node.alive, 60)
         assert node.exit_code == Exit.DISK_FAILED
-        assert str(segments[which]) in node.log_text()
+        assert str(segments[index]) in node.log_text()
         assert "was deleted while the node was running" in node.log_text()

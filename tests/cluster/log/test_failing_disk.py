@@ -56,13 +56,13 @@ def test_a_single_node_exits_with_a_message_and_recovers_all_data(call: str) -> 
         assert "writing or flushing the log failed: Input/output error" in log
         assert f"{node.directory}/data/log/" in log, "the file is named"
         assert "Free space or replace the disk, then restart the node" in log, (
-            "the message gives the remedy"
+            "the message suggests a fix"
         )
         disk.remove()
         cluster.start()
-        found = numbers(node)
-        assert acknowledged <= found, f"lost acknowledged writes: {acknowledged - found}"
-        assert found - acknowledged <= {50}, "only the in-flight write may also be present"
+        actual = numbers(node)
+        assert acknowledged <= actual, f"lost acknowledged writes: {acknowledged - actual}"
+        assert actual - acknowledged <= {50}, "only the in-flight write may also be present"
 
 
 def test_a_leader_whose_disk_dies_is_replaced_and_nothing_is_lost() -> None:
@@ -106,7 +106,7 @@ def test_a_snapshot_that_cannot_be_flushed_stops_the_node_too() -> None:
         assert node.exit_code == Exit.DISK_FAILED
         log = node.log_tail(60)
         assert "snapshots/snap-" in log, "the file is named"
-        assert "Free space or replace the disk, then restart" in log, "the message gives the remedy"
+        assert "Free space or replace the disk, then restart" in log, "the message suggests a fix"
         disk.remove()
         cluster.start()
         assert acknowledged <= numbers(node)
@@ -139,12 +139,12 @@ def test_a_hanging_sync_is_reported_in_the_status() -> None:
         cluster.start()
         with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as pool:
             disk.delay("fdatasync", 120_000)
-            writing = pool.submit(write, connection, 0)
+            write_future = pool.submit(write, connection, 0)
             wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)
             assert node.metrics()["samyama_log_sync_pending_ms"] > 3_000
             findings = diagnose(take_survey([node.http], Login()))
             disk.heal()
-            writing.result()
+            write_future.result()
         assert any(
             "node 1, a leader, has not completed a log sync" in finding.text for finding in findings
         )

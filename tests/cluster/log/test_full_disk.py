@@ -62,7 +62,7 @@ def test_a_single_node_rejects_writes_serves_reads_and_recovers_automatically() 
             assert str(node.directory / "data/log") in rejected.message, (
                 "the message gives the location"
             )
-            assert "until space is freed" in rejected.message, "the message gives the remedy"
+            assert "until space is freed" in rejected.message, "the message suggests a fix"
             # Reads continue, including linearizable ones. The node is ready and reports the problem.
             assert connection.run("MATCH (n:N) RETURN count(n)").value == acknowledged
             assert "no space" in (node.status().disk_full_reason or "")
@@ -134,9 +134,9 @@ def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(ro
         node = leader if role == "the leader" else cluster.followers()[0]
         disks[node.id].fill()
         # Through a node whose disk is healthy, as a driver's routing would.
-        through = next(other for other in cluster if other is not node)
+        healthy = next(other for other in cluster if other is not node)
         acknowledged, rejected = 0, 0
-        with BoltConnection(through.bolt, timeout_s=20) as connection:
+        with BoltConnection(healthy.bolt, timeout_s=20) as connection:
 
             def push() -> bool:
                 nonlocal acknowledged, rejected

@@ -35,7 +35,11 @@ def routing_addresses(node: Node) -> set[str]:
     """Return all addresses in the routing table of a node."""
     with BoltConnection(node.bolt, timeout_s=60) as connection:
         connection.send((ROUTE, {}, [], {}))
-        return {at for role in connection.summary()["rt"]["servers"] for at in role["addresses"]}
+        return {
+            address
+            for role in connection.summary()["rt"]["servers"]
+            for address in role["addresses"]
+        }
 
 
 def test_two_processes_on_one_directory(tmp_path: Path) -> None:
@@ -45,12 +49,12 @@ def test_two_processes_on_one_directory(tmp_path: Path) -> None:
     ):
         other.nodes[0].stop()
         text = other.nodes[0].config_file.read_text("utf-8")
-        there = str(cluster.nodes[0].directory / "data")
+        path = str(cluster.nodes[0].directory / "data")
         other.nodes[0].config_file.write_text(
-            text.replace(str(other.nodes[0].directory / "data"), there), "utf-8"
+            text.replace(str(other.nodes[0].directory / "data"), path), "utf-8"
         )
         output = startup_error(other.nodes[0])
-        assert f"{there}/LOCK is locked by another process" in output
+        assert f"{path}/LOCK is locked by another process" in output
         assert "still open in this one: close that first" in output
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N)")
@@ -126,20 +130,20 @@ def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:
         first.wait_ready()
 
 
-def test_only_a_caller_with_the_secret_can_tell_a_node_that_it_was_wiped() -> None:
+def test_only_a_caller_with_the_secret_can_notify_a_node_that_it_was_wiped() -> None:
     with Cluster(1, settings={"cluster": {"allow_unauthenticated_peers": True}}) as cluster:
         node, secret = cluster.nodes[0], cluster.secret_file.read_bytes().strip()
-        own = read_identity(node.directory / "data").incarnation
+        incarnation = read_identity(node.directory / "data").incarnation
 
-        def call(key: bytes | None, expected: int, to: int = node.id) -> None:
+        def call(key: bytes | None, expected: int, destination: int = node.id) -> None:
             # The id of the cluster differs if the node has had another address before.
-            target = Target(node.peer, to, "07" * 16)
+            target = Target(node.peer, destination, "07" * 16)
             with PeerClient(target, 5, expected=expected) as peer, pytest.raises(ConnectionError):
                 peer.hello(key)
 
-        for key, expected in ((None, 2), (b"wrong", 2), (secret, 0), (secret, own)):
+        for key, expected in ((None, 2), (b"wrong", 2), (secret, 0), (secret, incarnation)):
             call(key, expected)
-        call(secret, 2, to=3)
+        call(secret, 2, destination=3)
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             connection.run("CREATE ()")
         call(secret, 2)
@@ -208,8 +212,8 @@ def test_another_clusters_data(tmp_path: Path) -> None:
         node, outsider = ours.followers()[0], other.nodes[0]
         node.stop()
         outsider.stop()
-        kept = node.directory / "kept"
-        shutil.move(node.directory / "data", kept)
+        saved = node.directory / "kept"
+        shutil.move(node.directory / "data", saved)
         # The whole directory of another cluster, with the identity edited to match.
         shutil.copytree(outsider.directory / "data", node.directory / "data")
         if node.id != 1:
@@ -217,17 +221,17 @@ def test_another_clusters_data(tmp_path: Path) -> None:
         # The other cluster's log in our directory. Every segment records its owner.
         for part, message in (("log", "it belongs to another cluster or node"),):
             shutil.rmtree(node.directory / "data")
-            shutil.copytree(kept, node.directory / "data")
+            shutil.copytree(saved, node.directory / "data")
             shutil.rmtree(node.directory / "data" / part)
             shutil.copytree(outsider.directory / "data" / part, node.directory / "data" / part)
             output = startup_error(node)
             assert message in output
             assert str(node.directory / "data" / part) in output
             assert "remove this one from the cluster and add a new node" in output, (
-                "the message gives the remedy"
+                "the message suggests a fix"
             )
         shutil.rmtree(node.directory / "data")
-        shutil.move(kept, node.directory / "data")
+        shutil.move(saved, node.directory / "data")
         ours.start()
         ours.wait_converged()
 
@@ -238,19 +242,19 @@ def test_a_partially_missing_directory(tmp_path: Path, missing: str) -> None:
         cluster.wait_converged()
         node = cluster.followers()[0]
         node.stop()
-        there = node.directory / "data" / missing
-        aside = node.directory / missing
-        shutil.move(there, aside)
+        path = node.directory / "data" / missing
+        moved = node.directory / missing
+        shutil.move(path, moved)
         output = startup_error(node)
-        assert str(there) in output
+        assert str(path) in output
         # The rejected start has made an empty directory for the log.
-        assert there in [damage.file for damage in verify(there.parent).corruptions]
+        assert path in [corruption.file for corruption in verify(path.parent).corruptions]
         assert {"IDENTITY": "partially copied or removed", "log": "has lost its vote"}[
             missing
         ] in output
-        if there.is_dir():
-            shutil.rmtree(there)  # created empty at startup
-        shutil.move(aside, there)
+        if path.is_dir():
+            shutil.rmtree(path)  # created empty at startup
+        shutil.move(moved, path)
         cluster.start()
         cluster.wait_converged()
 
@@ -260,12 +264,12 @@ def test_a_corrupt_identity_is_reported(tmp_path: Path) -> None:
         node = cluster.nodes[0]
         node.stop()
         file = node.directory / "data/IDENTITY"
-        whole = file.read_bytes()
-        file.write_bytes(whole[:20] + bytes([whole[20] ^ 4]) + whole[21:])
+        original = file.read_bytes()
+        file.write_bytes(original[:20] + bytes([original[20] ^ 4]) + original[21:])
         output = startup_error(node)
         assert str(file) in output
         assert "checksum mismatch" in output
-        file.write_bytes(whole)
+        file.write_bytes(original)
         cluster.start()
 
 

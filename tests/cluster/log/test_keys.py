@@ -89,15 +89,15 @@ def test_truncated_or_oversized_keys_are_corruption() -> None:
     raw = struct.pack(
         "<?4Q?I2s?QII3s", True, 2, 1, 5, 4, True, 2, "ä".encode(), False, 7, 2_000, 3, b"abc"
     )
-    whole = read_keyed(Cursor(raw, "here"))
-    assert whole == Keyed(
+    decoded = read_keyed(Cursor(raw, "here"))
+    assert decoded == Keyed(
         ForwardKey(2, 1, 5, 4), "ä", 7, is_abandoned=False, results=b"abc", table_bytes_max=2_000
     )
-    for wrong in (
+    for invalid in (
         *(raw[:length] for length in range(len(raw))),
         raw + b"\0",
         b"\x04" + raw[1:],
         bytes(15),
     ):
         with pytest.raises(Corruption):
-            read_keyed(Cursor(wrong, "here"))
+            read_keyed(Cursor(invalid, "here"))

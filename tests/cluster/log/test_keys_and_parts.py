@@ -24,7 +24,7 @@ TEXT = "x" * 10_000
 KEY = "samyama.idempotency_key"
 
 
-def replay_log(log: Log, at: int) -> Replay:
+def replay_log(log: Log, position: int) -> Replay:
     """Replay a log that was purged but still has all its segments."""
     result = Replay(Graph(), None)
     # The last entry at an index overwrites earlier ones.
@@ -33,7 +33,7 @@ def replay_log(log: Log, at: int) -> Replay:
         for record in log.records
         if record.group == 1 and isinstance(record.value, Entry)
     }
-    for index in sorted(index for index in entries if index <= at):
+    for index in sorted(index for index in entries if index <= position):
         result.apply(entries[index], log.directory)
     return result
 
@@ -62,19 +62,19 @@ def test_retained_keys_match_a_log_replay() -> None:
             node.stop()
         for node in cluster:
             assert not verify(data(node)).corruptions
-            status, found = statuses[node.id], replay(data(node))
-            assert f"{found.graph.fingerprint:032x}" == status.fingerprint
-            assert "a large one" in found.keys.clients
+            status, actual = statuses[node.id], replay(data(node))
+            assert f"{actual.graph.fingerprint:032x}" == status.fingerprint
+            assert "a large one" in actual.keys.clients
             log = read_log(data(node) / "log")
             lines = list(log_lines(log, Selection(), effects=False))
             assert any("part 2 of 4 of transaction" in line for line in lines)
             with open_snapshot(snapshot_files(data(node) / "groups/1/snapshots")[0]) as snapshot:
                 assert snapshot.file_header.last is not None
-                alone = replay_log(log, snapshot.file_header.last.index)
-                assert snapshot.state.keys == alone.keys, "the engine retains different keys"
-                assert alone.keys.clients, "keys of clients"
-                assert alone.keys.forwarding, "keys of forwarded writes"
-                assert snapshot.load().fingerprint == alone.graph.fingerprint
+                replayed = replay_log(log, snapshot.file_header.last.index)
+                assert snapshot.state.keys == replayed.keys, "the engine retains different keys"
+                assert replayed.keys.clients, "keys of clients"
+                assert replayed.keys.forwarding, "keys of forwarded writes"
+                assert snapshot.load().fingerprint == replayed.graph.fingerprint
 
 
 def data(node: Node) -> Path:
@@ -129,8 +129,8 @@ def test_a_snapshot_in_the_middle_of_a_large_transaction() -> None:
             node.wait_ready()
             # A ready node may still be applying its log.
             status = wait_until("all of the log to be applied", lambda: all_applied(node), 30)
-            found = replay(data(node), status.applied_index)
-            assert f"{found.graph.fingerprint:032x}" == status.fingerprint
+            actual = replay(data(node), status.applied_index)
+            assert f"{actual.graph.fingerprint:032x}" == status.fingerprint
             if seen:
                 break
         assert seen, "no kill hit a snapshot between two parts"

@@ -15,7 +15,7 @@ def test_a_node_that_is_killed_repeatedly_loses_nothing() -> None:
     assert report.fingerprints == 2
     assert report.serials is not None
     assert report.serials.acknowledged > 200
-    assert report.snapshots > 100, "the log was snapshotted and purged on the way"
+    assert report.snapshots > 100, "the log was snapshotted and purged during the run"
 
 
 @pytest.mark.long

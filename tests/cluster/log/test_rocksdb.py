@@ -29,8 +29,8 @@ KILLS = 200
 
 def numbers(cluster: Cluster) -> list[int]:
     with BoltConnection(cluster.leader().bolt) as connection:
-        found = connection.run("MATCH (n:N) RETURN collect(n.i)").value
-    return sorted(found)
+        result = connection.run("MATCH (n:N) RETURN collect(n.i)").value
+    return sorted(result)
 
 
 def test_killed_nodes_keep_every_acknowledged_write() -> None:
@@ -47,16 +47,16 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
             except (BoltFailure, ConnectionLost, OSError):
                 pass
 
-        is_over = Event()
+        stop = Event()
 
         def keep_writing() -> None:
             for i in count():
-                if is_over.is_set():
+                if stop.is_set():
                     return
                 write(i)
 
         with ThreadPoolExecutor(1) as threads:
-            writing = threads.submit(keep_writing)
+            write_future = threads.submit(keep_writing)
             try:
                 for kill in range(KILLS):
                     node = cluster.nodes[kill % 3]
@@ -64,8 +64,8 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
                     node.start()
                     node.wait_ready()
             finally:
-                is_over.set()
-            writing.result()
+                stop.set()
+            write_future.result()
         cluster.wait_converged()
         assert len(acknowledged) > KILLS
         assert set(acknowledged) <= set(numbers(cluster))

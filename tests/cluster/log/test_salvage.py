@@ -67,14 +67,14 @@ def fill(cluster: Cluster) -> Path:
 
 
 @pytest.fixture(scope="module")
-def written() -> Iterator[Path]:
+def populated_directory() -> Iterator[Path]:
     with Cluster(1, settings=SETTINGS) as cluster:
         yield fill(cluster)
 
 
 @pytest.fixture
-def source(written: Path, tmp_path: Path) -> Path:
-    return Path(shutil.copytree(written, tmp_path / "source"))
+def source(populated_directory: Path, tmp_path: Path) -> Path:
+    return Path(shutil.copytree(populated_directory, tmp_path / "source"))
 
 
 def locate(source: Path, text: str) -> tuple[Path, int]:
@@ -106,12 +106,12 @@ def run(source: Path, *options: str) -> Result:
     return result
 
 
-def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int]]:
+def run_salvage(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int]]:
     """Return the report about each database, and how many of its writes a node finds in the new directory."""
     result, target = run(source, "--json", *options), source.with_name("salvaged")
     assert result.exit_code == 0, result.output
     assert not verify(target).corruptions
-    report, found = {entry["name"]: entry for entry in json.loads(result.stdout)["databases"]}, {}
+    report, actual = {entry["name"]: entry for entry in json.loads(result.stdout)["databases"]}, {}
     with samyama.open(target) as database:
         for name in sorted(report.keys() - {"system"}):
             if report[name]["recovered_index"] is None:
@@ -123,12 +123,12 @@ def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int
                 "MATCH (n:N) RETURN n.i ORDER BY n.i", database_=name
             ).records
             assert [record[0] for record in records] == list(range(len(records)))
-            found[name] = len(records)
+            actual[name] = len(records)
             database.execute_query("CREATE (:Later)", database_=name)
         database.execute_query("CREATE DATABASE later WAIT", database_="system")
         assert not database.execute_query("MATCH (n) RETURN n", database_="later").records
         database.execute_query("GRANT ACCESS ON DATABASE later TO reader", database_="system")
-    return report, found
+    return report, actual
 
 
 @pytest.mark.parametrize(("name", "offset"), [("films", 100), ("archive", 3)])
@@ -139,8 +139,8 @@ def test_a_corrupt_record_loses_only_later_writes_of_its_database(
     flip(file, record + offset)
     with pytest.raises(OSError, match="samyama log salvage"):
         samyama.open(source)
-    report, found = salvaged(source)
-    assert found == WRITES | {name: 6}
+    report, actual = run_salvage(source)
+    assert actual == WRITES | {name: 6}
     lost = {name: entry["lost_entries"] for name, entry in report.items()}
     assert lost == dict.fromkeys([*WRITES, "system"], 0) | {name: WRITES[name] - 6}
     assert report["archive"]["is_stopped"]
@@ -154,10 +154,10 @@ def test_a_lost_segment_is_reported_exactly(
     source: Path, destroy: Callable[[Path], object]
 ) -> None:
     destroy(locate(source, "<films 20>")[0])
-    report, found = salvaged(source)
-    assert 0 < found["films"] <= 20
+    report, actual = run_salvage(source)
+    assert 0 < actual["films"] <= 20
     for name, count in WRITES.items():
-        assert report[name]["lost_entries"] == count - found[name], name
+        assert report[name]["lost_entries"] == count - actual[name], name
 
 
 def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(source: Path) -> None:
@@ -169,18 +169,18 @@ def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(sou
     assert "users, privileges" in output
 
 
-def test_a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log(source: Path) -> None:
+def test_a_corrupt_snapshot_is_replaced_by_the_previous_one_and_the_log(source: Path) -> None:
     newest, older, *_ = snapshot_files(snapshots_of(source, group_of(source, "busy")))
     flip(newest, 2_000)
-    report, found = salvaged(source)
+    report, actual = run_salvage(source)
     # The log may have been purged beyond the older snapshot.
     assert report["busy"]["recovered_index"] >= int(older.name.split("-")[1], 16)
-    assert found == {name: count - report[name]["lost_entries"] for name, count in WRITES.items()}
-    assert found | {"busy": WRITES["busy"]} == WRITES
+    assert actual == {name: count - report[name]["lost_entries"] for name, count in WRITES.items()}
+    assert actual | {"busy": WRITES["busy"]} == WRITES
 
 
-def damage_system(source: Path, text: str) -> None:
-    """Damage the first entry of `system` that contains a string, its repetitions, and all snapshots of `system`."""
+def corrupt_system(source: Path, text: str) -> None:
+    """Corrupt the first entry of `system` that contains a string, its repetitions, and all snapshots of `system`."""
     for snapshot in snapshot_files(source / "snapshots"):
         flip(snapshot, 20)
     records = [
@@ -197,9 +197,9 @@ def damage_system(source: Path, text: str) -> None:
 
 
 def test_losing_system_loses_names_but_no_data(source: Path) -> None:
-    damage_system(source, "lastGroup")
-    report, found = salvaged(source)
-    assert found == RENAMED
+    corrupt_system(source, "lastGroup")
+    report, actual = run_salvage(source)
+    assert actual == RENAMED
     assert [name for name, entry in report.items() if entry["lost_entries"]] == ["system"]
 
 
@@ -210,11 +210,11 @@ def test_a_replaced_neo4j_is_saved_although_system_lists_the_previous_one(tmp_pa
         database.execute_query("CREATE OR REPLACE DATABASE neo4j WAIT")
         database.execute_query("CREATE (:N {i: 0})")
     assert (group_of(source), len(replay(source).graph.nodes)) == (2, 1)
-    damage_system(source, "clerk")
-    assert salvaged(source)[1] == {"salvaged2": 1}
+    corrupt_system(source, "clerk")
+    assert run_salvage(source)[1] == {"salvaged2": 1}
 
 
-def test_a_damaged_log_that_ends_with_a_seal_may_have_lost_more(
+def test_a_corrupt_log_that_ends_with_a_seal_may_have_lost_more(
     source: Path, tmp_path: Path
 ) -> None:
     file, record = locate(source, "<films 6>")
@@ -223,28 +223,28 @@ def test_a_damaged_log_that_ends_with_a_seal_may_have_lost_more(
     assert all(entry.may_lose_more for entry in salvage(source, tmp_path / "new").databases)
 
 
-def test_a_damaged_list_of_replicas_loses_nothing(source: Path) -> None:
+def test_a_corrupt_list_of_replicas_loses_nothing(source: Path) -> None:
     flip(source / "REPLICAS", 12)
-    assert salvaged(source)[1] == WRITES
+    assert run_salvage(source)[1] == WRITES
 
 
 @pytest.mark.parametrize("name", ["IDENTITY", "PEERS", "REPLICAS"])
-def test_trailing_bytes_are_damage_for_the_node_and_for_verify(source: Path, name: str) -> None:
+def test_trailing_bytes_are_corruption_for_the_node_and_for_verify(source: Path, name: str) -> None:
     no_peers = b"SAMYKNWN\x06\x00" + bytes(4)
     content = (no_peers if name == "PEERS" else (source / name).read_bytes()[:-4]) + b"\0"
     (source / name).write_bytes(content + crc32c(content).to_bytes(4, "little"))
     with pytest.raises(OSError, match=name):
         samyama.open(source)
-    (damage,) = verify(source).corruptions
-    assert name in str(damage)
-    assert "1 bytes are left" in str(damage)
+    (corruption,) = verify(source).corruptions
+    assert name in str(corruption)
+    assert "1 bytes are left" in str(corruption)
 
 
 def test_a_lost_list_of_replicas_is_rejected_and_can_be_salvaged(source: Path) -> None:
     (source / "REPLICAS").unlink()
     with pytest.raises(OSError, match=r"REPLICAS: missing.*salvage"):
         samyama.open(source)
-    assert salvaged(source)[1] == WRITES
+    assert run_salvage(source)[1] == WRITES
 
 
 def test_a_directory_that_is_intact_or_in_use_is_rejected(source: Path) -> None:
@@ -259,21 +259,21 @@ def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path)
         source = Path(shutil.copytree(fill(cluster), tmp_path / "source"))
     # If the others are lost, this is also how the newest writes and stopped databases are read from an intact
     # directory.
-    assert salvaged(source, "--standalone")[1] == WRITES
+    assert run_salvage(source, "--standalone")[1] == WRITES
     shutil.rmtree(tmp_path / "salvaged")
     without_system = Path(shutil.copytree(source, tmp_path / "other/source"))
-    damage_system(without_system, "lastGroup")
-    assert salvaged(without_system, "--standalone")[1] == RENAMED
+    corrupt_system(without_system, "lastGroup")
+    assert run_salvage(without_system, "--standalone")[1] == RENAMED
     file, record = locate(source, "<films 6>")
     flip(file, record + 100)
     rejected = run(source)
     assert rejected.exit_code == Exit.REJECTED
     assert "samyama cluster replace" in rejected.output
-    assert salvaged(source, "--standalone")[1] == WRITES | {"films": 6}
+    assert run_salvage(source, "--standalone")[1] == WRITES | {"films": 6}
     assert read_identity(tmp_path / "salvaged").cluster != read_identity(source).cluster
 
 
-def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) -> None:
+def test_a_member_is_recognised_without_its_peers_file(tmp_path: Path) -> None:
     """A member that has joined later need not have that file, and the first one may lose it."""
     with Cluster(1, spares=1) as cluster:
         cluster.join()
@@ -291,11 +291,11 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
             Exit.REJECTED,
             True,
         )
-        assert salvaged(source, "--standalone")[1] == {"neo4j": 1}
+        assert run_salvage(source, "--standalone")[1] == {"neo4j": 1}
 
 
 @pytest.mark.parametrize("also_lost", ["REPLICAS", "groups"])
-def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
+def test_a_node_without_peers_and_snapshots_detects_a_missing_log(
     tmp_path: Path, also_lost: str
 ) -> None:
     data = tmp_path / "data"
@@ -318,7 +318,7 @@ def test_peers_treat_a_directory_with_only_an_identity_as_a_new_disk(
     assert read_identity(blank).incarnation != read_identity(source).incarnation
 
 
-def test_a_database_that_begins_with_a_snapshot_survives_earlier_damage(tmp_path: Path) -> None:
+def test_a_database_that_begins_with_a_snapshot_survives_earlier_corruption(tmp_path: Path) -> None:
     (nodes := tmp_path / "nodes.csv").write_text(":ID\n1\n")
     with Cluster(1) as cluster, BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
         (node,) = cluster.nodes
@@ -331,4 +331,4 @@ def test_a_database_that_begins_with_a_snapshot_survives_earlier_damage(tmp_path
         source = Path(shutil.copytree(node.directory / "data", tmp_path / "source"))
     file, record = locate(source, "<neo4j 0>")
     flip(file, record + 100)
-    assert salvaged(source)[1] == {"films": 5, "neo4j": 0}
+    assert run_salvage(source)[1] == {"films": 5, "neo4j": 0}

@@ -27,7 +27,7 @@ from samyama._cli.root import main
 SCENARIOS = Path(__file__).with_name("scenarios")
 
 
-def damage(directory: Path, words: list[str]) -> None:
+def corrupt(directory: Path, words: list[str]) -> None:
     """Apply one corruption directive."""
     verb, file, numbers = words[0], directory / words[1], words[2:]
     data = bytearray(file.read_bytes())
@@ -52,9 +52,9 @@ def damage(directory: Path, words: list[str]) -> None:
 
 def command_output(directory: Path, words: list[str]) -> Iterator[str]:
     """Return a command's output lines, without the directory name."""
-    there = [str(directory / word) if word == "data" else word for word in words]
-    there = [re.sub(r"^data(?=/)", str(directory / "data"), word) for word in there]
-    result = CliRunner().invoke(main, there)
+    arguments = [str(directory / word) if word == "data" else word for word in words]
+    arguments = [re.sub(r"^data(?=/)", str(directory / "data"), word) for word in arguments]
+    result = CliRunner().invoke(main, arguments)
     for line in result.output.replace(f"{directory}/", "").splitlines():
         yield line.rstrip()
     if result.exit_code:
@@ -72,7 +72,7 @@ def run_block(block: str, directory: Path) -> str:
         if words[0] == "samyama":
             lines.extend(command_output(directory, words[1:]))
         else:
-            damage(directory, words)
+            corrupt(directory, words)
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -80,8 +80,8 @@ def run_block(block: str, directory: Path) -> str:
 def test_scenario(scenario: Path, tmp_path: Path, update: bool) -> None:
     def replay(block: Block) -> list[Block]:
         directory = tmp_path / str(block.line)
-        with zipfile.ZipFile(SCENARIOS / "small.zip") as kept:
-            kept.extractall(directory / "data")
+        with zipfile.ZipFile(SCENARIOS / "small.zip") as archive:
+            archive.extractall(directory / "data")
         return [Block("console", run_block(block.text, directory))]
 
     markdown.compare(scenario, markdown.with_results(scenario, [], replay), update)
@@ -95,5 +95,5 @@ def test_the_log_of_system_is_shown_without_passwords_even_if_there_is_no_neo4j(
         database.execute_query("ALTER USER alice SET PASSWORD 'the second one'")
         database.execute_query("DROP DATABASE neo4j")
     for options in (["--effects"], ["--json", "--database", "system"]):
-        shown = "".join(command_output(tmp_path, ["log", "show", "data", *options]))
-        assert ("alice" in shown, shown.count("(hidden)"), "argon2" in shown) == (True, 2, False)
+        output = "".join(command_output(tmp_path, ["log", "show", "data", *options]))
+        assert ("alice" in output, output.count("(hidden)"), "argon2" in output) == (True, 2, False)

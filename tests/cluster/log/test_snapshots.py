@@ -13,4 +13,4 @@ def test_writes_continue_while_snapshots_are_built() -> None:
     print(*report.lines(), sep="\n")
     assert (report.nodes, report.relationships) == (20_000, 60_000)
     assert report.snapshots_s, "a snapshot was built"
-    assert report.during.writes > 0, "writes were acknowledged meanwhile"
+    assert report.during.writes > 0, "concurrent writes were acknowledged"

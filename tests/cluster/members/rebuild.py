@@ -57,7 +57,7 @@ class RebuildReport:
             f" under {self.writes_per_s:.0f} writes/s"
         )
         yield f"before:    {self.before}"
-        yield f"meanwhile: {self.during}"
+        yield f"during:    {self.during}"
         yield f"writes whose outcome was not known: {self.unknown}"
 
 
@@ -70,7 +70,7 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
         3, spares=1, settings={"raft": {"snapshot_log_entries": every, "snapshot_log_percent": 0}}
     ) as cluster:
         load_graph(cluster.leader(), nodes, relationships)
-        _shorten_logs(cluster)
+        _compact_logs(cluster)
         lost = cluster.followers()[0]
         clients = LightClients(
             [node.bolt for node in cluster if node is not lost], CLIENTS, PAUSE_MS
@@ -81,7 +81,7 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
             time.sleep(before_s)
             lost.kill()
             shutil.rmtree(lost.directory / "data")
-            began = time.monotonic_ns()
+            started = time.monotonic_ns()
             new = cluster.start_spare()
             with ThreadPoolExecutor(1) as thread:
                 command = ("replace", str(lost.id), new.http, cluster.leader().http)
@@ -96,26 +96,26 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
         assert sizes, "expected a rebuild from a snapshot"
         cluster.wait_converged(timeout_s=60)
         acknowledged = [write for write in writes if write.outcome == "acknowledged"]
-        _check_written(cluster.node(new.id).bolt, writes)
+        _check_writes(cluster.node(new.id).bolt, writes)
         assert not cluster.panics()
         status = new.status()
-    lasted_s = (
+    duration_s = (
         max(w.returned_ns for w in acknowledged) - min(w.called_ns for w in acknowledged)
     ) / 1e9
     return RebuildReport(
         status.nodes - len(acknowledged),
         status.relationships,
         max(sizes),
-        (ended - began) / 1e9,
+        (ended - started) / 1e9,
         streamed_s,
-        len(acknowledged) / lasted_s,
-        Latencies.of([write for write in acknowledged if write.returned_ns < began]),
-        Latencies.of([w for w in acknowledged if w.called_ns < ended and w.returned_ns >= began]),
+        len(acknowledged) / duration_s,
+        Latencies.of([write for write in acknowledged if write.returned_ns < started]),
+        Latencies.of([w for w in acknowledged if w.called_ns < ended and w.returned_ns >= started]),
         sum(write.outcome == "unknown" for write in writes),
     )
 
 
-def _shorten_logs(cluster: Cluster) -> None:
+def _compact_logs(cluster: Cluster) -> None:
     """Write until every node has a snapshot, and none the whole log."""
     with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
 
@@ -128,12 +128,12 @@ def _shorten_logs(cluster: Cluster) -> None:
 
 
 def _watch_streaming(
-    cluster: Cluster, id: int, done: Future[CompletedProcess[str]]
+    cluster: Cluster, id: int, result: Future[CompletedProcess[str]]
 ) -> tuple[set[int], float]:
     """Watch the leader until the command finishes. Returns: the snapshot sizes and the streaming time."""
     sizes: set[int] = set()
     seen: list[float] = []
-    while not done.done():
+    while not result.done():
         for status in cluster.statuses().values():
             for member in status.members:
                 if member.id == id and member.snapshot_bytes is not None:
@@ -143,12 +143,12 @@ def _watch_streaming(
     return sizes, seen[-1] - seen[0] if seen else 0.0
 
 
-def _check_written(bolt: str, writes: list[Write]) -> None:
+def _check_writes(bolt: str, writes: list[Write]) -> None:
     query = "CALL { MATCH (w:W) RETURN w.serial AS serial } RETURN collect(serial) AS serials"
     with BoltConnection(bolt, timeout_s=60) as connection:
-        found = connection.run(query).value
-    assert len(found) == len(set(found)), "a write was duplicated"
-    missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(found)
+        result = connection.run(query).value
+    assert len(result) == len(set(result)), "a write was duplicated"
+    missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(result)
     assert not missing, f"lost acknowledged writes: {sorted(missing)[:20]}"
 
 

@@ -89,15 +89,15 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
         write(cluster.nodes[4], 9000, 10)
         for _ in range(4):
             leader = cluster.leader()
-            gone = cluster_command("remove", str(leader.id), leader.http)
-            assert gone.returncode == 0, gone.stderr
-            assert f"node {leader.id} was removed" in gone.stdout
+            removed = cluster_command("remove", str(leader.id), leader.http)
+            assert removed.returncode == 0, removed.stderr
+            assert f"node {leader.id} was removed" in removed.stdout
             cluster.refresh_members()
             wait_until_removed(leader)
             assert_not_serving(leader, "was removed")
-            again = cluster_command("remove", str(leader.id), cluster.nodes[0].http)
-            assert again.returncode == 4
-            assert "is no longer a member" in again.stderr
+            repeated = cluster_command("remove", str(leader.id), cluster.nodes[0].http)
+            assert repeated.returncode == 4
+            assert "is no longer a member" in repeated.stderr
         (last,) = cluster.nodes
         rejected = cluster_command("remove", str(last.id), last.http)
         assert rejected.returncode == 4
@@ -236,7 +236,7 @@ def test_adding_a_node_survives_leader_failure() -> None:
                 cluster.links.delay(source, target, 10)
         leader = cluster.leader(database="system")
         with ThreadPoolExecutor(1) as thread:
-            adding = thread.submit(
+            add_future = thread.submit(
                 cluster_command, "add", new.http, *(node.http for node in cluster)
             )
             wait_until(
@@ -244,7 +244,7 @@ def test_adding_a_node_survives_leader_failure() -> None:
                 lambda: any(m.id == new.id for m in leader.status("system").members),
             )
             leader.kill()
-            added = adding.result()
+            added = add_future.result()
         assert added.returncode == 0, added.stderr
         leader.start()
         cluster.refresh_members()

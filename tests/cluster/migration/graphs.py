@@ -71,8 +71,8 @@ SCHEMA = {
 
 def fill(session: Session) -> None:
     """Create the graph and its schema. Every node and relationship has a different ``id``."""
-    values = [value for some in VALUES for value in some] + [
-        f"[{', '.join(some)}]" for some in VALUES
+    values = [value for group in VALUES for value in group] + [
+        f"[{', '.join(group)}]" for group in VALUES
     ]
     values += ["[]", "$bytes", "$no_bytes", "[x IN range(1, 16) | x / 4.0]"]
     # The deleted nodes leave a gap in the ids.

@@ -32,12 +32,12 @@ def server(request: pytest.FixtureRequest) -> Iterator[str]:
 
 def empty(session: Session) -> None:
     session.run("MATCH (n) DETACH DELETE n")
-    for what, listing in [
+    for kind, listing in [
         ("CONSTRAINT", "SHOW CONSTRAINTS"),
         ("INDEX", "SHOW INDEXES WHERE type <> 'LOOKUP'"),
     ]:
         for name in session.run(listing).value("name"):
-            session.run(f"DROP {what} $name", name=name)
+            session.run(f"DROP {kind} $name", name=name)
 
 
 @pytest.fixture
@@ -50,9 +50,9 @@ def neo4j(server: str) -> Iterator[Session]:
 
 
 def run(*arguments: object, code: Exit = Exit.OK) -> str:
-    done = samyama_command(*map(str, arguments))
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout + done.stderr
+    result = samyama_command(*map(str, arguments))
+    assert result.returncode == code, result.stdout + result.stderr
+    return result.stdout + result.stderr
 
 
 def test_round_trip(server: str, neo4j: Session, tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from tests.cluster.migration import graphs
-from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secure_cluster
 from tests.support.command import samyama_command
 
 import samyama
@@ -43,7 +43,7 @@ ROLES = [
 
 @pytest.fixture(scope="module")
 def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    with secured(1, tmp_path_factory.mktemp("source")) as cluster:
+    with secure_cluster(1, tmp_path_factory.mktemp("source")) as cluster:
         node = cluster.nodes[0]
         with connect(node.bolt_uri, auth=("neo4j", PASSWORD)) as remote:
             graphs.fill(remote.session())
@@ -65,16 +65,16 @@ def rows(node: Node, query: str, database: str = "system") -> list[Any]:
 
 
 def migrate(*arguments: object) -> Any:
-    done = samyama_command("migrate", *map(str, arguments), NEO4J_PASSWORD=PASSWORD)
-    assert PASSWORD not in done.stdout + done.stderr
-    return done
+    result = samyama_command("migrate", *map(str, arguments), NEO4J_PASSWORD=PASSWORD)
+    assert PASSWORD not in result.stdout + result.stderr
+    return result
 
 
 def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -> None:
     sides = [source.neo4j_uri, "--to", target.neo4j_uri, "--database", "people"]
-    done = migrate(*sides, "--json")
-    assert done.returncode == Exit.OK, done.stderr
-    response = json.loads(done.stdout)
+    result = migrate(*sides, "--json")
+    assert result.returncode == Exit.OK, result.stderr
+    response = json.loads(result.stdout)
     assert response["equal"]
     assert sorted(response["schema"]) == sorted(graphs.SCHEMA | RULES)
     with (
@@ -90,11 +90,11 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
         "GRANT MATCH {*} ON GRAPH `people` NODE * TO `support`",
         "GRANT MATCH {*} ON GRAPH `people` RELATIONSHIP * TO `support`",
     ]
-    assert "not copied: GRANT CREATE USER ON DBMS" in done.stderr
+    assert "not copied: GRANT CREATE USER ON DBMS" in result.stderr
 
-    again = migrate(*sides[:-1], "second")
-    assert again.returncode == Exit.FAILED
-    assert "role `support`: a different role with this name exists" in again.stderr
+    repeated = migrate(*sides[:-1], "second")
+    assert repeated.returncode == Exit.FAILED
+    assert "role `support`: a different role with this name exists" in repeated.stderr
     assert "second" not in rows(target, "SHOW DATABASES")
 
     rows(target, "MATCH (n:Other) SET n.id = -1.0", "people")
@@ -108,11 +108,11 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
 def test_a_directory_gets_roles_with_a_prefix_and_lacks_what_was_skipped(
     source: Node, tmp_path: Path
 ) -> None:
-    done = migrate(
+    result = migrate(
         source.bolt_uri, "--to", tmp_path / "data", "--role-prefix", "old_", "--skip", "words"
     )
-    assert done.returncode == Exit.OK, done.stderr
-    assert "Both sides are equal" in done.stdout
+    assert result.returncode == Exit.OK, result.stderr
+    assert "Both sides are equal" in result.stdout
     with samyama.open(tmp_path / "data") as database:
         assert {"old_support", "old_admin"} <= {*database.execute("SHOW ROLES").value()}
         assert "words" not in database.execute("SHOW INDEXES YIELD name").value()
@@ -120,7 +120,7 @@ def test_a_directory_gets_roles_with_a_prefix_and_lacks_what_was_skipped(
         assert not [command for command in granted if "ON DBMS" in command or "SE *" in command]
 
 
-def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
+def _on_step(step: str, action: Callable[[], object]) -> Callable[[str], None]:
     """Return a progress callback that acts once when the step starts."""
     pending = [action]
 
@@ -131,13 +131,17 @@ def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
     return progress
 
 
-def _migration(source: Node, to: str, database: str | None) -> Migration:
+def _migration(source: Node, destination: str, database: str | None) -> Migration:
     endpoint = Endpoint(SOURCE, connect(source.bolt_uri, auth=("neo4j", PASSWORD)))
-    sink = NewDatabase(connect(to), database, 600) if database else NewDirectory(Path(to))
+    sink = (
+        NewDatabase(connect(destination), database, 600)
+        if database
+        else NewDirectory(Path(destination))
+    )
     return Migration(endpoint, sink, Choices(role_prefix="failed_"))
 
 
-def _assert_nothing_is_left(target: Node) -> None:
+def _assert_no_leftovers(target: Node) -> None:
     assert "failed" not in rows(target, "SHOW DATABASES")
     assert "failed_support" not in rows(target, "SHOW ROLES")
 
@@ -150,18 +154,18 @@ def test_a_write_to_the_source_is_detected_even_if_it_is_undone(
         administer(source, "CREATE (:Late)", "MATCH (n:Late) DELETE n")
 
     with pytest.raises(SourceChanged):
-        _migration(source, target.bolt_uri, "failed").run(_at(step, write))
-    _assert_nothing_is_left(target)
+        _migration(source, target.bolt_uri, "failed").run(_on_step(step, write))
+    _assert_no_leftovers(target)
 
 
 def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Path) -> None:
     def interrupt() -> None:
         raise KeyboardInterrupt
 
-    for to, database in [(target.bolt_uri, "failed"), (str(tmp_path / "data"), None)]:
+    for destination, database in [(target.bolt_uri, "failed"), (str(tmp_path / "data"), None)]:
         with pytest.raises(KeyboardInterrupt):
-            _migration(source, to, database).run(_at("CREATE RANGE INDEX", interrupt))
-    _assert_nothing_is_left(target)
+            _migration(source, destination, database).run(_on_step("CREATE RANGE INDEX", interrupt))
+    _assert_no_leftovers(target)
     assert not list(tmp_path.iterdir())
 
 
@@ -174,7 +178,7 @@ def test_a_mismatch_in_the_copy_is_detected_before_it_is_published(
     )
     with pytest.raises(CannotMigrate, match=r"differs from the source(.|\n)*\(:`Value`\)"):
         _migration(source, target.bolt_uri, "failed").run(lambda _: None)
-    _assert_nothing_is_left(target)
+    _assert_no_leftovers(target)
 
 
 def test_a_user_who_sees_only_a_part_is_rejected(source: Node) -> None:
@@ -191,17 +195,17 @@ def test_a_user_who_sees_only_a_part_is_rejected(source: Node) -> None:
 
 
 def test_the_password_of_the_target_is_not_sent_to_the_source(source: Node, tmp_path: Path) -> None:
-    done = samyama_command(
+    result = samyama_command(
         "migrate", source.bolt_uri, "--to", str(tmp_path / "data"), SAMYAMA_PASSWORD=PASSWORD
     )
-    assert done.returncode == Exit.REJECTED
-    assert "--source-password-file" in done.stderr
+    assert result.returncode == Exit.REJECTED
+    assert "--source-password-file" in result.stderr
 
 
 def test_the_check_reads_a_running_source(source: Node) -> None:
-    done = migrate("check", source.bolt_uri, "--source-database", "other", "--skip", "missing")
-    assert done.returncode == Exit.FAILED
-    assert "relationships can be copied" in done.stdout
-    assert "problem: --skip missing: the source has no index or constraint" in done.stdout
-    assert "note: other databases: not copied: neo4j" in done.stdout
-    assert "Problems: 1\n" in done.stdout
+    result = migrate("check", source.bolt_uri, "--source-database", "other", "--skip", "missing")
+    assert result.returncode == Exit.FAILED
+    assert "relationships can be copied" in result.stdout
+    assert "problem: --skip missing: the source has no index or constraint" in result.stdout
+    assert "note: other databases: not copied: neo4j" in result.stdout
+    assert "Problems: 1\n" in result.stdout

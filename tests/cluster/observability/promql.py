@@ -71,13 +71,13 @@ class Series:
 
 
 def evaluate(
-    expression: str, series: Sequence[Series], at: float
+    expression: str, series: Sequence[Series], timestamp: float
 ) -> dict[str, Any] | float | Vector:
     """Evaluate at a timestamp. Return a scalar, or values by label set."""
     parser = _Parser(expression)
     tree = parser.conjunction()
     assert parser.peek() is None, f"{expression}: `{parser.peek()}` is left over"
-    return tree(series, at)
+    return tree(series, timestamp)
 
 
 def metric_names(expression: str) -> set[str]:
@@ -95,26 +95,26 @@ class _Parser:
     def __init__(self, text: str) -> None:
         self.names: set[str] = set()
         self._tokens: list[tuple[str, str]] = []
-        at = 0
-        while text[at:].strip():
-            found = _TOKEN.match(text, at)
-            assert found is not None, f"{text}: cannot read from `{text[at:]}`"
-            assert found.lastgroup is not None
-            self._tokens.append((found.lastgroup, found[found.lastgroup]))
-            at = found.end()
-        self._at = 0
+        timestamp = 0
+        while text[timestamp:].strip():
+            match = _TOKEN.match(text, timestamp)
+            assert match is not None, f"{text}: cannot read from `{text[timestamp:]}`"
+            assert match.lastgroup is not None
+            self._tokens.append((match.lastgroup, match[match.lastgroup]))
+            timestamp = match.end()
+        self._position = 0
 
     def peek(self) -> str | None:
-        return self._tokens[self._at][1] if self._at < len(self._tokens) else None
+        return self._tokens[self._position][1] if self._position < len(self._tokens) else None
 
     def _kind(self) -> str | None:
-        return self._tokens[self._at][0] if self._at < len(self._tokens) else None
+        return self._tokens[self._position][0] if self._position < len(self._tokens) else None
 
     def _take(self, expected: str | None = None) -> str:
         token = self.peek()
         assert token is not None, f"`{expected or 'something'}` was expected at the end"
         assert expected in (None, token), f"`{expected}` was expected, not `{token}`"
-        self._at += 1
+        self._position += 1
         return token
 
     def conjunction(self) -> Node:
@@ -175,9 +175,9 @@ class _Parser:
         inner = self.comparison()
         self._take(")")
 
-        def run(series: Sequence[Series], at: float) -> Vector:
+        def run(series: Sequence[Series], timestamp: float) -> Vector:
             groups: defaultdict[Labels, list[float]] = defaultdict(list)
-            for labels, value in inner(series, at).items():
+            for labels, value in inner(series, timestamp).items():
                 groups[frozenset(pair for pair in labels if pair[0] in by)].append(value)
             return {labels: combine(values) for labels, values in groups.items()}
 
@@ -190,35 +190,37 @@ class _Parser:
             self._take(",")
             inner = self.comparison()
             self._take(")")
-            return lambda series, at: _histogram_quantile(quantile, inner(series, at))
+            return lambda series, timestamp: _histogram_quantile(quantile, inner(series, timestamp))
         if name == "absent":
             inner = self.comparison()
             self._take(")")
-            return lambda series, at: {} if inner(series, at) else {frozenset(): 1.0}
+            return lambda series, timestamp: {} if inner(series, timestamp) else {frozenset(): 1.0}
         assert name in _RANGE_FUNCTIONS, f"{name} is not used by our expressions"
         metric = self._take()
         matchers = self._matchers()
         window_s = _seconds(self._take()[1:-1])
-        ahead_s = 0.0
+        horizon_s = 0.0
         if name == "predict_linear":
             self._take(",")
-            ahead_s = float(self._take())
+            horizon_s = float(self._take())
         self._take(")")
         self.names.add(metric)
 
-        def run(series: Sequence[Series], at: float) -> Vector:
-            found: Vector = {}
-            for candidate in _matching(series, metric, matchers):
+        def run(series: Sequence[Series], timestamp: float) -> Vector:
+            result: Vector = {}
+            for candidate in _select_series(series, metric, matchers):
                 samples = [
-                    sample for sample in candidate.samples if at - window_s <= sample[0] <= at
+                    sample
+                    for sample in candidate.samples
+                    if timestamp - window_s <= sample[0] <= timestamp
                 ]
                 if len(samples) >= 2 and name == "predict_linear":
-                    found[_labels(candidate)] = _predict(samples, at + ahead_s)
+                    result[_labels(candidate)] = _predict(samples, timestamp + horizon_s)
                 elif len(samples) >= 2:
-                    found[_labels(candidate)] = _range_function(
+                    result[_labels(candidate)] = _range_function(
                         name, [value for _, value in samples], window_s
                     )
-            return found
+            return result
 
         return run
 
@@ -226,43 +228,47 @@ class _Parser:
         matchers = self._matchers()
         self.names.add(metric)
 
-        def run(series: Sequence[Series], at: float) -> Vector:
-            found: Vector = {}
-            for candidate in _matching(series, metric, matchers):
-                recent = [v for when, v in candidate.samples if at - LOOKBACK_S <= when <= at]
+        def run(series: Sequence[Series], timestamp: float) -> Vector:
+            result: Vector = {}
+            for candidate in _select_series(series, metric, matchers):
+                recent = [
+                    v
+                    for sample_time, v in candidate.samples
+                    if timestamp - LOOKBACK_S <= sample_time <= timestamp
+                ]
                 if recent:
-                    found[_labels(candidate)] = recent[-1]
-            return found
+                    result[_labels(candidate)] = recent[-1]
+            return result
 
         return run
 
     def _matchers(self) -> list[tuple[str, str, str]]:
-        found: list[tuple[str, str, str]] = []
+        result: list[tuple[str, str, str]] = []
         if self.peek() != "{":
-            return found
+            return result
         self._take("{")
         while self.peek() != "}":
             label, sign, value = self._take(), self._take(), self._take()
-            found.append((label, sign, value[1:-1]))
+            result.append((label, sign, value[1:-1]))
             if self.peek() == ",":
                 self._take(",")
         self._take("}")
-        return found
+        return result
 
 
 def _seconds(text: str) -> float:
     if text.startswith("$"):
         return 60.0  # Grafana substitutes an interval that suits the panel.
-    found = re.fullmatch(r"(\d+)(ms|s|m|h)", text)
-    assert found is not None, f"`{text}` is not a duration"
-    return int(found[1]) * _SECONDS[found[2]]
+    match = re.fullmatch(r"(\d+)(ms|s|m|h)", text)
+    assert match is not None, f"`{text}` is not a duration"
+    return int(match[1]) * _SECONDS[match[2]]
 
 
 def _labels(series: Series) -> Labels:
     return frozenset(series.labels.items())
 
 
-def _matching(
+def _select_series(
     series: Sequence[Series], metric: str, matchers: Sequence[tuple[str, str, str]]
 ) -> list[Series]:
     tests: dict[str, Callable[[str, str], bool]] = {
@@ -292,26 +298,30 @@ def _range_function(function: str, values: Sequence[float], window_s: float) -> 
     return increase if function == "increase" else increase / window_s
 
 
-def _predict(samples: Sequence[tuple[float, float]], at: float) -> float:
+def _predict(samples: Sequence[tuple[float, float]], timestamp: float) -> float:
     """Evaluate the least-squares line through the samples at a timestamp."""
     line = statistics.linear_regression(*zip(*samples, strict=True))
-    return line.slope * at + line.intercept
+    return line.slope * timestamp + line.intercept
 
 
 def _unless(left: Node, right: Node) -> Node:
-    def run(series: Sequence[Series], at: float) -> Vector:
-        excluded = right(series, at)
+    def run(series: Sequence[Series], timestamp: float) -> Vector:
+        excluded = right(series, timestamp)
         return {
-            labels: value for labels, value in left(series, at).items() if labels not in excluded
+            labels: value
+            for labels, value in left(series, timestamp).items()
+            if labels not in excluded
         }
 
     return run
 
 
 def _intersect(left: Node, right: Node) -> Node:
-    def run(series: Sequence[Series], at: float) -> Vector:
-        others = right(series, at)
-        return {labels: value for labels, value in left(series, at).items() if labels in others}
+    def run(series: Sequence[Series], timestamp: float) -> Vector:
+        others = right(series, timestamp)
+        return {
+            labels: value for labels, value in left(series, timestamp).items() if labels in others
+        }
 
     return run
 
@@ -319,8 +329,8 @@ def _intersect(left: Node, right: Node) -> Node:
 def _binary(
     left: Node, right: Node, combine: Callable[[float, float], Any], *, keeps_left: bool
 ) -> Node:
-    def run(series: Sequence[Series], at: float) -> Any:
-        a, b = left(series, at), right(series, at)
+    def run(series: Sequence[Series], timestamp: float) -> Any:
+        a, b = left(series, timestamp), right(series, timestamp)
         if isinstance(a, float) and isinstance(b, float):
             return float(combine(a, b))
         if isinstance(a, float):
@@ -341,7 +351,7 @@ def _histogram_quantile(quantile: float, buckets: Vector) -> Vector:
     for labels, count in buckets.items():
         bound = float(dict(labels)["le"])
         groups[frozenset(pair for pair in labels if pair[0] != "le")].append((bound, count))
-    return {labels: _quantile(quantile, sorted(found)) for labels, found in groups.items()}
+    return {labels: _quantile(quantile, sorted(result)) for labels, result in groups.items()}
 
 
 def _quantile(quantile: float, buckets: Sequence[tuple[float, float]]) -> float:

@@ -20,16 +20,16 @@ SPAN_S = 4_000.0
 Value = Callable[[float], float]
 
 
-def always(value: float) -> Value:
+def constant(value: float) -> Value:
     return lambda _: value
 
 
 def step_at(timestamp: float, value: float, before: float = 0.0) -> Value:
-    return lambda at: value if at >= timestamp else before
+    return lambda time_s: value if time_s >= timestamp else before
 
 
 def growing(per_second: float, since: float = 0.0) -> Value:
-    return lambda at: per_second * max(0.0, at - since)
+    return lambda timestamp: per_second * max(0.0, timestamp - since)
 
 
 def series(name: str, *values: Value, job: str = "samyama", **labels: str) -> list[Series]:
@@ -56,52 +56,56 @@ def histogram(name: str, bounds: dict[str, float]) -> list[Series]:
 
 def disk(free: Value) -> list[Series]:
     """The disk of one node, with 100 GB."""
-    total = series("samyama_disk_total_bytes", always(100e9))
+    total = series("samyama_disk_total_bytes", constant(100e9))
     return [*total, *series("samyama_disk_free_bytes", free)]
 
 
 class AlertCase(NamedTuple):
     alert: str
     fires: bool
-    given: Sequence[Series]
+    inputs: Sequence[Series]
 
 
 FAST = {"0.001": 90.0, "0.25": 100.0, "+Inf": 100.0}
-LATE = SPAN_S - 20
-SHOP_HAS_LEADER = series("samyama_raft_is_leader", always(1), database="shop")
+NEAR_END_S = SPAN_S - 20
+SHOP_HAS_LEADER = series("samyama_raft_is_leader", constant(1), database="shop")
 CASES = [
     AlertCase(
-        "SamyamaNoLeader", True, series("samyama_raft_is_leader", always(0)) + SHOP_HAS_LEADER
+        "SamyamaNoLeader", True, series("samyama_raft_is_leader", constant(0)) + SHOP_HAS_LEADER
     ),
     AlertCase(
-        "SamyamaTwoLeaders", False, series("samyama_raft_is_leader", always(1)) + SHOP_HAS_LEADER
+        "SamyamaTwoLeaders", False, series("samyama_raft_is_leader", constant(1)) + SHOP_HAS_LEADER
     ),
-    AlertCase("SamyamaNodeDown", True, series("up", always(1), step_at(3000, 0, 1), always(1))),
-    AlertCase("SamyamaNodeDown", False, series("up", always(1), step_at(LATE, 0, 1), always(1))),
-    AlertCase("SamyamaNodeDown", False, series("up", always(0), job="other")),
-    AlertCase("SamyamaQuorumLost", True, series("up", always(1), always(0), always(0))),
-    AlertCase("SamyamaQuorumLost", True, series("up", always(1), always(0))),
-    AlertCase("SamyamaQuorumLost", False, series("up", always(1), always(1), always(0))),
-    AlertCase("SamyamaNoTargets", True, series("up", always(1), job="other")),
-    AlertCase("SamyamaNoTargets", False, series("up", always(0))),
-    AlertCase("SamyamaNoLeader", True, series("samyama_raft_is_leader", *[always(0)] * 3)),
-    AlertCase("SamyamaNoLeader", False, series("samyama_raft_is_leader", always(0), always(1))),
+    AlertCase("SamyamaNodeDown", True, series("up", constant(1), step_at(3000, 0, 1), constant(1))),
+    AlertCase(
+        "SamyamaNodeDown", False, series("up", constant(1), step_at(NEAR_END_S, 0, 1), constant(1))
+    ),
+    AlertCase("SamyamaNodeDown", False, series("up", constant(0), job="other")),
+    AlertCase("SamyamaQuorumLost", True, series("up", constant(1), constant(0), constant(0))),
+    AlertCase("SamyamaQuorumLost", True, series("up", constant(1), constant(0))),
+    AlertCase("SamyamaQuorumLost", False, series("up", constant(1), constant(1), constant(0))),
+    AlertCase("SamyamaNoTargets", True, series("up", constant(1), job="other")),
+    AlertCase("SamyamaNoTargets", False, series("up", constant(0))),
+    AlertCase("SamyamaNoLeader", True, series("samyama_raft_is_leader", *[constant(0)] * 3)),
+    AlertCase("SamyamaNoLeader", False, series("samyama_raft_is_leader", constant(0), constant(1))),
     AlertCase(
         "SamyamaNoLeader",
         False,
-        series("samyama_raft_is_leader", step_at(SPAN_S - 5, 0, 1), always(0)),
+        series("samyama_raft_is_leader", step_at(SPAN_S - 5, 0, 1), constant(0)),
     ),
     AlertCase(
-        "SamyamaLeaderUnknown", True, series("samyama_raft_leader_known", always(1), always(0))
+        "SamyamaLeaderUnknown", True, series("samyama_raft_leader_known", constant(1), constant(0))
     ),
     AlertCase(
-        "SamyamaLeaderUnknown", False, series("samyama_raft_leader_known", always(1), always(1))
+        "SamyamaLeaderUnknown", False, series("samyama_raft_leader_known", constant(1), constant(1))
     ),
-    AlertCase("SamyamaTwoLeaders", True, series("samyama_raft_is_leader", always(1), always(1))),
+    AlertCase(
+        "SamyamaTwoLeaders", True, series("samyama_raft_is_leader", constant(1), constant(1))
+    ),
     AlertCase(
         "SamyamaTwoLeaders",
         False,
-        series("samyama_raft_is_leader", step_at(SPAN_S - 10, 0, 1), step_at(LATE, 1)),
+        series("samyama_raft_is_leader", step_at(SPAN_S - 10, 0, 1), step_at(NEAR_END_S, 1)),
     ),
     AlertCase(
         "SamyamaElectionsUnstable",
@@ -111,7 +115,7 @@ CASES = [
     AlertCase(
         "SamyamaElectionsUnstable",
         False,
-        series("samyama_raft_elections_started_total", step_at(100, 30), always(2)),
+        series("samyama_raft_elections_started_total", step_at(100, 30), constant(2)),
     ),
     AlertCase(
         "SamyamaHeartbeatTimeouts",
@@ -131,14 +135,14 @@ CASES = [
     AlertCase(
         "SamyamaFollowerLagging",
         False,
-        series("samyama_raft_replication_lag_ms", step_at(LATE, 6000, 10), follower="2"),
+        series("samyama_raft_replication_lag_ms", step_at(NEAR_END_S, 6000, 10), follower="2"),
     ),
     *(
         AlertCase(
             alert,
             fires,
-            series("samyama_memory_used_bytes", always(used))
-            + series("samyama_memory_limit_bytes", always(1000)),
+            series("samyama_memory_used_bytes", constant(used))
+            + series("samyama_memory_limit_bytes", constant(1000)),
         )
         for alert, used, fires in (
             ("SamyamaMemoryHigh", 810, True),
@@ -147,8 +151,10 @@ CASES = [
             ("SamyamaMemoryFull", 890, False),
         )
     ),
-    AlertCase("SamyamaLeaderIsolated", True, series("samyama_raft_quorum_acked_ms", always(2000))),
-    AlertCase("SamyamaLeaderIsolated", False, series("samyama_raft_quorum_acked_ms", always(60))),
+    AlertCase(
+        "SamyamaLeaderIsolated", True, series("samyama_raft_quorum_acked_ms", constant(2000))
+    ),
+    AlertCase("SamyamaLeaderIsolated", False, series("samyama_raft_quorum_acked_ms", constant(60))),
     AlertCase(
         "SamyamaSlowDisk",
         True,
@@ -174,7 +180,9 @@ CASES = [
         series("samyama_writer_unknown_outcomes_total", step_at(3900, 1)),
     ),
     AlertCase(
-        "SamyamaUnknownOutcomes", False, series("samyama_writer_unknown_outcomes_total", always(7))
+        "SamyamaUnknownOutcomes",
+        False,
+        series("samyama_writer_unknown_outcomes_total", constant(7)),
     ),
     AlertCase(
         "SamyamaDatabaseErrors",
@@ -201,8 +209,8 @@ CASES = [
     AlertCase(
         "SamyamaTransientErrors",
         False,
-        series("samyama_statement_failures_total", always(0), **{"class": "transient"})
-        + series("samyama_statements_total", always(0), kind="write"),
+        series("samyama_statement_failures_total", constant(0), **{"class": "transient"})
+        + series("samyama_statements_total", constant(0), kind="write"),
     ),
     AlertCase(
         "SamyamaConnectionsRejected",
@@ -214,7 +222,7 @@ CASES = [
         False,
         series("samyama_bolt_connections_rejected_total", step_at(100, 9)),
     ),
-    AlertCase("SamyamaPlannerBusy", True, series("samyama_planner_queue_length", always(50))),
+    AlertCase("SamyamaPlannerBusy", True, series("samyama_planner_queue_length", constant(50))),
     AlertCase(
         "SamyamaPlannerBusy",
         False,
@@ -234,55 +242,55 @@ CASES = [
         "SamyamaLogGrowing",
         True,
         [
-            *series("samyama_log_bytes", always(2e9)),
-            *series("samyama_raft_snapshot_bytes", always(1e8)),
+            *series("samyama_log_bytes", constant(2e9)),
+            *series("samyama_raft_snapshot_bytes", constant(1e8)),
         ],
     ),
     AlertCase(
         "SamyamaLogGrowing",
         False,
         [
-            *series("samyama_log_bytes", always(2e9)),
-            *series("samyama_raft_snapshot_bytes", always(8e9)),
+            *series("samyama_log_bytes", constant(2e9)),
+            *series("samyama_raft_snapshot_bytes", constant(8e9)),
         ],
     ),
     AlertCase(
         "SamyamaCertificateExpiring",
         True,
-        series("samyama_certificate_expires_seconds", always(2e7), always(2e6)),
+        series("samyama_certificate_expires_seconds", constant(2e7), constant(2e6)),
     ),
     AlertCase(
         "SamyamaCertificateExpiring",
         False,
-        series("samyama_certificate_expires_seconds", always(2e7)),
+        series("samyama_certificate_expires_seconds", constant(2e7)),
     ),
     AlertCase(
-        "SamyamaReplicaQuarantined", True, series("samyama_database_is_quarantined", always(1))
+        "SamyamaReplicaQuarantined", True, series("samyama_database_is_quarantined", constant(1))
     ),
     AlertCase(
-        "SamyamaReplicaQuarantined", False, series("samyama_database_is_quarantined", always(0))
+        "SamyamaReplicaQuarantined", False, series("samyama_database_is_quarantined", constant(0))
     ),
     *(
         AlertCase(
             "SamyamaLogNotReclaimed",
             fires,
             [
-                *series("samyama_log_disk_bytes", always(9e9)),
-                *series("samyama_log_bytes", always(1e6)),
-                *series("samyama_log_bytes", always(needed_bytes), database="films"),
+                *series("samyama_log_disk_bytes", constant(9e9)),
+                *series("samyama_log_bytes", constant(1e6)),
+                *series("samyama_log_bytes", constant(needed_bytes), database="films"),
             ],
         )
         for fires, needed_bytes in ((True, 1e6), (False, 4e9))
     ),
     AlertCase("SamyamaDiskStalled", True, series("samyama_log_sync_pending_ms", growing(1_000))),
-    AlertCase("SamyamaDiskStalled", False, series("samyama_log_sync_pending_ms", always(40))),
-    AlertCase("SamyamaLogFull", True, series("samyama_log_has_space", always(0))),
-    AlertCase("SamyamaLogFull", False, series("samyama_log_has_space", always(1))),
-    AlertCase("SamyamaDiskFillingUp", True, disk(free=lambda at: 40e9 - 4e6 * at)),
+    AlertCase("SamyamaDiskStalled", False, series("samyama_log_sync_pending_ms", constant(40))),
+    AlertCase("SamyamaLogFull", True, series("samyama_log_has_space", constant(0))),
+    AlertCase("SamyamaLogFull", False, series("samyama_log_has_space", constant(1))),
+    AlertCase("SamyamaDiskFillingUp", True, disk(free=lambda timestamp: 40e9 - 4e6 * timestamp)),
     # It takes longer than four hours; more than half is free; a file was written just now.
-    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda at: 40e9 - 1e6 * at)),
-    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda at: 90e9 - 6e6 * at)),
-    AlertCase("SamyamaDiskFillingUp", False, disk(free=step_at(LATE, 20e9, 40e9))),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda timestamp: 40e9 - 1e6 * timestamp)),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=lambda timestamp: 90e9 - 6e6 * timestamp)),
+    AlertCase("SamyamaDiskFillingUp", False, disk(free=step_at(NEAR_END_S, 20e9, 40e9))),
     AlertCase("SamyamaSlowStatements", True, series("samyama_slow_statements_total", growing(0.1))),
     AlertCase(
         "SamyamaSlowStatements", False, series("samyama_slow_statements_total", growing(0.01))
@@ -295,14 +303,14 @@ CASES = [
     AlertCase(
         "SamyamaLogLinesDropped",
         False,
-        series("samyama_log_lines_dropped_total", always(3), log="audit"),
+        series("samyama_log_lines_dropped_total", constant(3), log="audit"),
     ),
     AlertCase("SamyamaPanics", True, series("samyama_panics_total", step_at(3900, 1))),
-    AlertCase("SamyamaPanics", False, series("samyama_panics_total", always(3))),
+    AlertCase("SamyamaPanics", False, series("samyama_panics_total", constant(3))),
     AlertCase(
         "SamyamaRestartLoop",
         True,
-        series("samyama_process_start_time_seconds", lambda at: at // 200 * 200),
+        series("samyama_process_start_time_seconds", lambda timestamp: timestamp // 200 * 200),
     ),
     AlertCase(
         "SamyamaRestartLoop",
@@ -314,49 +322,51 @@ CASES = [
     AlertCase(
         "SamyamaArchiveLagging",
         False,
-        series("samyama_archive_lag_ms", growing(1_000), always(900)),
+        series("samyama_archive_lag_ms", growing(1_000), constant(900)),
     ),
     AlertCase(
         "SamyamaArchiveMissing",
         True,
         [Series("samyama_archive_lag_ms", {"job": "samyama"}, [(0, 0), (5, 0)])],
     ),
-    AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", always(0))),
+    AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", constant(0))),
     AlertCase(
         "SamyamaVersionMismatch",
         True,
-        series("samyama_build_info", always(1), version="1")
-        + series("samyama_build_info", always(1), version="2"),
+        series("samyama_build_info", constant(1), version="1")
+        + series("samyama_build_info", constant(1), version="2"),
     ),
     AlertCase(
-        "SamyamaVersionMismatch", False, series("samyama_build_info", *[always(1)] * 3, version="1")
+        "SamyamaVersionMismatch",
+        False,
+        series("samyama_build_info", *[constant(1)] * 3, version="1"),
     ),
 ]
 
 
-def is_firing(alert: Alert, given: Sequence[Series]) -> bool:
+def is_firing(alert: Alert, inputs: Sequence[Series]) -> bool:
     """Return whether any label set has matched for the alert's `for` duration, up to the last sample."""
     timestamps = [SPAN_S - i * STEP_S for i in range(int(alert.for_s / STEP_S) + 1)]
-    holding: set[object] | None = None
+    active: set[object] | None = None
     for timestamp in timestamps:
-        found = evaluate(alert.expression, given, timestamp)
-        assert isinstance(found, dict), f"{alert.name} gives a number, not a vector"
-        holding = set(found) if holding is None else holding & set(found)
-    return bool(holding)
+        result = evaluate(alert.expression, inputs, timestamp)
+        assert isinstance(result, dict), f"{alert.name} gives a number, not a vector"
+        active = set(result) if active is None else active & set(result)
+    return bool(active)
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: f"{case.alert}-{case.fires}")
 def test_the_alert_fires_when_it_should(case: AlertCase) -> None:
     alert = next(alert for alert in ALERTS if alert.name == case.alert)
-    assert is_firing(alert, case.given) == case.fires
+    assert is_firing(alert, case.inputs) == case.fires
 
 
 def test_every_alert_has_a_firing_and_a_quiet_case() -> None:
-    shown = {(case.alert, case.fires) for case in CASES}
-    assert shown == {(alert.name, fires) for alert in ALERTS for fires in (True, False)}
+    covered = {(case.alert, case.fires) for case in CASES}
+    assert covered == {(alert.name, fires) for alert in ALERTS for fires in (True, False)}
 
 
-def exposed() -> set[str]:
+def exposed_metrics() -> set[str]:
     """Return all sample names. Prometheus itself adds ``up``."""
     names = {"up"}
     for metric in METRICS:
@@ -374,11 +384,11 @@ def test_expressions_reference_metrics_that_exist() -> None:
         for query in panel.queries
         for name in metric_names(query.expression.replace("$job", "samyama"))
     }
-    assert referenced <= exposed(), referenced - exposed()
+    assert referenced <= exposed_metrics(), referenced - exposed_metrics()
 
 
 def test_the_dashboard_shows_the_key_metrics() -> None:
-    shown = {
+    covered = {
         name
         for panel in PANELS
         for query in panel.queries
@@ -397,7 +407,7 @@ def test_the_dashboard_shows_the_key_metrics() -> None:
         "samyama_transactions_open",
         "samyama_process_resident_memory_bytes",
         "samyama_planner_queue_length",
-    } <= shown
+    } <= covered
 
 
 def test_panels_do_not_overlap() -> None:

@@ -20,10 +20,10 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
     helps = dict(re.findall(r"^# HELP (\S+) (.*)$", text, re.MULTILINE))
     kinds = dict(re.findall(r"^# TYPE (\S+) (.*)$", text, re.MULTILINE))
     labels: defaultdict[str, set[str]] = defaultdict(set)
-    for name, inside in re.findall(r"^(\w+)(?:\{(.*)\})? \S+$", text, re.MULTILINE):
+    for name, label_text in re.findall(r"^(\w+)(?:\{(.*)\})? \S+$", text, re.MULTILINE):
         family = name if name in kinds else re.sub(r"_(bucket|sum|count|total)$", "", name)
         assert family in kinds, f"{name} belongs to no metric family"
-        labels[family] |= set(re.findall(r'(\w+)="', inside or "")) - {"le"}
+        labels[family] |= set(re.findall(r'(\w+)="', label_text or "")) - {"le"}
     return {name: (kinds[name], helps[name], labels[name]) for name in kinds}
 
 
@@ -33,7 +33,7 @@ def test_the_table_and_a_live_node_agree() -> None:
             Admin(node.http).report_archived({"system/0": 0}, 60)
         _, leader_metrics = Admin(cluster.leader().http).get("/metrics")
         _, follower_metrics = Admin(cluster.followers()[0].http).get("/metrics")
-    exposed, elsewhere = families(leader_metrics), families(follower_metrics)
+    exposed, follower_families = families(leader_metrics), families(follower_metrics)
     table = {
         f"samyama_{metric.name}".removesuffix("_total"): (
             metric.kind,
@@ -43,7 +43,7 @@ def test_the_table_and_a_live_node_agree() -> None:
         for metric in METRICS
     }
     assert exposed == table
-    assert set(elsewhere) == set(table)
+    assert set(follower_families) == set(table)
     for metric in METRICS:
         if metric.kind == "counter" and not metric.labels:
             labels = '{database="neo4j"}' if metric.all_labels else ""

@@ -38,8 +38,8 @@ def api_get(prometheus: str, path: str) -> Any:
 def series_labels(prometheus: str, expression: str) -> list[dict[str, str]]:
     """Returns the labels of each series. Grafana variables are substituted first."""
     query = expression.replace("$job", "samyama").replace("$__rate_interval", "5m")
-    found = api_get(prometheus, "query?" + urlencode({"query": query}))
-    return [series["metric"] for series in found["result"]]
+    result = api_get(prometheus, "query?" + urlencode({"query": query}))
+    return [series["metric"] for series in result["result"]]
 
 
 def has_scraped_all_twice(prometheus: str) -> bool:
@@ -86,10 +86,10 @@ def test_all_alerts_are_loaded_and_can_be_evaluated(prometheus: str) -> None:
 
 
 def test_one_leader_per_database_raises_no_alert(prometheus: str) -> None:
-    about_leaders = [alert.expression for alert in ALERTS if "raft_is_leader" in alert.expression]
+    leader_alerts = [alert.expression for alert in ALERTS if "raft_is_leader" in alert.expression]
     wait_until(
         "no alert about leaders",
-        lambda: not any(series_labels(prometheus, expression) for expression in about_leaders),
+        lambda: not any(series_labels(prometheus, expression) for expression in leader_alerts),
         TIMEOUT_S,
     )
 
@@ -102,8 +102,8 @@ def test_every_panel_has_series_with_distinct_legends(prometheus: str) -> None:
     for panel in PANELS:
         legends = []
         for expression, legend in panel.queries:
-            found = wait_until(
+            actual = wait_until(
                 expression, lambda e=expression: series_labels(prometheus, e), TIMEOUT_S
             )
-            legends += [legend_of(legend, labels) for labels in found]
+            legends += [legend_of(legend, labels) for labels in actual]
         assert len(set(legends)) == len(legends), (panel.title, legends)

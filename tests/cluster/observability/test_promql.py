@@ -18,10 +18,10 @@ SERIES = [
 ]
 
 
-def values(expression: str, at: float = 120) -> dict[str, float]:
-    found = evaluate(expression, SERIES, at)
-    assert isinstance(found, dict)
-    return {",".join(v for _, v in sorted(labels)): value for labels, value in found.items()}
+def values(expression: str, timestamp: float = 120) -> dict[str, float]:
+    result = evaluate(expression, SERIES, timestamp)
+    assert isinstance(result, dict)
+    return {",".join(v for _, v in sorted(labels)): value for labels, value in result.items()}
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_stale_samples_are_ignored_and_zero_divided_by_zero_is_nan() -> None:
     assert math.isnan(values("(m - m) / (m - m)")["1,a"])
 
 
-@pytest.mark.parametrize("wrong", ["m{", "sum by (job m", "deriv(m[2m])", "m > ", "m m"])
-def test_unsupported_expressions_are_rejected(wrong: str) -> None:
+@pytest.mark.parametrize("invalid", ["m{", "sum by (job m", "deriv(m[2m])", "m > ", "m m"])
+def test_unsupported_expressions_are_rejected(invalid: str) -> None:
     with pytest.raises(AssertionError):
-        evaluate(wrong, SERIES, 0)
+        evaluate(invalid, SERIES, 0)

@@ -18,8 +18,8 @@ STALE = {"tx_metadata": {"samyama.read": "stale"}, "mode": "r"}
 def call(node: Node, procedure: str) -> list[dict[str, Any]]:
     """Return the rows that are not about ``system``, at a level that needs no other member."""
     with BoltConnection(node.bolt) as connection:
-        found = connection.run(f"CALL samyama.{procedure}()", **STALE)
-    rows = [dict(zip(found.fields, row, strict=True)) for row in found.rows]
+        result = connection.run(f"CALL samyama.{procedure}()", **STALE)
+    rows = [dict(zip(result.fields, row, strict=True)) for row in result.rows]
     return [row for row in rows if row.get("database") != "system"]
 
 

@@ -55,9 +55,9 @@ def test_status_from_healthy_to_unavailable_and_back() -> None:
         lost = data("status", leader.http)
         assert lost["findings"][0]["severity"] == "critical"
         assert "a quorum needs 2" in lost["findings"][0]["text"]
-        late = cluster_command("wait", "--timeout-s", "0.3", leader.http)
-        assert late.returncode == 1
-        assert "a quorum needs 2" in late.stderr.replace("\n", " ")
+        timed_out = cluster_command("wait", "--timeout-s", "0.3", leader.http)
+        assert timed_out.returncode == 1
+        assert "a quorum needs 2" in timed_out.stderr.replace("\n", " ")
 
         for node in (follower, other):
             node.start()
@@ -67,9 +67,9 @@ def test_status_from_healthy_to_unavailable_and_back() -> None:
         assert cluster_command("wait", "--leader", other_http).returncode == 0
         for node in cluster:
             node.kill()
-        silent = cluster_command("status", first.http)
-        assert silent.returncode == 3
-        assert first.http in silent.stderr
+        unreachable = cluster_command("status", first.http)
+        assert unreachable.returncode == 3
+        assert first.http in unreachable.stderr
         assert cluster_command("verify", first.http).returncode == 3
 
 
@@ -81,8 +81,8 @@ def test_leadership_transfers_to_the_requested_node() -> None:
         sent = cluster_command("transfer-leader", str(target.id), address)
         assert (sent.returncode, sent.stdout) == (0, both), sent.stderr
         assert cluster.leader() is cluster.leader(database="system") is target
-        again = cluster_command("transfer-leader", str(target.id), address)
-        assert again.stdout == both, "it already leads"
+        repeated = cluster_command("transfer-leader", str(target.id), address)
+        assert repeated.stdout == both, "it already leads"
         automatic = data("transfer-leader", address)
         assert automatic["leader"] != target.id
         assert cluster.leader().id == cluster.leader(database="system").id == automatic["leader"]
@@ -106,10 +106,10 @@ def test_the_commands_need_no_neo4j() -> None:
     with Cluster(1) as cluster:
         (node,) = cluster
         for loss in ("STOP", "DROP"):
-            done = samyama_command(
+            result = samyama_command(
                 "shell", node.neo4j_uri, "--database", "system", "-c", f"{loss} DATABASE neo4j WAIT"
             )
-            assert done.returncode == 0, done.stderr
+            assert result.returncode == 0, result.stderr
             status = data("status", node.http)
             assert (status["database"], status["healthy"]) == ("system", True)
         assert data("verify", node.http)["equal"] is True

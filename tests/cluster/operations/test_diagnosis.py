@@ -19,8 +19,8 @@ def member(id: int, **other: Any) -> Follower:
     return Follower(id=id, http=f"h{id}:7474", **other)
 
 
-def node(id: int, of: int = 3, **other: Any) -> NodeStatus:
-    given: dict[str, Any] = {
+def node(id: int, size: int = 3, **other: Any) -> NodeStatus:
+    fields: dict[str, Any] = {
         "role": "leader" if id == 1 else "follower",
         "term": 4,
         "leader": 1,
@@ -30,16 +30,16 @@ def node(id: int, of: int = 3, **other: Any) -> NodeStatus:
         "fingerprint": "f",
         "version": "1",
         "cluster_id": "c",
-        "members": [member(i) for i in range(1, of + 1)],
+        "members": [member(i) for i in range(1, size + 1)],
         **other,
     }
-    return NodeStatus(id=id, **given)
+    return NodeStatus(id=id, **fields)
 
 
-def survey(*statuses: NodeStatus, silent: tuple[int, ...] = ()) -> Survey:
+def survey(*statuses: NodeStatus, unreachable: tuple[int, ...] = ()) -> Survey:
     responses = [NodeResponse(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
     responses += [
-        NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in silent
+        NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in unreachable
     ]
     return Survey(responses=responses)
 
@@ -50,7 +50,7 @@ def messages(cluster: Survey) -> list[str]:
 
 def test_a_healthy_cluster_has_no_findings() -> None:
     assert diagnose(survey(node(1), node(2), node(3))) == []
-    assert diagnose(survey(node(1, of=1))) == []
+    assert diagnose(survey(node(1, size=1))) == []
 
 
 def test_a_full_disk_is_reported() -> None:
@@ -63,36 +63,36 @@ def test_a_full_disk_is_reported() -> None:
     ]
 
 
-def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() -> None:
-    def with_silence(ms: int) -> Survey:
+def test_a_partitioned_follower_is_reported_without_writes() -> None:
+    def with_last_contact(ms: int) -> Survey:
         members = [member(1), *(member(i, lag_entries=0, last_contact_ms=ms * i) for i in (2, 3))]
         return survey(node(1, members=members), node(2), node(3))
 
-    assert messages(with_silence(50)) == []
-    assert messages(with_silence(2_000)) == [
+    assert messages(with_last_contact(50)) == []
+    assert messages(with_last_contact(2_000)) == [
         "warning: database system: node 3 is not responding to its leader, node 1"
     ]
 
 
 def test_the_severity_of_unreachable_nodes_depends_on_quorum() -> None:
-    assert messages(survey(node(1), node(2), silent=(3,))) == [
+    assert messages(survey(node(1), node(2), unreachable=(3,))) == [
         "warning: node 3 (h3:7474) is unreachable: 2 of 3 voters are up, and can tolerate no more failures"
     ]
-    assert messages(survey(*(node(i, of=5) for i in (1, 2, 3, 4)), silent=(5,))) == [
+    assert messages(survey(*(node(i, size=5) for i in (1, 2, 3, 4)), unreachable=(5,))) == [
         "warning: node 5 (h5:7474) is unreachable: 4 of 5 voters are up, and can tolerate 1 more failure"
     ]
-    gone = survey(node(3, role="follower", leader=None), silent=(1, 2))
-    assert messages(gone) == [
+    no_quorum = survey(node(3, role="follower", leader=None), unreachable=(1, 2))
+    assert messages(no_quorum) == [
         "critical: nodes 1 (h1:7474) and 2 (h2:7474) are unreachable: 1 of 3 voters are up, and a quorum needs 2",
         "critical: database system has no leader with a quorum, so writes fail;"
         " 1 of its 3 primaries serve it",
     ]
-    assert "restart at least 1 of them" in diagnose(gone)[0].advice
+    assert "restart at least 1 of them" in diagnose(no_quorum)[0].advice
 
 
 def test_a_majority_without_a_leader_is_an_election_or_a_failure() -> None:
-    found = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
-    assert messages(found) == [
+    actual = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
+    assert messages(actual) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
@@ -112,12 +112,12 @@ def test_nodes_that_disagree_about_the_leader() -> None:
 
 
 def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
-    found = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
-    assert messages(found) == [
+    actual = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
+    assert messages(actual) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
-    assert diagnose(survey(node(1, of=1, quorum_acked_ms_ago=9000))) == [], (
+    assert diagnose(survey(node(1, size=1, quorum_acked_ms_ago=9000))) == [], (
         "a single node needs no acknowledgements"
     )
 
@@ -128,7 +128,7 @@ def test_lag_is_reported_in_entries_and_time_unless_the_node_is_unreachable() ->
     assert messages(survey(leader, node(2), node(3))) == [
         "warning: database system: node 2 is 5000 entries and 7.0 s behind"
     ]
-    assert len(messages(survey(leader, node(3), silent=(2,)))) == 1, (
+    assert len(messages(survey(leader, node(3), unreachable=(2,)))) == 1, (
         "an unreachable node is reported only once"
     )
 
@@ -144,14 +144,14 @@ def test_failed_and_stopping_nodes() -> None:
 
 
 def test_different_graphs_at_one_index_come_first() -> None:
-    found = survey(
+    actual = survey(
         node(1), node(2, fingerprint="g"), node(3, applied_index=9, fingerprint="h", version="2")
     )
-    assert messages(found) == [
+    assert messages(actual) == [
         "critical: nodes 1, 2 have different graphs of system at log index 10",
         "note: the nodes run different versions: 1 on 2, 2 on 1",
     ]
-    assert not is_healthy(diagnose(found))
+    assert not is_healthy(diagnose(actual))
 
 
 def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None:
@@ -167,7 +167,7 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
         "warning: database neo4j: node 3 does not serve it yet",
     ]
-    assert not is_healthy(diagnose(survey(node(1, of=1, is_placement_pending=True))))
+    assert not is_healthy(diagnose(survey(node(1, size=1, is_placement_pending=True))))
 
 
 def test_nodes_of_two_clusters_are_not_diagnosed_together() -> None:
@@ -178,8 +178,8 @@ def test_nodes_of_two_clusters_are_not_diagnosed_together() -> None:
 
 def test_a_member_without_an_http_address_cannot_be_queried() -> None:
     members = [member(1), member(2), Follower(id=3)]
-    found = survey(node(1, members=members), node(2, members=members))
-    assert messages(found) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
+    actual = survey(node(1, members=members), node(2, members=members))
+    assert messages(actual) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
 
 
 def with_fingerprints(id: int, **entries: str) -> Fingerprints:

@@ -33,9 +33,11 @@ def test_membership_and_leader_changes_are_logged() -> None:
                 "the log line",
                 lambda f=follower: bool(neo4j_lines(f, f"node {leader.id} is the leader in term")),
             )
-        led = neo4j_lines(leader, "this node is the leader in term")
-        assert led[-1].endswith(f" {leader.status().term}")
-        assert len({line.split()[-1] for line in led}) == len(led), "a term is logged once"
+        leader_lines = neo4j_lines(leader, "this node is the leader in term")
+        assert leader_lines[-1].endswith(f" {leader.status().term}")
+        assert len({line.split()[-1] for line in leader_lines}) == len(leader_lines), (
+            "a term is logged once"
+        )
         for node in cluster:
             (members,) = neo4j_lines(node, "members: ")
             assert len(lines(node, "members: ")) == 2, "terms of system are also logged once"
@@ -57,7 +59,8 @@ def test_membership_and_leader_changes_are_logged() -> None:
         wait_until("the log line", lambda: len(neo4j_lines(leader, "no leader: a quorum")) > warned)
         followers[0].start()
         wait_until(
-            "the next leader", lambda: len(neo4j_lines(leader, " is the leader in term")) > len(led)
+            "the next leader",
+            lambda: len(neo4j_lines(leader, " is the leader in term")) > len(leader_lines),
         )
         assert len(neo4j_lines(leader, "no leader: a quorum")) == warned + 1
 

@@ -38,13 +38,13 @@ def test_unfinished_request_bodies_do_not_block_probes() -> None:
     with Cluster(1) as cluster, ExitStack() as idle:
         http = cluster.nodes[0].http
         host, port = http.split(":")
-        head = f"POST /members/add HTTP/1.1\r\nHost: {http}\r\nX-Samyama-Request: 1\r\n"
+        header = f"POST /members/add HTTP/1.1\r\nHost: {http}\r\nX-Samyama-Request: 1\r\n"
         connections = [
             idle.enter_context(socket.create_connection((host, int(port)), 10)) for _ in range(100)
         ]
         for connection in connections:
             with suppress(OSError):  # The oldest were closed, to free slots.
-                connection.sendall(f"{head}Content-Length: 1000\r\n\r\n{{".encode())
+                connection.sendall(f"{header}Content-Length: 1000\r\n\r\n{{".encode())
         for page in ("/health/live", "/health/ready", "/metrics"):
             assert Admin(http).get(page, 1.0)[0] == 200
         assert connections[-1].recv(100).startswith(b"HTTP/1.1 408"), "none waits forever"

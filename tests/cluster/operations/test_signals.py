@@ -63,8 +63,16 @@ def test_another_signal_while_it_stops_changes_nothing() -> None:
 
 
 def test_a_node_under_nohup_outlives_its_terminal(tmp_path: Path) -> None:
-    listening = [f for kind in ("bolt", "peer", "http") for f in (f"--{kind}", "127.0.0.1:0")]
-    command = [sys.executable, "-m", "samyama", "server", "--data", str(tmp_path / "d"), *listening]
+    listen_flags = [f for kind in ("bolt", "peer", "http") for f in (f"--{kind}", "127.0.0.1:0")]
+    command = [
+        sys.executable,
+        "-m",
+        "samyama",
+        "server",
+        "--data",
+        str(tmp_path / "d"),
+        *listen_flags,
+    ]
     with subprocess.Popen(
         ["nohup", *command],
         stdin=subprocess.DEVNULL,

@@ -5,7 +5,7 @@ from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 import pytest
-from tests.cluster.security.tenants import connect, create_user, secured
+from tests.cluster.security.tenants import connect, create_user, secure_cluster
 
 from samyama.testing import wait_until
 from samyama.testing.bolt import BoltFailure
@@ -28,7 +28,7 @@ def fill(pipe: int) -> None:
 
 def test_full_pipes_block_neither_statements_nor_shutdown() -> None:
     log = {"slow_query_ms": 1}
-    with closing(secured(1, None, log=log)) as cluster, ExitStack() as stack:
+    with closing(secure_cluster(1, None, log=log)) as cluster, ExitStack() as stack:
         node = cluster.nodes[0]
         stderr, audit = (
             open_fifo(path, stack) for path in (node.log_file, node.directory / "audit.jsonl")

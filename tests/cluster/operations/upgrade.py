@@ -45,22 +45,22 @@ class Client(threading.Thread):
         self.acknowledged = 0
         self.failures: list[str] = []
         self.longest_s = 0.0
-        self.is_over = False
+        self.stop_requested = False
 
     def run(self) -> None:
-        while not self.is_over:
-            began = time.monotonic()
+        while not self.stop_requested:
+            started = time.monotonic()
             key = f"{self.number}-{self.acknowledged}"
             try:
                 with self.driver.session() as session:
                     session.execute_write(_write, key)
-                    found = session.execute_read(_count, key)
-                assert found == 1, f"{key} was acknowledged and exists {found} times"
+                    result = session.execute_read(_count, key)
+                assert result == 1, f"{key} was acknowledged and exists {result} times"
                 self.acknowledged += 1
             except Exception as error:  # Whatever the driver does not retry is a finding.
                 self.failures.append(f"{type(error).__name__}: {error}")
                 time.sleep(0.05)
-            self.longest_s = max(self.longest_s, time.monotonic() - began)
+            self.longest_s = max(self.longest_s, time.monotonic() - started)
 
 
 def _configure(cluster: Cluster, node: Node, changes: dict[str, dict[str, Any]]) -> None:
@@ -97,7 +97,7 @@ def _steps(cluster: Cluster, files: Path) -> list[tuple[str, dict[str, dict[str,
     ]
 
 
-def _check_that_security_is_on(node: Node) -> list[str]:
+def _check_security_enabled(node: Node) -> list[str]:
     """Return a problem if unauthenticated clients can read, or if the user cannot log in over TLS."""
     problems = []
     with neo4j.GraphDatabase.driver(node.bolt_uri) as outsider:
@@ -143,7 +143,7 @@ def upgrade(old: Path, log: Any) -> list[str]:
             problems = []
             for name, settings in _steps(cluster, files):
                 before = sum(client.acknowledged for client in clients)
-                began = time.monotonic()
+                started = time.monotonic()
                 for client in clients:
                     client.longest_s = 0.0
                 _restart_all(cluster, settings)
@@ -153,11 +153,11 @@ def upgrade(old: Path, log: Any) -> list[str]:
                 for client in clients:
                     client.failures.clear()
                 log(
-                    f"{name}: {time.monotonic() - began:.1f} s, {done:,} writes, {len(failures)} failed,"
+                    f"{name}: {time.monotonic() - started:.1f} s, {done:,} writes, {len(failures)} failed,"
                     f" the slowest took {max(client.longest_s for client in clients):.1f} s"
                 )
             for client in clients:
-                client.is_over = True
+                client.stop_requested = True
             for client in clients:
                 client.join()
             facts = driver.execute_query(
@@ -169,8 +169,8 @@ def upgrade(old: Path, log: Any) -> list[str]:
                     f"{acknowledged} writes were acknowledged, and the graph has {facts[0]} facts"
                 )
             cluster.wait_converged()
-            problems += _check_that_security_is_on(cluster.leader())
-            log(f"{acknowledged:,} acknowledged writes, all there, and all graphs equal")
+            problems += _check_security_enabled(cluster.leader())
+            log(f"{acknowledged:,} acknowledged writes, all present, and all graphs equal")
     return problems
 
 

@@ -1,6 +1,6 @@
 """The nodes of the Helm chart, with the configurations that it writes, form a cluster on this machine.
 
-Each pod becomes a process with an address of its own. Only host names and paths are replaced.
+Each pod becomes a process with its own address. Only host names and paths are replaced.
 """
 
 from __future__ import annotations
@@ -65,11 +65,11 @@ class Pods:
             text = text.replace(host, f"{self._network}.{other}")
         text = text.replace("0.0.0.0", f"{self._network}.{pod}")
         text = text.replace("/etc/samyama", str(self._directory))
-        own = self._directory / name
-        own.mkdir(exist_ok=True)
-        text = text.replace('"/data/', f'"{own}/')
+        pod_directory = self._directory / name
+        pod_directory.mkdir(exist_ok=True)
+        text = text.replace('"/data/', f'"{pod_directory}/')
         addresses = (f"{self._network}.{pod}:{port}" for port in PORTS)
-        node = Node(pod, own, *addresses, guard=self._guard)
+        node = Node(pod, pod_directory, *addresses, guard=self._guard)
         node.config_file.write_text(text, "utf-8")
         node.requires_tls = "[tls]" in text
         node.start()
@@ -85,9 +85,9 @@ class Pods:
 @pytest.fixture
 def pods(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pods]:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-    made = Pods(tmp_path)
-    yield made
-    made.close()
+    instance = Pods(tmp_path)
+    yield instance
+    instance.close()
 
 
 def count(node: Node) -> int:
@@ -125,7 +125,7 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     )
     wait_until("the new node to respond", new.try_status)
     secured = ("--ca", ca, "--password-file", str(pods.password))
-    done = cluster_command("replace", *secured, "2", new.http_url, nodes[0].http_url)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = cluster_command("replace", *secured, "2", new.http_url, nodes[0].http_url)
+    assert result.returncode == 0, result.stdout + result.stderr
     new.wait_ready()
     assert count(new) == 2

@@ -50,8 +50,8 @@ def test_versions_agree() -> None:
     assert (chart["version"], chart["appVersion"]) == (VERSION, VERSION)
     assert {service["image"] for service in compose["services"].values()} == {f"samyama:{VERSION}"}
     for name in ("deploy/Dockerfile", "docs/operations/containers.md"):
-        named = re.findall(r"samyama:(\d[\w.]*)", (ROOT / name).read_text("utf-8"))
-        assert set(named) == {VERSION}, name
+        tags = re.findall(r"samyama:(\d[\w.]*)", (ROOT / name).read_text("utf-8"))
+        assert set(tags) == {VERSION}, name
 
 
 def test_the_image_is_built_with_the_pinned_tools() -> None:
@@ -119,10 +119,10 @@ def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path) -
     # From 0 (fully sandboxed) to 100. An unrestricted service scores 96.
     security = ("security", "--offline=true", "--threshold=15", "--no-pager")
     for check in (("verify", "--man=no"), security):
-        done = subprocess.run(
+        result = subprocess.run(
             ["systemd-analyze", *check, str(unit)], capture_output=True, text=True, check=False
         )
-        assert (done.returncode, done.stderr) == (0, ""), done.stdout + done.stderr
+        assert (result.returncode, result.stderr) == (0, ""), result.stdout + result.stderr
 
 
 # ------------------------------------------------------------------------------------------------ Kubernetes
@@ -130,8 +130,8 @@ def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path) -
 
 def objects(text: str) -> dict[tuple[str, str], Any]:
     """Return the Kubernetes objects by kind and name."""
-    found = [document for document in yaml.safe_load_all(text) if document]
-    return {(document["kind"], document["metadata"]["name"]): document for document in found}
+    result = [document for document in yaml.safe_load_all(text) if document]
+    return {(document["kind"], document["metadata"]["name"]): document for document in result}
 
 
 def test_the_rendered_chart_is_up_to_date() -> None:
@@ -161,7 +161,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     names = [f"samyama-{nodes['ordinals']['start'] + i}" for i in range(nodes["replicas"])]
     assert "--config=/etc/samyama/settings/$(POD_NAME).toml" in container["args"]
     assert set(configuration) == {f"{name}.toml" for name in names}
-    found = {
+    result = {
         name: settings(configuration[f"{name}.toml"], directory, **image_variables())
         for name in names
     }
@@ -181,7 +181,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     mounted = [
         Path(mount["mountPath"]) for mount in container["volumeMounts"] if mount["name"] == "data"
     ]
-    for name, node in found.items():
+    for name, node in result.items():
         host = f"{name}.{nodes['serviceName']}.samyama.svc.cluster.local"
         for kind, number in ports.items():
             assert port(getattr(node.listen, kind)) == number
@@ -193,13 +193,15 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
             mount["mountPath"] for mount in container["volumeMounts"]
         }
         if node.cluster.members:
-            (own,) = (member for member in node.cluster.members if member.id == node.node.id)
-            assert (own.bolt, own.peer, own.http) == (
+            (self_member,) = (
+                member for member in node.cluster.members if member.id == node.node.id
+            )
+            assert (self_member.bolt, self_member.peer, self_member.http) == (
                 node.advertise.bolt,
                 node.advertise.peer,
                 node.advertise.http,
             )
-    return found
+    return result
 
 
 def test_kubernetes_starts_one_cluster(tmp_path: Path) -> None:
@@ -240,7 +242,7 @@ antiAffinity: preferred
     rules = created["NetworkPolicy", "samyama"]["spec"]["ingress"]
     assert all(rule["from"] for rule in rules), "an empty list would allow all clients"
     assert objects(render()) == objects(RENDERED.read_text("utf-8"))
-    for wrong, message in {
+    for invalid, message in {
         "initialMembers=2": "initialMembers",
         "replicas=2": "replicas",
         "antiAffinity=never": "antiAffinity",
@@ -249,4 +251,4 @@ antiAffinity: preferred
         "tlsPeers=required": "tlsPeers",
     }.items():
         with pytest.raises(ValueError, match=message):
-            render("--set", wrong)
+            render("--set", invalid)

@@ -44,7 +44,7 @@ def run(*command: str | Path, cwd: Path) -> str:
         for name, value in os.environ.items()
         if not name.startswith(("SAMYAMA_", "PYTHON", "VIRTUAL_ENV"))
     }
-    done = subprocess.run(
+    result = subprocess.run(
         [str(word) for word in command],
         cwd=cwd,
         env=environment,
@@ -53,8 +53,8 @@ def run(*command: str | Path, cwd: Path) -> str:
         timeout=500,
         check=False,
     )
-    assert done.returncode == 0, f"{command}: {done.stdout[-3000:]}{done.stderr[-3000:]}"
-    return done.stdout.strip()
+    assert result.returncode == 0, f"{command}: {result.stdout[-3000:]}{result.stderr[-3000:]}"
+    return result.stdout.strip()
 
 
 @pytest.fixture(scope="module")
@@ -165,8 +165,8 @@ def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: 
     options = ["--to", tmp_path, "--compression", "none"]
     package = run(SYSTEM_PYTHON, builder, wheel, *options, cwd=tmp_path)
     fields = run("dpkg-deb", "--field", package, "Package", "Depends", cwd=tmp_path)
-    for of_the_variant in ("samyama-rocksdb", "librocksdb"):
-        assert (of_the_variant in fields) == ("rocksdb" in _core.log_stores()), fields
+    for package_name in ("samyama-rocksdb", "librocksdb"):
+        assert (package_name in fields) == ("rocksdb" in _core.log_stores()), fields
     root = tmp_path / "root"
     run("dpkg-deb", "--extract", package, root, cwd=tmp_path)
     program = root / "usr/lib/samyama/bin"

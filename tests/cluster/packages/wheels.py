@@ -26,28 +26,28 @@ def make_wheel(target: Path) -> Path:
     """Make the wheel in this directory, and return its path."""
     with tempfile.TemporaryDirectory() as directory:
         _write_metadata(Path(directory))
-        (about,) = Path(directory).iterdir()
+        (dist_info,) = Path(directory).iterdir()
         content = {
             f"samyama/{path.relative_to(PACKAGE)}": path.read_bytes()
             for path in sorted(PACKAGE.rglob("*"))
             if path.is_file() and "__pycache__" not in path.parts
         }
         metadata = {
-            f"{about.name}/{path.relative_to(about)}": path.read_bytes()
-            for path in sorted(about.rglob("*"))
+            f"{dist_info.name}/{path.relative_to(dist_info)}": path.read_bytes()
+            for path in sorted(dist_info.rglob("*"))
             if path.is_file()
         }
     assert "samyama/_core.abi3.so" in content, "there is no engine: run `make build`"
     (tag,) = (
         line.partition(": ")[2]
-        for line in metadata[f"{about.name}/WHEEL"].decode().splitlines()
+        for line in metadata[f"{dist_info.name}/WHEEL"].decode().splitlines()
         if line.startswith("Tag: ")
     )
     content |= metadata
-    record = f"{about.name}/RECORD"
+    record = f"{dist_info.name}/RECORD"
     lines = [f"{name},sha256={_digest(data)},{len(data)}\n" for name, data in content.items()]
     content[record] = "".join([*lines, f"{record},,\n"]).encode()
-    wheel = target / f"{about.name.removesuffix('.dist-info')}-{tag}.whl"
+    wheel = target / f"{dist_info.name.removesuffix('.dist-info')}-{tag}.whl"
     with zipfile.ZipFile(wheel, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
         for name, data in content.items():
             archive.writestr(name, data)
@@ -57,7 +57,7 @@ def make_wheel(target: Path) -> Path:
 def _write_metadata(directory: Path) -> None:
     maturin = str(Path(sys.executable).with_name("maturin"))
     command = [maturin, "pep517", "write-dist-info", "--metadata-directory", str(directory)]
-    done = subprocess.run(
+    result = subprocess.run(
         [*command, "--interpreter", sys.executable],
         cwd=ROOT,
         env=os.environ | {"VIRTUAL_ENV": sys.prefix},
@@ -65,7 +65,7 @@ def _write_metadata(directory: Path) -> None:
         text=True,
         check=False,
     )
-    assert done.returncode == 0, done.stderr
+    assert result.returncode == 0, result.stderr
 
 
 def _digest(data: bytes) -> str:

@@ -66,10 +66,10 @@ def request(
         with closing(http.client.HTTPConnection(via, timeout=120)) as connection:
             return request(connection, path, body, method, **headers)
     text = body if body is None or isinstance(body, str) else json.dumps(body)
-    named = {"Content-Type": "application/json"} | {
+    all_headers = {"Content-Type": "application/json"} | {
         key.replace("_", "-"): value for key, value in headers.items()
     }
-    via.request(method, path, text, {key: value for key, value in named.items() if value})
+    via.request(method, path, text, {key: value for key, value in all_headers.items() if value})
     response = via.getresponse()
     return Response(response.status, response.headers, response.read())
 
@@ -114,10 +114,10 @@ class QueryConnection:
         return response
 
     def run(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Reply:
-        path, options = (self._transaction, {}) if self._transaction else _addressed(**extra)
-        written = {name: self._values.write(value) for name, value in (parameters or {}).items()}
+        path, options = (self._transaction, {}) if self._transaction else _request_target(**extra)
+        encoded = {name: self._values.write(value) for name, value in (parameters or {}).items()}
         response = self._send(
-            path, {"statement": query, "parameters": written, "includeCounters": True, **options}
+            path, {"statement": query, "parameters": encoded, "includeCounters": True, **options}
         )
         rows = [[self._values.read(value) for value in row] for row in response["data"]["values"]]
         counters = {
@@ -129,14 +129,14 @@ class QueryConnection:
         """Return the rows of a linearizable read as an Arrow table."""
         body = {"statement": query, "txMetadata": {"samyama.read": "linearizable"}}
         response = self._request(
-            _addressed(db)[0], body, "POST", Accept=ARROW, Content_Type="application/json"
+            _request_target(db)[0], body, "POST", Accept=ARROW, Content_Type="application/json"
         )
         if (last_line := response.body.rpartition(b"\n")[2]).startswith(b'{"errors"'):
             raise BoltFailure(json.loads(last_line)["errors"][0])
         return response.table
 
     def begin(self, **extra: Any) -> None:
-        path, options = _addressed(**extra)
+        path, options = _request_target(**extra)
         self._transaction = f"{path}/tx/{self._send(f'{path}/tx', options)['transaction']['id']}"
 
     def commit(self) -> None:
@@ -148,7 +148,7 @@ class QueryConnection:
         self._send(str(path), {}, "DELETE")
 
 
-def _addressed(
+def _request_target(
     db: str = "neo4j", imp_user: str | None = None, tx_metadata: dict[str, Any] | None = None
 ) -> tuple[str, dict[str, Any]]:
     metadata = {name: TypedJson().write(value) for name, value in (tx_metadata or {}).items()}

@@ -10,8 +10,14 @@ from typing import Any
 
 import pytest
 from tests.cluster.query_api.client import ARROW, QUERY, Response, request
-from tests.cluster.query_api.like_neo4j import RESPONSES, transcript
-from tests.cluster.security.tenants import PASSWORD, administer, basic_auth, create_user, secured
+from tests.cluster.query_api.compatibility import RESPONSES, transcript
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    basic_auth,
+    create_user,
+    secure_cluster,
+)
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
@@ -25,7 +31,7 @@ ENDLESS = "UNWIND range(1, 4000000000000) AS i"
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     directory = tmp_path_factory.mktemp("query-api")
-    cluster = secured(3, directory, limits={"message_bytes_max": BODY_BYTES_MAX}, **STEADY)
+    cluster = secure_cluster(3, directory, limits={"message_bytes_max": BODY_BYTES_MAX}, **STEADY)
     with pytest.MonkeyPatch.context() as patch, cluster:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
         create_user(cluster.leader(), "ada", "publisher")
@@ -46,7 +52,7 @@ def begin(node: Node, statement: str, **keys: Any) -> str:
     return f"{QUERY}/tx/{send_query(node, statement, path=f'{QUERY}/tx', **keys).json['transaction']['id']}"
 
 
-def running(node: Node, text: str) -> list[list[Any]]:
+def running_transactions(node: Node, text: str) -> list[list[Any]]:
     show = f"SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH '{text}'"
     return administer(node, show).rows
 
@@ -122,14 +128,14 @@ def test_a_long_response_streams_and_ends_with_its_client(cluster: Cluster) -> N
             connection.request(
                 "POST", QUERY, json.dumps({"statement": f"{ENDLESS} {end}"}), headers
             )
-            wait_until("the query to run", lambda: running(node, ENDLESS), 120)
+            wait_until("the query to run", lambda: running_transactions(node, ENDLESS), 120)
             if end == "RETURN i":
                 with connection.getresponse() as response:
                     lines = [json.loads(response.readline())["_body"] for _ in range(3)]
                 assert lines == [{"fields": ["i"]}, [1], [2]]
             else:
                 connection.send(b"GET /health/live HTTP/1.1\r\n")  # It waits behind the query.
-        wait_until("the query to end", lambda: not running(node, ENDLESS), 120)
+        wait_until("the query to end", lambda: not running_transactions(node, ENDLESS), 120)
 
 
 def test_a_failure_after_the_first_rows_is_reported_at_the_end(cluster: Cluster) -> None:
@@ -151,7 +157,9 @@ def test_authenticated_connections_do_not_evict_each_other(cluster: Cluster) -> 
         slow = stack.enter_context(closing(http.client.HTTPConnection(node.http, timeout=120)))
         headers = {"Authorization": basic_auth("ada"), "Content-Type": "application/json"}
         slow.request("POST", QUERY, json.dumps({"statement": f"{ENDLESS} RETURN sum(0)"}), headers)
-        ((id, _),) = wait_until("the query to run", lambda: running(node, ENDLESS), 120)
+        ((id, _),) = wait_until(
+            "the query to run", lambda: running_transactions(node, ENDLESS), 120
+        )
         for _ in range(100):
             outsider = stack.enter_context(
                 closing(http.client.HTTPConnection(node.http, timeout=120))

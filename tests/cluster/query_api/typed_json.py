@@ -98,10 +98,10 @@ def _number(element_id: str) -> int:
 
 def _path(parts: list[Structure]) -> Structure:
     nodes, relationships, steps = parts[::2], [], []
-    for at, relationship in enumerate(parts[1::2], 1):
+    for i, relationship in enumerate(parts[1::2], 1):
         id, start, _, type, properties, element_id, *_ = relationship.fields
         relationships.append(_structure("r", id, type, properties, element_id))
-        steps += [at if start == nodes[at - 1].fields[0] else -at, at]
+        steps += [i if start == nodes[i - 1].fields[0] else -i, i]
     return _structure("P", nodes, relationships, steps)
 
 
@@ -148,8 +148,8 @@ def _instant(name: str, text: str) -> Structure:
     date = dt.date(1600 + year, int(parts["month"] or 1), int(parts["day"] or 1))
     days = (date - dt.date(1970, 1, 1)).days + cycles * 146_097
     time_ns = int(_seconds(parts["time"] or "0") * _SECOND_NS)
-    written = parts["offset"] or "Z"
-    offset = int(_seconds(written[1:] or "0")) * (-1 if written[0] == "-" else 1)
+    offset_text = parts["offset"] or "Z"
+    offset = int(_seconds(offset_text[1:] or "0")) * (-1 if offset_text[0] == "-" else 1)
     seconds, nanoseconds = divmod((days * 86_400 - offset) * _SECOND_NS + time_ns, _SECOND_NS)
     return {
         "Date": _structure("D", days),

@@ -40,28 +40,28 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
         return "abandoned"
     try:
         if output_format in _MEDIA_TYPES:
-            ending = _over_http(node, user, attack, output_format, timeout_s)
+            tail = _send_http(node, user, attack, output_format, timeout_s)
         else:
             with connect(node, user, timeout_s=timeout_s) as connection:
                 if output_format in FLOODS:
                     flood(connection, FLOODS[output_format](attack), timeout_s)
                     return "abandoned"
-                ending = _over_bolt(
+                tail = _send_bolt(
                     connection, attack, timeout_s, is_explicit=output_format != "bolt"
                 )
     except BoltFailure as failure:
-        ending = failure.code.encode()
+        tail = failure.code.encode()
     except (ConnectionLost, OSError, http.client.HTTPException):
         return "disconnected"
-    if ending is None:
+    if tail is None:
         return "abandoned"
-    return code[1].decode() if (code := _STATUS_CODE.search(ending)) else "ok"
+    return code[1].decode() if (code := _STATUS_CODE.search(tail)) else "ok"
 
 
 def send_all(
     node: Node, user: str, attack: Attack, output_format: str, timeout_s: float
 ) -> list[str]:
-    """Send the attack on all its connections at once."""
+    """Send the attack on all its connections concurrently."""
     with ThreadPoolExecutor(attack.connections) as clients:
         sent = [
             clients.submit(send, node, user, attack, output_format, timeout_s)
@@ -70,7 +70,7 @@ def send_all(
     return [outcome.result() for outcome in sent]
 
 
-def _over_bolt(
+def _send_bolt(
     connection: BoltConnection, attack: Attack, timeout_s: float, *, is_explicit: bool
 ) -> bytes | None:
     options = {"db": attack.database}
@@ -93,7 +93,7 @@ def _over_bolt(
     return None
 
 
-def _over_http(
+def _send_http(
     node: Node, user: str, attack: Attack, output_format: str, timeout_s: float
 ) -> bytes | None:
     path = "query/v2"
@@ -108,10 +108,10 @@ def _over_http(
     with closing(http.client.HTTPConnection(node.http, timeout=timeout_s)) as connection:
         connection.request("POST", f"/db/{attack.database}/{path}", json.dumps(body), headers)
         with connection.getresponse() as response:
-            received_bytes, ending, deadline = 0, b"", time.monotonic() + timeout_s
+            received_bytes, tail, deadline = 0, b"", time.monotonic() + timeout_s
             while chunk := response.read1(1 << 20):
-                ending = (ending + chunk)[-(1 << 16) :]
+                tail = (tail + chunk)[-(1 << 16) :]
                 received_bytes += len(chunk)
                 if received_bytes > _RESULT_BYTES_MAX or time.monotonic() > deadline:
                     return None
-            return ending
+            return tail

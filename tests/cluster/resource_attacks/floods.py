@@ -70,7 +70,7 @@ ANONYMOUS_FLOODS = {
 
 def flood_anonymously(node: Node, kind: str, duration_s: float) -> None:
     """Send without logging in, and reconnect whenever the node disconnects."""
-    listener, opening, repeated = ANONYMOUS_FLOODS[kind]
+    listener, preamble, repeated = ANONYMOUS_FLOODS[kind]
     host, port = getattr(node, listener).split(":")
     repeated *= 1 + _WRITE_BYTES_MIN // len(repeated)
     deadline = time.monotonic() + duration_s
@@ -78,8 +78,8 @@ def flood_anonymously(node: Node, kind: str, duration_s: float) -> None:
         with suppress(OSError), socket.create_connection((host, port), left_s) as connection:
             # Otherwise the node has megabytes to read after the flood.
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _WRITE_BYTES_MIN)
-            if opening:
-                connection.sendall(opening)
+            if preamble:
+                connection.sendall(preamble)
                 connection.recv(1 << 12)
             while time.monotonic() < deadline:
                 connection.sendall(repeated)

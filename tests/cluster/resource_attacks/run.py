@@ -21,7 +21,7 @@ from tests.cluster.resource_attacks.clients import FORMATS, send_all
 from tests.cluster.resource_attacks.floods import ANONYMOUS_FLOODS, FLOODS
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
 from tests.cluster.security.certificates import CertificateFiles
-from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secure_cluster
 
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltFailure, ConnectionLost
@@ -53,7 +53,7 @@ def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
     with (
         patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
         TemporaryDirectory() as certificates,
-        secured(
+        secure_cluster(
             size,
             directory,
             limits={"memory_bytes_max": LIMIT_BYTES},
@@ -90,13 +90,13 @@ def take_peak_bytes(node: Node) -> int:
 
     Like the limit, both exclude mapped files.
     """
-    own, workers_bytes = _memory_bytes(node.pid), 0
+    node_bytes, workers_bytes = _memory_bytes(node.pid), 0
     Path(f"/proc/{node.pid}/clear_refs").write_text("5")
     for thread in Path(f"/proc/{node.pid}/task").iterdir():
         with suppress(OSError, KeyError):
             pids = (thread / "children").read_text().split()
             workers_bytes += sum(_worker_bytes(int(pid)) for pid in pids)
-    return max(own["VmHWM"] - own["RssFile"], own["RssAnon"] + workers_bytes)
+    return max(node_bytes["VmHWM"] - node_bytes["RssFile"], node_bytes["RssAnon"] + workers_bytes)
 
 
 def becomes_idle(node: Node) -> bool:
@@ -128,7 +128,7 @@ class AttackRun:
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._routines = _routines(cluster.leader())
-        self._is_over = threading.Event()
+        self._stop_requested = threading.Event()
         self._lock = threading.Lock()
         self._running: set[int] = set()
         self._finished: deque[int] = deque(maxlen=8)
@@ -162,7 +162,7 @@ class AttackRun:
                 list(threads.map(self._attack, [remaining] * clients))
                 self._check_idle()
             finally:
-                self._is_over.set()
+                self._stop_requested.set()
             for watcher in watchers:
                 watcher.result()
         self.findings += self._cluster.panics()
@@ -182,7 +182,7 @@ class AttackRun:
             print(self.findings[-1])
 
     def _attack(self, seeds: Iterator[int]) -> None:
-        while not self._is_over.is_set():
+        while not self._stop_requested.is_set():
             with self._lock:
                 if (seed := next(seeds, None)) is None:
                     return
@@ -202,20 +202,20 @@ class AttackRun:
                 )
 
     def _watch(self) -> None:
-        was_over: dict[int, bool] = {}
+        was_stopped: dict[int, bool] = {}
         is_last = False
         while not is_last:
-            is_last = self._is_over.wait(0.2)
+            is_last = self._stop_requested.wait(0.2)
             for node in self._cluster:
                 try:
                     peak_bytes = take_peak_bytes(node)
                 except (OSError, KeyError):
                     self._report(f"node {node.id} exited:\n{node.log_tail(10)}")
-                    return self._is_over.set()
+                    return self._stop_requested.set()
                 self.peak_bytes = max(self.peak_bytes, peak_bytes)
-                if peak_bytes > PEAK_BYTES_MAX and not was_over.get(node.id):
+                if peak_bytes > PEAK_BYTES_MAX and not was_stopped.get(node.id):
                     self._report(f"node {node.id} used {peak_bytes / LIMIT_BYTES:.0%} of its limit")
-                was_over[node.id] = peak_bytes > PEAK_BYTES_MAX
+                was_stopped[node.id] = peak_bytes > PEAK_BYTES_MAX
 
     def _probe(self) -> None:
         """Log in as the administrator, and run a statement that is not in the plan cache."""
@@ -226,12 +226,12 @@ class AttackRun:
             except (BoltFailure, ConnectionLost) as error:
                 self._report(f"node {node.id} did not serve the administrator: {error}")
             self.probe_times_s.append(time.monotonic() - started)
-            if self._is_over.wait(0.5):
+            if self._stop_requested.wait(0.5):
                 return
 
     def _clean(self) -> None:
         delete = "MATCH (n) WHERE NOT n:Fixture WITH n LIMIT 5000 DETACH DELETE n RETURN count(*)"
-        while not self._is_over.wait(CLEANUP_INTERVAL_S):
+        while not self._stop_requested.wait(CLEANUP_INTERVAL_S):
             print(self.summary())
             with suppress(BoltFailure, ConnectionLost):
                 while administer(self._cluster.nodes[0], delete).value:

@@ -131,7 +131,7 @@ class Routine:
 class Attack:
     query: str
     parameters: dict[str, Any]
-    #: How many clients send it at once.
+    #: How many clients send it concurrently.
     connections: int = 1
 
     @property
@@ -171,8 +171,8 @@ class _Generator:
             case 0:
                 return self._parameter(rng.choice(_CHARACTERS) * self._size(4_000_000))
             case 1:
-                piece = self._parameter(rng.choice(_CHARACTERS))
-                return f"reduce(s = {piece}, i IN range(1, {rng.randint(10, 27)}) | s + s)"
+                part = self._parameter(rng.choice(_CHARACTERS))
+                return f"reduce(s = {part}, i IN range(1, {rng.randint(10, 27)}) | s + s)"
             case 2:
                 return f"range(1, {self._size(20_000_000)})"
             case 3:

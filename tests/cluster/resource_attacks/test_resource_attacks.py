@@ -195,9 +195,7 @@ def test_a_large_row_that_fits_is_sent(cluster: Cluster, output_format: str) -> 
 
 
 @pytest.mark.parametrize("clauses", [120, 600])
-def test_deep_plans_inside_each_other_do_not_overflow_the_stack(
-    cluster: Cluster, clauses: int
-) -> None:
+def test_nested_deep_plans_do_not_overflow_the_stack(cluster: Cluster, clauses: int) -> None:
     inner = f"CALL apoc.cypher.run($q, {{q: $q}}) YIELD value {'WITH count(*) AS a ' * clauses} RETURN a"
     with (
         connect(cluster.followers()[0], "nobody") as connection,
@@ -336,7 +334,7 @@ def test_a_suspended_user_loses_an_http_connection_with_an_unread_response(
         with client.getresponse() as response:
             time.sleep(1)
             administer(node, "ALTER USER leaving SET STATUS SUSPENDED")
-            # Bytes that are sent to a closed socket are answered with a reset.
+            # Sending to a closed socket triggers a reset.
             with pytest.raises(ConnectionError):
                 wait_until("the reset", lambda: client.send(b" "))
             assert response.status == 202

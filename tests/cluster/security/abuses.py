@@ -22,7 +22,7 @@ from tests.cluster.security.tenants import (
     connect,
     create_user,
     login_token,
-    secured,
+    secure_cluster,
 )
 
 from samyama._ops.load_generator import Load, Random, run_load
@@ -30,7 +30,7 @@ from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost, chunked
 from samyama.testing.bolt.connection import PULL, RUN
 
-__all__ = ["ABUSES", "SOURCE", "abused", "http_status", "prepare"]
+__all__ = ["ABUSES", "SOURCE", "under_abuse", "http_status", "prepare"]
 
 #: The address of the abuser.
 SOURCE = "127.0.0.66"
@@ -46,7 +46,7 @@ class Abuser(ExitStack):
     def __init__(self, node: Node, count: int) -> None:
         super().__init__()
         self.node, self.count = node, count
-        self.is_over = threading.Event()
+        self.stop_requested = threading.Event()
 
     def on_connections(self, count: int, action: Callable[[BoltConnection], object]) -> None:
         """Open connections and act on each, until the node rejects something."""
@@ -63,7 +63,7 @@ class Abuser(ExitStack):
         numbers = itertools.count()
 
         def work() -> None:
-            while not self.is_over.is_set():
+            while not self.stop_requested.is_set():
                 with suppress(*REJECTIONS):
                     action(next(numbers))
 
@@ -101,7 +101,7 @@ def guesses_for_the_victim(abuser: Abuser) -> None:
 
 
 @abuse
-def guesses_for_made_up_names(abuser: Abuser) -> None:
+def guesses_for_unknown_users(abuser: Abuser) -> None:
     abuser.repeat(
         abuser.count // 4,
         lambda n: BoltConnection(abuser.node.bolt, auth=login_token(f"u{n}"), source=SOURCE),
@@ -116,7 +116,7 @@ def long_names(abuser: Abuser) -> None:
 
 
 @abuse
-def silent_connections(abuser: Abuser) -> None:
+def idle_connections(abuser: Abuser) -> None:
     for address in [abuser.node.bolt] * abuser.count + [abuser.node.http] * 100:
         host, _, port = address.rpartition(":")
         abuser.enter_context(socket.create_connection((host, int(port)), 60, (SOURCE, 0)))
@@ -159,11 +159,11 @@ def costly_functions(abuser: Abuser) -> None:
     calls = itertools.cycle(
         ["btrim($s, $t + 'a')", "split($s, [$s + 'b', 'c'])", "'a' =~ ('\\\\p{L}{100}' + i)"]
     )
-    texts = {"s": "a" * 10**6, "t": "b" * 10**6}
+    strings = {"s": "a" * 10**6, "t": "b" * 10**6}
 
     def start(connection: BoltConnection) -> None:
         connection.send(
-            (RUN, f"UNWIND range(1, 900) AS i RETURN count({next(calls)})", texts, {}),
+            (RUN, f"UNWIND range(1, 900) AS i RETURN count({next(calls)})", strings, {}),
             (PULL, {"n": -1}),
         )
 
@@ -172,7 +172,7 @@ def costly_functions(abuser: Abuser) -> None:
 
 @abuse
 def repeated_parts(abuser: Abuser) -> None:
-    """Each list has 16 million parts, but needs hardly any memory."""
+    """Each list has 16 million elements, but needs hardly any memory."""
     doubled = "reduce(l = [1], i IN range(1, 23) | [l, l])"
     abuser.start(f"WITH {doubled} AS a, {doubled} AS b RETURN all(i IN range(1, 900) WHERE a = b)")
 
@@ -315,14 +315,14 @@ def prepare(node: Node) -> None:
 
 
 @contextmanager
-def abused(node: Node, name: str, count: int) -> Iterator[None]:
+def under_abuse(node: Node, name: str, count: int) -> Iterator[None]:
     """Run an abuse while the block runs. Afterwards, wait until the node has noticed its end."""
     with Abuser(node, count) as abuser:
         try:
             ABUSES[name](abuser)
             yield
         finally:
-            abuser.is_over.set()
+            abuser.stop_requested.set()
     wait_until("the end of the abuse", lambda: node.metrics()["samyama_bolt_connections_open"] == 0)
 
 
@@ -332,7 +332,7 @@ def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
         run_load(
             Load(
                 addresses=[node.bolt],
-                statement=f"MATCH (n:Item {{id: $id}}) {rest}",
+                statement=f"MATCH (n:Item {{id: $id}}) {tail}",
                 parameters={"id": Random(0, 1_000)},
                 user="good",
                 password=PASSWORD,
@@ -341,7 +341,7 @@ def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
                 duration_ms=int(seconds * 1_000),
             )
         )
-        for rest in ("RETURN n.n", "SET n.n = n.n + 1 CREATE (:Written)")
+        for tail in ("RETURN n.n", "SET n.n = n.n + 1 CREATE (:Written)")
     ]
     return [report.per_s for report in reports], sum(
         sum(report.errors.values()) + report.connections_lost for report in reports
@@ -356,10 +356,10 @@ def main(names: tuple[str, ...], seconds: float, rounds: int) -> None:
     """Print the fraction of its throughput that a tenant retains. Exits with 1 below 40 %, or if a request failed."""
     is_fair = True
     for name in names or ABUSES:
-        with secured(1, None, limits={"memory_bytes_max": 400 << 20}) as cluster:
+        with secure_cluster(1, None, limits={"memory_bytes_max": 400 << 20}) as cluster:
             prepare(node := cluster.nodes[0])
             baseline = [_rates(node, seconds) for _ in range(rounds)]
-            with abused(node, name, 1_200):
+            with under_abuse(node, name, 1_200):
                 time.sleep(0.5)
                 loaded = [_rates(node, seconds) for _ in range(rounds)]
                 used = node.metrics()["samyama_memory_used_bytes"] / 2**20

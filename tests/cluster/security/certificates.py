@@ -29,8 +29,8 @@ class CertificateFiles:
         return {"tls": {**files, "clients": clients, "peers": peers}}
 
     def renew(self, days: int) -> None:
-        until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)
-        issued = self._ca.issue_cert("127.0.0.1", "samyama.cluster", not_after=until)
+        expiry = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)
+        issued = self._ca.issue_cert("127.0.0.1", "samyama.cluster", not_after=expiry)
         self.write(self.certificate, b"".join(pem.bytes() for pem in issued.cert_chain_pems))
         self.write(self.key, issued.private_key_pem.bytes())
 

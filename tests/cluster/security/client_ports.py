@@ -57,7 +57,7 @@ def main(kind: str, seconds: float, addresses: list[str]) -> int:
     source, end, count = random.Random(1), time.monotonic() + seconds, 0
     while time.monotonic() < end:
         host, _, port = addresses[count % len(addresses)].rpartition(":")
-        # The server may close the connection at any moment.
+        # The server may close the connection at any time.
         with (
             contextlib.suppress(OSError),
             socket.create_connection((host, int(port)), 10) as connection,

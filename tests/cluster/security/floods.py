@@ -43,26 +43,26 @@ class BackgroundWriter:
     def __init__(self, node: Node, auth: dict[str, str] | None = None) -> None:
         self.count = 0
         self._auth = auth
-        self._is_over = False
+        self._stop_requested = False
         self._thread = threading.Thread(target=self._write, args=(node,), daemon=True)
         self._thread.start()
 
     def _write(self, node: Node) -> None:
         with BoltConnection(node.bolt, timeout_s=30, auth=self._auth) as connection:
-            while not self._is_over:
+            while not self._stop_requested:
                 connection.run(WRITE)
                 self.count += 1
 
     def stop(self) -> int:
-        self._is_over = True
+        self._stop_requested = True
         self._thread.join()
         return self.count
 
     def rate_during(self, work: Callable[[], object]) -> float:
         """Return the writes per second while ``work`` runs."""
-        began, before = time.monotonic(), self.count
+        started, before = time.monotonic(), self.count
         work()
-        return (self.count - before) / (time.monotonic() - began)
+        return (self.count - before) / (time.monotonic() - started)
 
 
 def flood(cluster: Cluster, kind: str, seconds: float, cpu: int | None = None) -> int:
@@ -76,8 +76,8 @@ def flood(cluster: Cluster, kind: str, seconds: float, cpu: int | None = None) -
     else:
         module = "tests.cluster.security.client_ports"
         targets = [node.http if kind == "http" else node.bolt for node in cluster]
-    place = ["taskset", "--cpu-list", str(cpu)] if cpu is not None else []
-    attack = [*place, sys.executable, "-m", module, kind, str(seconds), *targets]
+    affinity = ["taskset", "--cpu-list", str(cpu)] if cpu is not None else []
+    attack = [*affinity, sys.executable, "-m", module, kind, str(seconds), *targets]
     finished = subprocess.run(attack, capture_output=True, text=True, check=False)
     assert finished.returncode == 0, finished.stderr
     return int(finished.stdout)
@@ -102,19 +102,19 @@ def main(seconds: float, rounds: int) -> None:
             node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
         with cluster:
             login = {"scheme": "basic", "principal": "neo4j", "credentials": PASSWORD}
-            writing = BackgroundWriter(cluster.leader(), login)
+            writer = BackgroundWriter(cluster.leader(), login)
             for kind in (*KINDS, *ATTACKS):
                 shares = []
                 for _ in range(rounds):
-                    baseline = writing.rate_during(lambda: time.sleep(seconds / 2))
-                    attacked = writing.rate_during(partial(flood, cluster, kind, seconds, last))
-                    baseline = (baseline + writing.rate_during(lambda: time.sleep(seconds / 2))) / 2
-                    shares.append(attacked / baseline)
+                    baseline = writer.rate_during(lambda: time.sleep(seconds / 2))
+                    attacked_rate = writer.rate_during(partial(flood, cluster, kind, seconds, last))
+                    baseline = (baseline + writer.rate_during(lambda: time.sleep(seconds / 2))) / 2
+                    shares.append(attacked_rate / baseline)
                 click.echo(
                     f"{size} nodes, {kind}: writes keep {statistics.median(shares):.0%} of their rate"
                     f" (worst {min(shares):.0%}, last {baseline:,.0f}/s without the flood)"
                 )
-            writing.stop()
+            writer.stop()
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ class Target(msgspec.Struct, frozen=True):
         return socket.create_connection((host, int(port)), TIMEOUT_S)
 
 
-def sealed(version: int, content: bytes) -> bytes:
+def seal(version: int, content: bytes) -> bytes:
     body = MAGIC + struct.pack("<H", version) + content
     return body + struct.pack("<I", crc32c(body))
 
@@ -69,7 +69,7 @@ def log_id(term: int, node: int, index: int) -> bytes:
 
 
 def vote(term: int, node: int, *, is_trial: bool = False, is_transfer: bool = True) -> bytes:
-    """A request for a vote by a node whose log seems to be longer than every other."""
+    """A vote request that claims the longest log."""
     last = log_id(min(term, 2**62), node, 2**62)
     return struct.pack("<BQQB", 3 if is_trial else 2, term, node, 0) + last + bytes([is_transfer])
 
@@ -119,12 +119,12 @@ class PeerClient:
         data = b""
         while len(data) < size:
             try:
-                piece = self.socket.recv(size - len(data))
+                chunk = self.socket.recv(size - len(data))
             except ConnectionError as error:
                 raise Rejected(str(error)) from error
-            if not piece:
+            if not chunk:
                 raise Rejected(f"closed after {data!r}")
-            data += piece
+            data += chunk
         return data
 
     def _introduction(self, incarnation: int, channel: int) -> bytes:
@@ -133,8 +133,8 @@ class PeerClient:
             "<QQQQB", self.id, self.target.id, incarnation, self.expected, channel
         )
 
-    def _read_response(self, head: bytes) -> bytes:
-        verdict, self.reported_incarnation, length = struct.unpack("<BQH", head + self.read(10))
+    def _read_response(self, header: bytes) -> bytes:
+        verdict, self.reported_incarnation, length = struct.unpack("<BQH", header + self.read(10))
         text = self.read(length)
         if verdict != 0:
             raise Rejected(text.decode())
@@ -143,13 +143,13 @@ class PeerClient:
     def hello_without_proof(self, incarnation: int = 1, channel: int = 0) -> None:
         """Send the hello of protocol version 2. Raises: Rejected: with the node's reason."""
         introduction = self._introduction(incarnation, channel)
-        self.socket.sendall(sealed(2, introduction[:40] + introduction[48:]))
+        self.socket.sendall(seal(2, introduction[:40] + introduction[48:]))
         self._read_response(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
         """Send the hello of version 6, with a proof made with this secret, or without one. Raises: Rejected."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
-        self.socket.sendall(sealed(version, nonce + bytes([secret is not None]) + bytes(8)))
+        self.socket.sendall(seal(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)
         assert challenge[0] == CHALLENGE
         introduction = self._introduction(incarnation, channel)
@@ -157,32 +157,32 @@ class PeerClient:
         text += challenge[2:] + struct.pack("<I", len(introduction)) + introduction
         key = secret if secret is not None and challenge[1] else b""
         self.socket.sendall(introduction + hmac.new(key, text, hashlib.sha256).digest())
-        head = self.read(1)
-        if head == b"\x04":
+        header = self.read(1)
+        if header == b"\x04":
             raise Rejected("no valid proof")
-        self._read_response(head)
+        self._read_response(header)
         self.read(32)
 
     def request(self, request: bytes) -> bytes:
         """Send a request, and return the response. Raises: Rejected: the connection was closed instead."""
-        head = struct.pack("<IBBHQ", 0, 1, 1, 0, 1) + request
-        self.socket.sendall(struct.pack("<II", len(head) + 4, crc32c(head)) + head)
+        header = struct.pack("<IBBHQ", 0, 1, 1, 0, 1) + request
+        self.socket.sendall(struct.pack("<II", len(header) + 4, crc32c(header)) + header)
         (length,) = struct.unpack("<I", self.read(4))
         return self.read(length)[20:]
 
 
 def hold_connections(targets: list[Target], count: int, seconds: float) -> int:
     """Open idle connections and hold them. Returns how many the nodes closed."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
-    end, held = time.monotonic() + seconds, []
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+    end, connections = time.monotonic() + seconds, []
     with contextlib.ExitStack() as stack:
         for number in range(count):
-            held.append(stack.enter_context(targets[number % len(targets)].connect()))
+            connections.append(stack.enter_context(targets[number % len(targets)].connect()))
         # The last one was opened just now, and may stay open for a second.
         time.sleep(max(1.3, end - time.monotonic()))
         closed = 0
-        for connection in held:
+        for connection in connections:
             connection.setblocking(False)
             try:
                 closed += connection.recv(1) == b""
@@ -211,7 +211,7 @@ def tls_client_hello() -> bytes:
     return sent.read()
 
 
-def send_noise(target: Target, seconds: float, seed: int, *, in_tls: bool) -> int:
+def send_noise(target: Target, seconds: float, seed: int, *, use_tls: bool) -> int:
     """Send random bytes, sometimes after a valid hello or TLS prefix.
 
     Returns: the number of connections.
@@ -219,9 +219,9 @@ def send_noise(target: Target, seconds: float, seed: int, *, in_tls: bool) -> in
     source, end, count = random.Random(seed), time.monotonic() + seconds, 0
     handshake = tls_client_hello()
     while count < NOISY_CONNECTIONS_MIN or time.monotonic() < end:
-        right = sealed(PROTOCOL_WITH_PROOF, source.randbytes(32) + bytes(9))
-        right = handshake if in_tls else right[: source.choice((0, 8, 54, 55))]
-        # The node may close the connection at any moment.
+        right = seal(PROTOCOL_WITH_PROOF, source.randbytes(32) + bytes(9))
+        right = handshake if use_tls else right[: source.choice((0, 8, 54, 55))]
+        # The node may close the connection at any time.
         with target.connect() as connection, contextlib.suppress(OSError):
             send_all_and_wait(connection, right + source.randbytes(500))
         count += 1
@@ -236,6 +236,9 @@ if __name__ == "__main__":
         print(hold_connections(targets, 5_000, float(seconds_text)))
     else:
         share_s = float(seconds_text) / len(targets)
-        in_tls = kind == "handshakes"
-        sent = (send_noise(each, share_s, seed, in_tls=in_tls) for seed, each in enumerate(targets))
+        use_tls = kind == "handshakes"
+        sent = (
+            send_noise(target, share_s, seed, use_tls=use_tls)
+            for seed, target in enumerate(targets)
+        )
         print(sum(sent))

@@ -70,10 +70,10 @@ ALTER ALIAS | ... link SET DATABASE TARGET theirs | ALTER ALIAS
 DROP ALIAS | ... link FOR DATABASE | DROP ALIAS | CREATE ALIAS link FOR DATABASE mine
 """
 
-_HERE = "ON DATABASE <mine|theirs>"
+_DB = "ON DATABASE <mine|theirs>"
 _GRAPH = "ON GRAPH <mine|theirs>"
-#: The user `victim` has a transaction in another database than that of the tested session.
-_OF_VICTIM = "(<victim|Victim>) ON DATABASE <theirs|mine>"
+#: The user `victim` has a transaction in a different database from the tested session.
+_VICTIM_SCOPE = "(<victim|Victim>) ON DATABASE <theirs|mine>"
 _IS_VICTIM = "YIELD username WHERE username = 'victim'"
 _CONNECTIONS = "TRANSACTION MANAGEMENT (<victim|Victim>) ON DATABASE <*|mine>"
 _SETTING = "YIELD name WHERE name = 'listen.bolt' | SHOW SETTING <listen.b*|listen.http>"
@@ -99,27 +99,27 @@ SETUP = (
 )
 
 _SCHEMA = f"""
-CREATE INDEX | ... made FOR (n:Spare) ON (n.k) | CREATE INDEX {_HERE} | DROP INDEX made
-DROP INDEX | ... spare_index | DROP INDEX {_HERE} | {_INDEX}
-CREATE CONSTRAINT | ... made FOR (n:Spare) REQUIRE n.k IS UNIQUE | CREATE CONSTRAINT {_HERE} | DROP CONSTRAINT made
-DROP CONSTRAINT | ... spare_constraint | DROP CONSTRAINT {_HERE} | {_CONSTRAINT}
+CREATE INDEX | ... made FOR (n:Spare) ON (n.k) | CREATE INDEX {_DB} | DROP INDEX made
+DROP INDEX | ... spare_index | DROP INDEX {_DB} | {_INDEX}
+CREATE CONSTRAINT | ... made FOR (n:Spare) REQUIRE n.k IS UNIQUE | CREATE CONSTRAINT {_DB} | DROP CONSTRAINT made
+DROP CONSTRAINT | ... spare_constraint | DROP CONSTRAINT {_DB} | {_CONSTRAINT}
 """
 
 _READS = f"""
 LOAD CSV | ... FROM 'file:///one' AS row RETURN 1 AS found | LOAD ON ALL DATA
-MATCH | ... (:N {{k: 1}}) RETURN 1 AS found | ACCESS {_HERE}; TRAVERSE {_GRAPH} NODES <N|M>; READ {{<k|v>}} {_GRAPH}
+MATCH | ... (:N {{k: 1}}) RETURN 1 AS found | ACCESS {_DB}; TRAVERSE {_GRAPH} NODES <N|M>; READ {{<k|v>}} {_GRAPH}
 apoc.coll.max | RETURN ...([1]) AS found | EXECUTE FUNCTION <apoc.coll.max|apoc.coll.min>
 """
-_WRITES = f"CREATE | ... () RETURN 1 AS found | ACCESS {_HERE}; WRITE {_GRAPH}"
+_WRITES = f"CREATE | ... () RETURN 1 AS found | ACCESS {_DB}; WRITE {_GRAPH}"
 
-_SHOWN = f"""
-INDEX | SHOW INDEXES | SHOW INDEX {_HERE}
-CONSTRAINT | SHOW CONSTRAINTS | SHOW CONSTRAINT {_HERE}
+_SHOW_COMMANDS = f"""
+INDEX | SHOW INDEXES | SHOW INDEX {_DB}
+CONSTRAINT | SHOW CONSTRAINTS | SHOW CONSTRAINT {_DB}
 FUNCTION | SHOW FUNCTIONS YIELD name
 PROCEDURE | SHOW PROCEDURES YIELD name
-TRANSACTION | SHOW TRANSACTIONS {_IS_VICTIM} | SHOW TRANSACTION {_OF_VICTIM}
+TRANSACTION | SHOW TRANSACTIONS {_IS_VICTIM} | SHOW TRANSACTION {_VICTIM_SCOPE}
 TERMINATED | TERMINATE TRANSACTION '$id' YIELD message WHERE message = 'Transaction terminated.' \
-| TERMINATE TRANSACTION {_OF_VICTIM}
+| TERMINATE TRANSACTION {_VICTIM_SCOPE}
 SETTING | SHOW SETTINGS {_SETTING}
 DATABASE | SHOW DATABASE theirs | ACCESS ON DATABASE <theirs|spare>
 ALIAS | SHOW ALIASES FOR DATABASE | SHOW ALIAS
@@ -139,7 +139,7 @@ USER PRIVILEGE COMMAND | SHOW USER neo4j PRIVILEGES AS COMMANDS | SHOW PRIVILEGE
 OWN PRIVILEGE COMMAND | SHOW USER PRIVILEGES AS COMMANDS
 """
 
-_SHOW_SCHEMA = f"SHOW INDEX {_HERE}; SHOW CONSTRAINT {_HERE}"
+_SHOW_SCHEMA = f"SHOW INDEX {_DB}; SHOW CONSTRAINT {_DB}"
 #: Each procedure also needs EXECUTE. `$node` and `$relationship` stand for some that exist.
 _PROCEDURES = f"""
 apoc.algo.allSimplePaths | ($node, $node, '', 1)
@@ -225,11 +225,11 @@ apoc.refactor.mergeNodes | ([$node])
 apoc.refactor.normalizeAsBoolean | ($node, 'absent', [], [])
 apoc.refactor.setType | (null, 'R')
 apoc.refactor.to | (null, $node)
-apoc.schema.assert | ({{}}, {{}}, false) | INDEX MANAGEMENT {_HERE}; CONSTRAINT MANAGEMENT {_HERE}
-apoc.schema.nodes | () | SHOW INDEX {_HERE}; SHOW CONSTRAINT {_HERE}
+apoc.schema.assert | ({{}}, {{}}, false) | INDEX MANAGEMENT {_DB}; CONSTRAINT MANAGEMENT {_DB}
+apoc.schema.nodes | () | SHOW INDEX {_DB}; SHOW CONSTRAINT {_DB}
 apoc.schema.properties.distinct | ('N', 'k')
 apoc.schema.properties.distinctCount | ('N', 'k')
-apoc.schema.relationships | () | SHOW INDEX {_HERE}; SHOW CONSTRAINT {_HERE}
+apoc.schema.relationships | () | SHOW INDEX {_DB}; SHOW CONSTRAINT {_DB}
 apoc.util.sleep | (0)
 apoc.util.validate | (false, '', [])
 apoc.when | (true, 'RETURN 1')
@@ -244,7 +244,7 @@ db.index.fulltext.awaitEventuallyConsistentIndexRefresh | ()
 db.index.fulltext.listAvailableAnalyzers | ()
 db.index.fulltext.queryNodes | ('node_texts', 'word')
 db.index.fulltext.queryRelationships | ('relationship_texts', 'word')
-db.index.vector.createNodeIndex | ('made', 'Spare', 'v', 2, 'cosine') | CREATE INDEX {_HERE} | DROP INDEX made
+db.index.vector.createNodeIndex | ('made', 'Spare', 'v', 2, 'cosine') | CREATE INDEX {_DB} | DROP INDEX made
 db.index.vector.queryNodes | ('node_vectors', 1, [1.0, 0.0])
 db.index.vector.queryRelationships | ('relationship_vectors', 1, [1.0, 0.0])
 db.info | ()
@@ -280,7 +280,7 @@ samyama.personalizedPageRank | ([])
 samyama.replication | () | SHOW SERVERS
 samyama.seesEverything | ()
 samyama.settings | () {_SETTING}
-samyama.slowStatements | () {_IS_VICTIM} | SHOW TRANSACTION {_OF_VICTIM}
+samyama.slowStatements | () {_IS_VICTIM} | SHOW TRANSACTION {_VICTIM_SCOPE}
 samyama.version | ()
 tx.getMetaData | ()
 tx.setMetaData | ({{}})
@@ -347,7 +347,7 @@ ROWS = (
     *_rows("write", _WRITES),
     *map(_call, _rows("read", _PROCEDURES)),
     *_rows("schema", _SCHEMA),
-    *_rows("show", _SHOWN),
+    *_rows("show", _SHOW_COMMANDS),
     *_rows("http", _ROUTES),
     *_rows("administration", _ADMINISTRATION),
 )

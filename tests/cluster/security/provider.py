@@ -46,14 +46,14 @@ class Provider:
         ]
         return json.dumps({"keys": keys})
 
-    def claims(self, user: str, lifetime_s: float = 600, **more: Any) -> dict[str, Any]:
+    def claims(self, user: str, lifetime_s: float = 600, **extra: Any) -> dict[str, Any]:
         """Return claims that a node accepts for another ``lifetime_s`` seconds. None removes a claim."""
         expires_s = int(time.time() + lifetime_s) - CLOCK_TOLERANCE_S
-        claims = {"sub": user, "iss": ISSUER, "aud": AUDIENCE, "exp": expires_s, **more}
+        claims = {"sub": user, "iss": ISSUER, "aud": AUDIENCE, "exp": expires_s, **extra}
         return {name: value for name, value in claims.items() if value is not None}
 
-    def token(self, user: str, lifetime_s: float = 600, key: str = "first", **more: Any) -> str:
+    def token(self, user: str, lifetime_s: float = 600, key: str = "first", **extra: Any) -> str:
         """Return a signed token."""
         algorithm, private = self.keys[key]
-        claims = self.claims(user, lifetime_s, **more)
+        claims = self.claims(user, lifetime_s, **extra)
         return jwt.PyJWS().encode(json.dumps(claims).encode(), private, algorithm, {"kid": key})

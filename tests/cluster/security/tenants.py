@@ -16,7 +16,7 @@ __all__ = [
     "connect",
     "create_user",
     "login_token",
-    "secured",
+    "secure_cluster",
     "wait_for_logs",
 ]
 
@@ -24,7 +24,7 @@ __all__ = [
 PASSWORD = "the first password"
 
 
-def secured(
+def secure_cluster(
     size: int, directory: Path | None, *, links: bool = False, **settings: dict[str, Any]
 ) -> Cluster:
     """Create a cluster with authentication, without starting it."""
@@ -64,12 +64,12 @@ def create_user(node: Node, name: str, *roles: str) -> None:
 def wait_for_logs(node: Node) -> None:
     """Wait until the node has written the lines that it has queued."""
 
-    def is_written() -> bool:
+    def is_flushed() -> bool:
         return not any(
             value for name, value in node.metrics().items() if "log_queued_bytes" in name
         )
 
-    wait_until("the logs", lambda: not node.alive or is_written())
+    wait_until("the logs", lambda: not node.alive or is_flushed())
 
 
 def audit(node: Node) -> list[dict[str, Any]]:

@@ -12,7 +12,7 @@ from typing import Any
 import neo4j
 import pytest
 from neo4j.exceptions import AuthError, ClientError, Forbidden
-from tests.cluster.security.tenants import PASSWORD, audit, secured
+from tests.cluster.security.tenants import PASSWORD, audit, secure_cluster
 
 from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
@@ -28,7 +28,7 @@ PREFIX = "Neo.ClientError.Security."
 def with_authentication(size: int, directory: Path, *, links: bool = False) -> Cluster:
     """Create a cluster with authentication, without starting it."""
     log = {"slow_query_ms": 1, "slow_query_parameters": True}
-    return secured(size, directory, links=links, log=log)
+    return secure_cluster(size, directory, links=links, log=log)
 
 
 @pytest.fixture(scope="module")
@@ -44,8 +44,8 @@ def driver(node: Node, auth: tuple[str, str] | None = ADMIN) -> neo4j.Driver:
 def run_query(
     node: Node, query: str, auth: tuple[str, str] | None = ADMIN, **parameters: Any
 ) -> Any:
-    """Run a query on a connection of its own. Return the only value of each row."""
-    with driver(node, auth) as own, own.session() as session:
+    """Run a query on a new connection. Return the only value of each row."""
+    with driver(node, auth) as client, client.session() as session:
         return session.run(query, parameters).value()
 
 
@@ -80,7 +80,7 @@ def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Nod
     run_query(node, "DROP USER caller")
 
 
-def test_only_the_right_password_lets_a_client_in(node: Node) -> None:
+def test_login_requires_the_correct_password(node: Node) -> None:
     assert run_query(node, CURRENT_USER) == ["neo4j"]
     assert rejection_code(node, None) == "Unauthorized"
     assert rejection_code(node, ("nobody", PASSWORD)) == "Unauthorized"
@@ -109,10 +109,10 @@ def test_impersonation_is_granted_for_exactly_the_named_user(node: Node) -> None
     run_query(node, "CREATE ROLE acting")
     run_query(node, "GRANT IMPERSONATE (ben) ON DBMS TO acting")
     run_query(node, "GRANT ROLE acting TO deputy")
-    with driver(node, ("deputy", "one of three")) as own:
-        with own.session(impersonated_user="ben") as session:
+    with driver(node, ("deputy", "one of three")) as client:
+        with client.session(impersonated_user="ben") as session:
             assert session.run(CURRENT_USER).value() == ["ben"]
-        with own.session(impersonated_user="Ben") as session, pytest.raises(Forbidden):
+        with client.session(impersonated_user="Ben") as session, pytest.raises(Forbidden):
             session.run(CURRENT_USER).consume()
 
 
@@ -121,7 +121,7 @@ def test_an_idempotency_key_belongs_to_its_user(node: Node) -> None:
     run_query(node, "GRANT ROLE publisher TO kim")
     order = neo4j.Query("CREATE (:Order)", metadata={"samyama.idempotency_key": "k" * 128})
     for auth in (ADMIN, ("kim", "has own keys")) * 2:
-        with driver(node, auth) as own, own.session() as session:
+        with driver(node, auth) as client, client.session() as session:
             session.run(order).consume()
     assert run_query(node, "MATCH (o:Order) RETURN count(o)") == [2]
 
@@ -143,7 +143,7 @@ def test_open_connections_see_changes_to_their_user(node: Node) -> None:
     create = "CREATE USER {} SET PASSWORD 'not for long' CHANGE NOT REQUIRED"
     for name, end in {"bob": "DROP USER bob", "eve": "ALTER USER eve SET STATUS SUSPENDED"}.items():
         run_query(node, create.format(name))
-        with driver(node, (name, "not for long")) as own, own.session() as session:
+        with driver(node, (name, "not for long")) as client, client.session() as session:
             assert session.run(CURRENT_USER).value() == [name]
             run_query(node, end)
             with pytest.raises(AuthError):
@@ -153,15 +153,15 @@ def test_open_connections_see_changes_to_their_user(node: Node) -> None:
 
 def test_a_connection_can_be_used_by_another_user(node: Node) -> None:
     run_query(node, "CREATE USER carl SET PASSWORD 'second user' CHANGE NOT REQUIRED")
-    with driver(node) as own:
+    with driver(node) as client:
         for auth in (("carl", "second user"), ADMIN, ("carl", "second user")):
-            with own.session(auth=auth) as session:
+            with client.session(auth=auth) as session:
                 assert session.run(CURRENT_USER).value() == [auth[0]]
-        assert own.verify_authentication(("carl", "second user"))
-        assert not own.verify_authentication(("carl", "something else"))
-        with own.session(impersonated_user="carl") as session:
+        assert client.verify_authentication(("carl", "second user"))
+        assert not client.verify_authentication(("carl", "something else"))
+        with client.session(impersonated_user="carl") as session:
             assert session.run(CURRENT_USER).value() == ["carl"]
-        with own.session(impersonated_user="nobody") as session, pytest.raises(Forbidden):
+        with client.session(impersonated_user="nobody") as session, pytest.raises(Forbidden):
             session.run(CURRENT_USER).consume()
 
 
@@ -176,7 +176,11 @@ def test_passwords_are_never_written_to_disk(node: Node) -> None:
     run_query(node, f"{sleep} RETURN '{url}'")
     run_query(node, f"{sleep} RETURN $url", url=url)
     run_query(node, f'{sleep} RETURN "https://o\'brien:{secret}@host"')
-    with driver(node) as own, own.session() as session, session.begin_transaction() as transaction:
+    with (
+        driver(node) as client,
+        client.session() as session,
+        session.begin_transaction() as transaction,
+    ):
         transaction.run(f"ALTER USER dora SET PASSWORD '{secret}'").consume()
         row = run_query(
             node, "SHOW TRANSACTIONS YIELD username, currentQuery RETURN [username, currentQuery]"
@@ -195,12 +199,12 @@ def test_wrong_passwords_do_not_delay_others(node: Node) -> None:
     def guess(number: int) -> str:
         return rejection_code(node, (f"user {number}", "a guess"))
 
-    with driver(node) as own, own.session() as session, ThreadPoolExecutor(40) as guessers:
+    with driver(node) as client, client.session() as session, ThreadPoolExecutor(40) as guessers:
         session.run("RETURN 1").consume()
         guesses = [guessers.submit(guess, number) for number in range(40)]
         for _ in range(20):
             session.run("RETURN 1").consume()
-        assert run_query(node, CURRENT_USER) == ["neo4j"], "its password was right a moment ago"
+        assert run_query(node, CURRENT_USER) == ["neo4j"], "a recently verified password is cached"
         assert not all(guess.done() for guess in guesses), "the guesses were not faster"
         assert {guess.result() for guess in guesses} == {"Unauthorized"}
 
@@ -254,8 +258,8 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
         )
         # The write is forwarded with the user's identity.
         with (
-            driver(first, ("ada", "on one node")) as own,
-            own.session() as session,
+            driver(first, ("ada", "on one node")) as client,
+            client.session() as session,
             session.begin_transaction() as transaction,
         ):
             transaction.run("MERGE (n:Seen) RETURN n").consume()
@@ -275,17 +279,17 @@ def test_a_lagging_node_honours_a_new_grant(
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with with_authentication(3, tmp_path, links=True) as cluster:
-        leader, late = cluster.leader(), cluster.followers()[0]
+        leader, lagging = cluster.leader(), cluster.followers()[0]
         run_query(leader, "CREATE USER ada SET PASSWORD 'from the admin'")
         cluster.wait_converged()
         with (
-            driver(late, ("ada", "from the admin")) as as_ada,
-            driver(late) as as_admin,
+            driver(lagging, ("ada", "from the admin")) as as_ada,
+            driver(lagging) as as_admin,
             driver(leader) as changes,
         ):
-            for own in (as_ada, as_admin):
-                own.verify_connectivity()
-            cluster.links.delay(leader.id, late.id, 80)
+            for client in (as_ada, as_admin):
+                client.verify_connectivity()
+            cluster.links.delay(leader.id, lagging.id, 80)
 
             changes.execute_query("ALTER USER ada SET PASSWORD CHANGE NOT REQUIRED")
             with as_ada.session() as session:
@@ -311,18 +315,18 @@ def test_a_lagging_node_honours_a_new_deny(tmp_path: Path, monkeypatch: pytest.M
         with_authentication(3, tmp_path, links=True) as cluster,
         driver(cluster.leader()) as changes,
     ):
-        late = cluster.followers()[0]
+        lagging = cluster.followers()[0]
         changes.execute_query("CREATE (:A), (:B), (:C)")
         changes.execute_query("CREATE USER ada SET PASSWORD 'a reader' CHANGE NOT REQUIRED")
         changes.execute_query("GRANT ROLE reader TO ada")
         cluster.wait_converged()
         auth = {"scheme": "basic", "principal": "ada", "credentials": "a reader"}
         with (
-            BoltConnection(late.bolt, auth=auth) as ada,
-            BoltConnection(late.bolt, auth=auth) as other,
+            BoltConnection(lagging.bolt, auth=auth) as ada,
+            BoltConnection(lagging.bolt, auth=auth) as other,
         ):
             assert ada.run(count).value == 3
-            cluster.links.delay(cluster.leader().id, late.id, 80)
+            cluster.links.delay(cluster.leader().id, lagging.id, 80)
 
             changes.execute_query("DENY TRAVERSE ON GRAPH * NODES A TO reader")
             ada.begin(mode="r")
@@ -344,13 +348,13 @@ def test_a_generated_password_is_printed_once_and_has_to_be_changed(tmp_path: Pa
     with Cluster(1, settings=settings, directory=tmp_path) as cluster:
         node = cluster.nodes[0]
         pattern = re.compile(r"user `neo4j` with the password (\S+)")
-        (drawn,) = wait_until("the password", lambda: pattern.findall(node.log_text()))
-        assert rejection_code(node, ("neo4j", drawn)) == "CredentialsExpired"
-        change = f"ALTER CURRENT USER SET PASSWORD FROM '{drawn}' TO '{PASSWORD}'"
-        run_query(node, change, ("neo4j", drawn))
+        (generated,) = wait_until("the password", lambda: pattern.findall(node.log_text()))
+        assert rejection_code(node, ("neo4j", generated)) == "CredentialsExpired"
+        change = f"ALTER CURRENT USER SET PASSWORD FROM '{generated}' TO '{PASSWORD}'"
+        run_query(node, change, ("neo4j", generated))
         node.restart()
         assert run_query(node, CURRENT_USER) == ["neo4j"]
-        assert pattern.findall(node.log_text()) == [drawn]
+        assert pattern.findall(node.log_text()) == [generated]
 
 
 def test_authentication_begins_with_the_first_administrator(tmp_path: Path) -> None:

@@ -5,14 +5,14 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
-from tests.cluster.security.abuses import ABUSES, abused, http_status, prepare
+from tests.cluster.security.abuses import ABUSES, http_status, prepare, under_abuse
 from tests.cluster.security.tenants import (
     administer,
     audit,
     connect,
     create_user,
     login_token,
-    secured,
+    secure_cluster,
 )
 
 from samyama.testing import Node, wait_until
@@ -33,7 +33,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         "transactions_max": 50,
         "memory_bytes_max": 400 << 20,
     }
-    with secured(1, tmp_path_factory.mktemp("shares"), limits=limits) as cluster:
+    with secure_cluster(1, tmp_path_factory.mktemp("shares"), limits=limits) as cluster:
         prepare(cluster.nodes[0])
         yield cluster.nodes[0]
 
@@ -43,7 +43,7 @@ def send_guess(connection: BoltConnection, user: str) -> None:
 
 
 def test_a_correct_password_overtakes_the_guesses_of_another_address(node: Node) -> None:
-    def checked() -> int:
+    def checked_count() -> int:
         return sum(line["user"].startswith("queued") for line in audit(node))
 
     create_user(node, "new")
@@ -51,9 +51,9 @@ def test_a_correct_password_overtakes_the_guesses_of_another_address(node: Node)
         guessers = [stack.enter_context(connect(node, source="127.0.0.3")) for _ in range(60)]
         for number, guesser in enumerate(guessers):
             send_guess(guesser, f"queued{number}")
-        wait_until("the first guess", checked)
+        wait_until("the first guess", checked_count)
         connect(node, "new").close()
-        assert checked() < 30
+        assert checked_count() < 30
 
 
 def test_a_guess_counts_if_the_guesser_does_not_wait_for_the_response(node: Node) -> None:
@@ -95,7 +95,7 @@ def test_an_administrator_can_log_in_when_users_exhaust_resources(node: Node) ->
 
 @pytest.mark.parametrize("name", ABUSES)
 def test_others_are_served_and_an_administrator_can_stop_the_abuse(node: Node, name: str) -> None:
-    with abused(node, name, 2 * CONNECTIONS_MAX):
+    with under_abuse(node, name, 2 * CONNECTIONS_MAX):
         if name in ("sleeping_reads", "endless_reads"):
             wait_until("busy threads", lambda: node.metrics()["samyama_pool_threads_busy"] >= 16)
         assert node.metrics()["samyama_memory_used_bytes"] < 400 << 20
@@ -111,7 +111,7 @@ def test_others_are_served_and_an_administrator_can_stop_the_abuse(node: Node, n
                 ) == len(ids)
 
 
-def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -> None:
+def test_settings_override_shares_per_user_and_database(tmp_path: Path) -> None:
     shares = {
         "percent_by_user": {"small": 10},
         "percent_by_database": {"neo4j": 30},
@@ -122,7 +122,7 @@ def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -
         "query_memory_bytes_max": 500_000,
         "spill_bytes_max": 20_000_000,
     }
-    with secured(1, tmp_path, shares=shares, limits=limits) as cluster:
+    with secure_cluster(1, tmp_path, shares=shares, limits=limits) as cluster:
         node = cluster.nodes[0]
         with ExitStack() as stack:
             for user, count, share in [
@@ -152,7 +152,7 @@ def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -
 
 def test_a_client_that_pipelines_too_much_gets_an_error(tmp_path: Path) -> None:
     with (
-        secured(1, tmp_path, limits={"message_bytes_max": 4_096}) as cluster,
+        secure_cluster(1, tmp_path, limits={"message_bytes_max": 4_096}) as cluster,
         connect(cluster.nodes[0]) as connection,
     ):
         connection.send(*[(RUN, "CALL apoc.util.sleep(600000)", {}, {}), (PULL, {"n": -1})] * 1_000)

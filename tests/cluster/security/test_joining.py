@@ -33,8 +33,8 @@ def test_a_node_joins_a_cluster_with_authentication(
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     settings = {"security": {"authentication": "on"}}
     cluster = Cluster(1, spares=1, settings=settings, directory=tmp_path)
-    (alone,), (new,) = cluster.nodes, cluster.spares
-    alone.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
+    (single,), (new,) = cluster.nodes, cluster.spares
+    single.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
     new.environment |= {"SAMYAMA_PASSWORD": PASSWORD, "SAMYAMA_ADVERTISE__HTTP": NAME}
     with cluster:
         cluster.start_spare()
@@ -42,8 +42,8 @@ def test_a_node_joins_a_cluster_with_authentication(
         assert code(new, "GET", "/status", "evil.example") == 403
         assert code(new, "POST", "/members/add") in (401, 403)
 
-        done = samyama_command("cluster", "add", new.http, alone.http, SAMYAMA_PASSWORD=PASSWORD)
-        assert done.returncode == 0, done.stdout + done.stderr
+        result = samyama_command("cluster", "add", new.http, single.http, SAMYAMA_PASSWORD=PASSWORD)
+        assert result.returncode == 0, result.stdout + result.stderr
         new.wait_ready()
         assert code(new, "GET", "/status") == 401
         with neo4j.GraphDatabase.driver(new.bolt_uri, auth=("neo4j", PASSWORD)) as driver:

@@ -1,9 +1,9 @@
-"""Locks and conflicts give a user no power and no knowledge beyond that user's privileges."""
+"""Locks and conflicts neither bypass privileges nor leak hidden data."""
 
 from collections.abc import Iterator
 
 import pytest
-from tests.cluster.security.tenants import administer, connect, create_user, secured
+from tests.cluster.security.tenants import administer, connect, create_user, secure_cluster
 
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltFailure
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.cluster
 
 @pytest.fixture(scope="module")
 def node() -> Iterator[Node]:
-    with secured(
+    with secure_cluster(
         1, None, limits={"idle_in_transaction_timeout_ms": 500, "update_lock_window_ms": 0}
     ) as cluster:
         node = cluster.nodes[0]

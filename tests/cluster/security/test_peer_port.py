@@ -38,14 +38,14 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
 
 
 @pytest.fixture(scope="module")
-def writing(cluster: Cluster) -> Iterator[BackgroundWriter]:
+def writer(cluster: Cluster) -> Iterator[BackgroundWriter]:
     """Writes continue during all attacks. Afterwards every node has them all, and the leader is unchanged."""
     leader, term = cluster.leader(), cluster.leader().status().term
-    writing = BackgroundWriter(leader)
-    yield writing
-    count = writing.stop()
+    writer = BackgroundWriter(leader)
+    yield writer
+    count = writer.stop()
     assert count > 0
-    assert (cluster.leader(), leader.status().term) == (leader, term), "the leader was disturbed"
+    assert (cluster.leader(), leader.status().term) == (leader, term), "the leader changed"
     for status in cluster.wait_converged().values():
         assert status.nodes == count
     assert not cluster.panics()
@@ -63,15 +63,15 @@ def with_wrong_secret(peer: PeerClient, _: bytes) -> None:
     peer.hello(b"guessed")
 
 
-def with_the_secret(peer: PeerClient, secret: bytes) -> None:
+def with_secret(peer: PeerClient, secret: bytes) -> None:
     peer.hello(secret)
 
 
 @pytest.mark.parametrize("hello", [without_proof, without_secret, with_wrong_secret])
 def test_peers_without_the_secret_are_rejected(
-    cluster: Cluster, writing: BackgroundWriter, hello: Callable[[PeerClient, bytes], None]
+    cluster: Cluster, writer: BackgroundWriter, hello: Callable[[PeerClient, bytes], None]
 ) -> None:
-    before = writing.count
+    before = writer.count
     for node in cluster:
         # Pose as an unknown node, as the next node to be added, and as a member.
         for id in (99, len(cluster.nodes) + 1, node.id % 3 + 1):
@@ -81,15 +81,15 @@ def test_peers_without_the_secret_are_rejected(
                 assert peer.reported_incarnation == 0, "the node leaked information"
                 with pytest.raises((Rejected, OSError)):
                     peer.request(vote(HIGHEST_TERM, id))
-    while writing.count == before:
+    while writer.count == before:
         time.sleep(0.001)
 
 
 def test_a_non_member_with_the_secret_has_no_effect(
-    cluster: Cluster, writing: BackgroundWriter
+    cluster: Cluster, writer: BackgroundWriter
 ) -> None:
     secret = cluster.secret_file.read_bytes().strip()
-    before = writing.count
+    before = writer.count
     for node in cluster:
         requests = [
             vote(HIGHEST_TERM, 99),
@@ -106,34 +106,34 @@ def test_a_non_member_with_the_secret_has_no_effect(
             peer.hello(secret)
             for request in requests:
                 assert peer.request(request)[0] == 0, "not rejected"
-    while writing.count == before:
+    while writer.count == before:
         time.sleep(0.001)
 
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_writes_continue_during_a_flood(
-    cluster: Cluster, writing: BackgroundWriter, kind: str
+    cluster: Cluster, writer: BackgroundWriter, kind: str
 ) -> None:
     """``python -m tests.cluster.security.floods`` measures what it costs."""
-    before = writing.count
+    before = writer.count
     assert flood(cluster, kind, 1.5) > 0
-    assert writing.count > before
+    assert writer.count > before
 
 
 def test_an_id_used_by_an_attacker_remains_available(
-    cluster: Cluster, writing: BackgroundWriter
+    cluster: Cluster, writer: BackgroundWriter
 ) -> None:
     id, secret = cluster.spares[0].id, cluster.secret_file.read_bytes().strip()
     for node in cluster:
         with PeerClient(target_of(node), id) as peer:
             peer.hello(secret, incarnation=666)
     assert cluster.join().id == id
-    assert writing.count > 0
+    assert writer.count > 0
 
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_one_packet_does_not_break_a_cluster_without_a_secret(size: int) -> None:
-    """A vote with the highest term left no term for later elections: no node ever led again."""
+    """A vote with the highest term once exhausted the terms, so no leader could be elected."""
     open_to_all = {"secret_file": "", "allow_unauthenticated_peers": True}
     with Cluster(size, settings={"cluster": open_to_all}) as cluster:
         leader = cluster.leader()
@@ -158,9 +158,9 @@ def test_one_packet_does_not_break_a_cluster_without_a_secret(size: int) -> None
 
 def test_a_node_without_configured_peers_opens_no_peer_port() -> None:
     with Cluster(1, spares=1, settings={"cluster": {"secret_file": ""}}) as cluster:
-        alone = cluster.nodes[0]
+        single = cluster.nodes[0]
         with pytest.raises(ConnectionRefusedError):
-            target_of(alone).connect()
-        rejected = cluster_command("add", cluster.start_spare().http, alone.http)
+            target_of(single).connect()
+        rejected = cluster_command("add", cluster.start_spare().http, single.http)
         assert rejected.returncode == 4
         assert "restart it with a cluster.secret_file" in rejected.stderr

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 from typing import Any, NamedTuple
 
 import pytest
-from tests.cluster.security.tenants import administer, connect, create_user, secured
+from tests.cluster.security.tenants import administer, connect, create_user, secure_cluster
 
 from samyama.testing import Node
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -71,27 +71,27 @@ class Request(NamedTuple):
 
 
 def similar_requests(template: str, rng: random.Random, count: int) -> Iterator[Request]:
-    """Yield requests that differ from a common one in a single place, and in their users."""
+    """Yield requests that differ from a common one in a single position, and in their users."""
     parts = [CHOICES.get(part, [part]) for part in re.split("([#@~])", template)]
-    places: list[list[Any]] = [VALUES, ENDS, *parts, ENDS]
+    slots: list[list[Any]] = [VALUES, ENDS, *parts, ENDS]
     # The first choices are the valid ones, so the common request usually has a plan.
-    common = [rng.choice(choices[:5]) for choices in places]
-    variable = [at for at, choices in enumerate(places) if len(choices) > 1]
+    common = [rng.choice(choices[:5]) for choices in slots]
+    variable = [i for i, choices in enumerate(slots) if len(choices) > 1]
     for _ in range(count):
-        chosen, at = common.copy(), rng.choice(variable)
-        chosen[at] = rng.choice(places[at])
+        chosen, i = common.copy(), rng.choice(variable)
+        chosen[i] = rng.choice(slots[i])
         request = Request("".join(chosen[1:]), {"p": chosen[0]}, rng.choice(["editor", *ROLES]))
         yield request
         if rng.random() < 0.1:
             yield from ambiguous_pair(request.text, "RETURN 0", rng.choice(list(ROLES)))
 
 
-def ambiguous_pair(planted: str, innocent: str, user: str) -> list[Request]:
+def ambiguous_pair(malicious: str, benign: str, user: str) -> list[Request]:
     """Return two requests that are equal if parameter names, types and text are joined with control characters."""
     separator = "\x02INTEGER\x00"
     return [
-        Request(f"{planted} //{separator}{innocent}", {"p": 1}, user),
-        Request(innocent, {f"p{separator}{planted} //": 1}),
+        Request(f"{malicious} //{separator}{benign}", {"p": 1}, user),
+        Request(benign, {f"p{separator}{malicious} //": 1}),
     ]
 
 
@@ -115,18 +115,20 @@ class Nodes(NamedTuple):
     connections: dict[str, list[BoltConnection]]
 
     def compare(self, requests: list[Request]) -> None:
-        for at, request in enumerate(requests):
+        for i, request in enumerate(requests):
             cached, uncached = (
                 response(connection, request) for connection in self.connections[request.user]
             )
-            assert cached == uncached, f"{request} after {requests[:at]}"
+            assert cached == uncached, f"{request} after {requests[:i]}"
 
 
 @pytest.fixture(scope="module")
 def nodes() -> Iterator[Nodes]:
     with ExitStack() as stack:
-        cached = stack.enter_context(secured(1, None)).node(1)
-        uncached = stack.enter_context(secured(1, None, limits={"plan_cache_bytes_max": 1})).node(1)
+        cached = stack.enter_context(secure_cluster(1, None)).node(1)
+        uncached = stack.enter_context(
+            secure_cluster(1, None, limits={"plan_cache_bytes_max": 1})
+        ).node(1)
         connections: dict[str, list[BoltConnection]] = {user: [] for user in ROLES}
         for node in (cached, uncached):
             administer(node, *SETUP)

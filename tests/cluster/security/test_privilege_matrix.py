@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 from tests.cluster.security.privilege_rows import ROWS, SETUP, Row
-from tests.cluster.security.tenants import PASSWORD, basic_auth, connect, secured
+from tests.cluster.security.tenants import PASSWORD, basic_auth, connect, secure_cluster
 from tests.support.paths import ROOT
 
 from samyama._cypher.privileges import COMMANDS
@@ -30,7 +30,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 pytestmark = pytest.mark.cluster
 
 #: How privileges and statements name a database: by its name, by an alias, and as a constituent.
-NAMINGS = ("{}", "alias.{}", "whole.{}")
+NAME_FORMS = ("{}", "alias.{}", "whole.{}")
 PATHS = ("directly", "in a procedure", "under impersonation", "through a follower")
 OBJECT = re.compile(r"<(.*?)\|(.*?)>")
 SLOW_MS = 20
@@ -41,23 +41,23 @@ def privilege_sets(row: Row) -> Iterator[tuple[set[str], bool]]:
 
     The set that allows it comes last, so that it fails if a rejected statement has created or dropped its object.
     """
-    enough = {"GRANT " + OBJECT.sub(r"\1", need) for need in row.needs}
+    required = {"GRANT " + OBJECT.sub(r"\1", need) for need in row.needs}
     denied_elsewhere = set()
     for need in row.needs:
-        own = OBJECT.sub(r"\1", need)
-        rest = enough - {f"GRANT {own}"}
+        privilege = OBJECT.sub(r"\1", need)
+        rest = required - {f"GRANT {privilege}"}
         yield rest, False
         for match in OBJECT.finditer(need):
             other = OBJECT.sub(r"\1", need.replace(match[0], match[2]))
             yield rest | {f"GRANT {other}"}, False
             if match[1] != "*":
                 denied_elsewhere.add(f"DENY {other}")
-        yield enough | {f"DENY {own}"}, False
-    yield enough | denied_elsewhere, True
+        yield required | {f"DENY {privilege}"}, False
+    yield required | denied_elsewhere, True
 
 
 def basic_privileges(row: Row) -> set[str]:
-    """Return what the user needs to get to the statement at all, unless the row is about just that."""
+    """Return the prerequisite privileges, except those that the row tests."""
     found = {"ACCESS ON DATABASE whole", "EXECUTE PROCEDURE body.* ON DBMS"}
     if not any(" ON GRAPH " in need for need in row.needs):
         found |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
@@ -74,17 +74,17 @@ def is_possible(row: Row, path: str) -> bool:
 
 
 class Matrix:
-    """A cluster with the user ``tested``, whom ``actor`` may impersonate, and who may get to see ``victim``."""
+    """A cluster with the user ``tested``, whom ``actor`` may impersonate, and who may be allowed to see ``victim``."""
 
     def __init__(self, cluster: Cluster, stack: ExitStack) -> None:
         self.cluster, self.stack = cluster, stack
         self.connections: dict[tuple[str, int], BoltConnection] = {}
-        self.held: set[str] = set()
+        self.grants: set[str] = set()
         self.administer("CREATE COMPOSITE DATABASE whole")
         for name in ("mine", "theirs"):
             self.administer(f"CREATE DATABASE {name} WAIT")
-            for naming in NAMINGS[1:]:
-                self.administer(f"CREATE ALIAS {naming.format(name)} FOR DATABASE {name}")
+            for name_form in NAME_FORMS[1:]:
+                self.administer(f"CREATE ALIAS {name_form.format(name)} FOR DATABASE {name}")
         for user, role in {"tested": "tested", "actor": "admin", "victim": "reader"}.items():
             self.administer(f"CREATE USER {user} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
             self.administer(f"CREATE ROLE {role} IF NOT EXISTS")
@@ -110,14 +110,18 @@ class Matrix:
         return self.cluster.node(found[0][0])
 
     def hold(self, privileges: set[str]) -> None:
-        for privilege in self.held - privileges:
+        for privilege in self.grants - privileges:
             self.administer(f"REVOKE {privilege} FROM tested")
-        for privilege in privileges - self.held:
+        for privilege in privileges - self.grants:
             self.administer(f"{privilege} TO tested")
-        self.held = privileges
+        self.grants = privileges
 
-    def check(self, row: Row, held: set[str], naming: str, path: str, *, is_enough: bool) -> None:
-        named = {re.sub("mine|theirs", naming.format(r"\g<0>"), privilege) for privilege in held}
+    def check(
+        self, row: Row, grants: set[str], name_form: str, path: str, *, is_sufficient: bool
+    ) -> None:
+        named = {
+            re.sub("mine|theirs", name_form.format(r"\g<0>"), privilege) for privilege in grants
+        }
         self.hold(basic_privileges(row) | named)
         node = self.leader(row)
         if path == "through a follower":
@@ -128,14 +132,14 @@ class Matrix:
             assert status != 401
             is_allowed = status != 403
         else:
-            is_allowed = self.is_allowed(node, row, naming, path)
+            is_allowed = self.is_allowed(node, row, name_form, path)
         if is_allowed and row.undo:
             self.administer(row.undo, "mine")
-        cell = f"{row.text}: in {naming.format('mine')}, {path}, with {sorted(named)}"
-        assert is_allowed == (is_enough and is_possible(row, path)), cell
+        cell = f"{row.text}: in {name_form.format('mine')}, {path}, with {sorted(named)}"
+        assert is_allowed == (is_sufficient and is_possible(row, path)), cell
 
-    def is_allowed(self, node: Node, row: Row, naming: str, path: str) -> bool:
-        text, database = row.text, naming.format("mine")
+    def is_allowed(self, node: Node, row: Row, name_form: str, path: str) -> bool:
+        text, database = row.text, name_form.format("mine")
         if any("victim" in need for need in row.needs):
             text = text.replace("$id", self.begin_as_victim(node))
         if path == "in a procedure" and row.kind in ("read", "write"):
@@ -202,16 +206,16 @@ def matrix(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Matrix]:
         "load": {"csv_directory": str(files)},
         "log": {"slow_query_ms": SLOW_MS},
     }
-    cluster = secured(3, tmp_path_factory.mktemp("matrix"), **settings)
+    cluster = secure_cluster(3, tmp_path_factory.mktemp("matrix"), **settings)
     with cluster, ExitStack() as stack:
         yield Matrix(cluster, stack)
 
 
-def namings_and_paths(row: Row) -> list[tuple[str, str]]:
+def name_forms_and_paths(row: Row) -> list[tuple[str, str]]:
     if row.kind == "http":
-        return [(NAMINGS[0], "directly"), (NAMINGS[0], "through a follower")]
+        return [(NAME_FORMS[0], "directly"), (NAME_FORMS[0], "through a follower")]
     # The compiler rejects procedures that commit on a composite database.
-    return list(product(NAMINGS[:2] if row.kind == "commits" else NAMINGS, PATHS))
+    return list(product(NAME_FORMS[:2] if row.kind == "commits" else NAME_FORMS, PATHS))
 
 
 def test_every_command_procedure_and_route_has_a_row() -> None:
@@ -231,13 +235,17 @@ def test_every_command_procedure_and_route_has_a_row() -> None:
 
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
 def test_a_row_needs_exactly_its_privileges(matrix: Matrix, row: Row) -> None:
-    possible = [(naming, path) for naming, path in namings_and_paths(row) if is_possible(row, path)]
-    for turn, (held, is_enough) in enumerate(privilege_sets(row), ROWS.index(row)):
-        matrix.check(row, held, *possible[turn % len(possible)], is_enough=is_enough)
+    possible = [
+        (name_form, path) for name_form, path in name_forms_and_paths(row) if is_possible(row, path)
+    ]
+    for index, (grants, is_sufficient) in enumerate(privilege_sets(row), ROWS.index(row)):
+        matrix.check(row, grants, *possible[index % len(possible)], is_sufficient=is_sufficient)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
-def test_a_row_needs_them_by_every_name_and_on_every_path(matrix: Matrix, row: Row) -> None:
-    for (held, is_enough), (naming, path) in product(privilege_sets(row), namings_and_paths(row)):
-        matrix.check(row, held, naming, path, is_enough=is_enough)
+def test_privileges_apply_to_every_name_and_path(matrix: Matrix, row: Row) -> None:
+    for (grants, is_sufficient), (name_form, path) in product(
+        privilege_sets(row), name_forms_and_paths(row)
+    ):
+        matrix.check(row, grants, name_form, path, is_sufficient=is_sufficient)

@@ -10,7 +10,7 @@ from typing import Any
 import neo4j
 import pytest
 from neo4j.exceptions import ClientError, Forbidden
-from tests.cluster.security.tenants import PASSWORD, secured
+from tests.cluster.security.tenants import PASSWORD, secure_cluster
 
 from samyama.testing import Node
 
@@ -89,7 +89,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         "load": {"csv_directory": str(files)},
         "log": {"slow_query_ms": 50},
     }
-    with secured(1, directory, **settings) as cluster, ExitStack() as stack:
+    with secure_cluster(1, directory, **settings) as cluster, ExitStack() as stack:
         admin = Client(cluster.nodes[0], stack)
         admin.query("CREATE DATABASE theirs WAIT")
         admin.query("CREATE COMPOSITE DATABASE whole WAIT")
@@ -118,14 +118,14 @@ def test_transactions_are_terminated_only_in_the_named_database(admin: Client) -
     manager = admin.user("GRANT TRANSACTION MANAGEMENT ON DATABASE neo4j")
     other = admin.user("GRANT ROLE reader")
     other.begin("neo4j")
-    spared = other.begin("theirs")
+    unaffected = other.begin("theirs")
     ids = ", ".join(map(repr, admin.transactions_of(other, "transactionId")))
     messages = manager.query(f"TERMINATE TRANSACTIONS {ids} YIELD message RETURN message")
     assert messages == ["Transaction terminated.", "Transaction not found."]
-    spared.commit()
+    unaffected.commit()
 
 
-def test_transactions_are_shown_for_the_named_users_and_to_their_own(admin: Client) -> None:
+def test_transactions_are_shown_for_the_named_users_and_to_their_owners(admin: Client) -> None:
     other = admin.user()
     other.begin("neo4j")
     privilege = f"SHOW TRANSACTION ({other.name}) ON DATABASE *"
@@ -221,7 +221,7 @@ def test_a_constituent_needs_access_to_both_databases(admin: Client, name: str) 
 
 
 @pytest.mark.parametrize("verbs", [["DROP", "CREATE"], ["CREATE OR REPLACE"]], ids=" ".join)
-def test_privileges_end_with_their_database(admin: Client, verbs: list[str]) -> None:
+def test_privileges_are_dropped_with_their_database(admin: Client, verbs: list[str]) -> None:
     name = admin.database()
     tenant = admin.user(f"GRANT ACCESS ON DATABASE {name}", f"GRANT ALL ON GRAPH {name}")
     assert tenant.query(COUNT, name) == [0]
@@ -239,7 +239,7 @@ def test_impersonation_is_case_sensitive(admin: Client) -> None:
     assert user.is_rejected("RETURN 1", acting_as="Bob")
 
 
-def test_privileges_end_with_the_user_whom_they_name(admin: Client) -> None:
+def test_privileges_are_dropped_with_their_target_user(admin: Client) -> None:
     name = admin.user().name
     user = admin.user(f"GRANT IMPERSONATE ({name}) ON DBMS")
     admin.query(f"DROP USER {name}")
@@ -323,13 +323,13 @@ def test_show_executable_lists_what_the_user_may_run(admin: Client) -> None:
         ("PROCEDURES", ["db.labels", "db.ping"]),
         ("FUNCTIONS", ["apoc.coll.sum", "apoc.coll.toSet"]),
     ):
-        rest = f"YIELD name WHERE name IN {names}"
+        tail = f"YIELD name WHERE name IN {names}"
         assert (
-            user.query(f"SHOW {kind} {rest}")
-            == admin.query(f"SHOW {kind} EXECUTABLE {rest}")
+            user.query(f"SHOW {kind} {tail}")
+            == admin.query(f"SHOW {kind} EXECUTABLE {tail}")
             == names
         )
-        assert user.query(f"SHOW {kind} EXECUTABLE BY CURRENT USER {rest}") == names[1:]
+        assert user.query(f"SHOW {kind} EXECUTABLE BY CURRENT USER {tail}") == names[1:]
     assert user.is_rejected("RETURN apoc.coll.sum([1])")
 
 

@@ -8,7 +8,13 @@ from contextlib import ExitStack
 from typing import Any
 
 import pytest
-from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    connect,
+    create_user,
+    secure_cluster,
+)
 
 from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
@@ -24,7 +30,7 @@ PROJECT = "CALL gds.graph.project($name, '*', '*') YIELD nodeCount"
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-        with secured(3, tmp_path_factory.mktemp("projections")) as cluster:
+        with secure_cluster(3, tmp_path_factory.mktemp("projections")) as cluster:
             administer(
                 cluster.nodes[0],
                 "CREATE (a:A {k: 0})-[:R]->(:A {k: 1})-[:R]->(a)-[:R]->(:Secret {k: 2})",
@@ -96,7 +102,7 @@ def test_a_follower_projects_the_graph_that_its_transaction_reads(cluster: Clust
     administer(follower, "MATCH (n:Later) DELETE n", *drops)
 
 
-def test_a_projection_has_what_its_user_may_see(cluster: Cluster) -> None:
+def test_a_projection_contains_only_visible_data(cluster: Cluster) -> None:
     follower = cluster.followers()[0]
     administer(follower, "CREATE ROLE limited", "DENY TRAVERSE ON GRAPH * NODES Secret TO limited")
     create_user(follower, "ada", "reader")
@@ -129,15 +135,15 @@ def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(cluster: 
         running = pool.submit(read, follower, endless, "long")
         wait_until("the job", lambda: administer(follower, jobs).rows == [["long"]])
         administer(follower, "CREATE (n) DELETE n")
-        shown = "SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH 'CALL gds.hits'"
-        ((transaction, _),) = administer(follower, shown).rows
+        show = "SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH 'CALL gds.hits'"
+        ((transaction, _),) = administer(follower, show).rows
         administer(follower, f"TERMINATE TRANSACTIONS '{transaction}'")
         with pytest.raises(BoltFailure, match="Terminated"):
             running.result()
     wait_until("the end of the job", lambda: not administer(follower, jobs).rows)
 
 
-def test_a_leader_that_returns_has_no_old_projection(cluster: Cluster) -> None:
+def test_a_reelected_leader_has_no_stale_projection(cluster: Cluster) -> None:
     first, second = cluster.leader(), cluster.followers()[0]
     read(first, PROJECT, "old")
     for node in (second, first):

@@ -7,7 +7,13 @@ from pathlib import Path
 
 import pytest
 from benchmarks.bulk import memory_bytes
-from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    connect,
+    create_user,
+    secure_cluster,
+)
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Node, wait_until
@@ -32,7 +38,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     )
     # What one test has written must not take memory from the next.
     directory, history = tmp_path_factory.mktemp("retained"), {"bytes_max": 1 << 20}
-    with secured(1, directory, limits=limits, shares=shares, history=history) as cluster:
+    with secure_cluster(1, directory, limits=limits, shares=shares, history=history) as cluster:
         create_user(node := cluster.nodes[0], "small", "reader")
         create_user(node, "writer", "editor")
         create_user(node, "rewriter", "editor")
@@ -122,9 +128,9 @@ def test_a_change_is_charged_for_the_pages_that_it_copies(node: Node) -> None:
 
     def hold(count: int) -> None:
         with ExitStack() as stack:
-            for rest in range(count):
+            for tail in range(count):
                 (connection := stack.enter_context(connect(node, "writer"))).begin()
-                connection.run(query, {"id": first + rest})
+                connection.run(query, {"id": first + tail})
 
     hold(1)
     with pytest.raises(BoltFailure, match=r"MemoryPoolOutOfMemoryError.*`writer`"):
@@ -168,7 +174,9 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
 
     # A history of large values leaves up to 30 MB in the allocator, differently in each run, so this one is small.
     limit_bytes, history = LIMIT_BYTES, {"bytes_max": 1 << 20}
-    with secured(1, None, limits={"memory_bytes_max": limit_bytes}, history=history) as cluster:
+    with secure_cluster(
+        1, None, limits={"memory_bytes_max": limit_bytes}, history=history
+    ) as cluster:
         create_user(node := cluster.nodes[0], "rewriter", "publisher")
         create_user(node, "other", "publisher")
         administer(node, "CREATE DATABASE theirs WAIT")
@@ -197,7 +205,7 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
         "UNWIND range($first, $first + 199) AS i MATCH (n) WHERE id(n) = i"
         " SET n.text = left(toString(i) + $text, 128)"
     )
-    with secured(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
+    with secure_cluster(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
         create_user(node := cluster.nodes[0], "rewriter", "publisher")
         administer(node, "CREATE DATABASE theirs WAIT")
         with connect(node, "rewriter") as writer:
@@ -211,7 +219,7 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
 
 def test_the_leader_needs_as_much_for_a_repeated_value_as_a_follower() -> None:
     statement = "UNWIND range(1, 100) AS i CREATE (:Copy {value: $value})"
-    with secured(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
+    with secure_cluster(1, None, limits={"memory_bytes_max": 160 << 20}) as cluster:
         node = cluster.nodes[0]
         for number, value in enumerate(["x" * 20_000, ["x"] * 400]):
             administer(node, f"CREATE DATABASE db{number} WAIT")
@@ -292,7 +300,7 @@ def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log() -> None
     query = "FOREACH (i IN range(1, $count) | CREATE (n {t: $text}) DELETE n) CREATE (:Logged)"
     # 320 MB must fit once and not twice. So the node is new: after other tests, it uses up to 170 MB more.
     with (
-        secured(1, None, limits={"memory_bytes_max": 600 << 20}) as cluster,
+        secure_cluster(1, None, limits={"memory_bytes_max": 600 << 20}) as cluster,
         connect(cluster.nodes[0]) as connection,
     ):
         with pytest.raises(BoltFailure, match="OutOfMemoryError"):
@@ -306,17 +314,17 @@ def test_a_shared_value_counts_each_time_that_it_is_written_to_the_log() -> None
 
 
 @pytest.mark.parametrize(
-    "rest",
+    "tail",
     [
         "CREATE (n:$(labels)) FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n))",
         "CREATE (n) FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n)) SET n:$(labels)",
         "FOREACH (i IN range(1, 600) | CREATE (:$(labels)))",
     ],
 )
-def test_labels_and_their_pairs_with_types_count_towards_a_quota(node: Node, rest: str) -> None:
+def test_labels_and_their_pairs_with_types_count_towards_a_quota(node: Node, tail: str) -> None:
     administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
     with pytest.raises(BoltFailure, match="bytes_by_database"):
-        administer(node, f"WITH [i IN range(1, 300) | 'L' + i] AS labels {rest}", db="trial")
+        administer(node, f"WITH [i IN range(1, 300) | 'L' + i] AS labels {tail}", db="trial")
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -349,7 +357,7 @@ def test_a_follower_is_charged_for_the_rows_that_it_relays(
     limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 50}}
     query = "CREATE (:Written) RETURN [i IN range(1, $copies) | $text]"
     with (
-        secured(3, tmp_path, limits=limits, shares=shares, **STEADY) as cluster,
+        secure_cluster(3, tmp_path, limits=limits, shares=shares, **STEADY) as cluster,
         ExitStack() as stack,
     ):
         create_user(follower := cluster.followers()[0], "small", "publisher")

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secure_cluster
 
 import samyama
 from samyama.changes import feed
@@ -15,7 +15,7 @@ from samyama.tables import Server, TableReader
 
 GRANT_ALL = "GRANT MATCH {*} ON GRAPH * TO staff"
 #: Ways to grant and then remove access to `pin`.
-LOSSES = [
+REVOCATIONS = [
     (GRANT_ALL, "DENY TRAVERSE ON GRAPH * NODES Secret TO staff"),
     (GRANT_ALL, "DENY READ {pin} ON GRAPH * TO staff"),
     (GRANT_ALL, "REVOKE MATCH {*} ON GRAPH * FROM staff"),
@@ -61,11 +61,11 @@ def ada() -> Iterator[Ada]:
 
 
 @pytest.mark.parametrize("is_explicit", [False, True])
-@pytest.mark.parametrize(("grant", "loss"), LOSSES)
+@pytest.mark.parametrize(("grant", "loss"), REVOCATIONS)
 def test_the_rows_of_an_idempotency_key(ada: Ada, grant: str, loss: str, is_explicit: bool) -> None:
-    def visit(ending: str) -> list[Any]:
-        text = f"MATCH (s:Secret) CREATE (:Visit) {ending}"
-        return ada.run(text, is_explicit=is_explicit, idempotency_key=ending)
+    def visit(suffix: str) -> list[Any]:
+        text = f"MATCH (s:Secret) CREATE (:Visit) {suffix}"
+        return ada.run(text, is_explicit=is_explicit, idempotency_key=suffix)
 
     for change in (grant, "GRANT SHOW INDEX ON DATABASE * TO staff"):
         ada.db.execute(change)
@@ -87,8 +87,8 @@ def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -
         ada.run(text, idempotency_key="k")
 
 
-@pytest.mark.parametrize(("grant", "loss"), LOSSES)
-def test_projections_and_past_graphs_at_every_point_in_time(
+@pytest.mark.parametrize(("grant", "loss"), REVOCATIONS)
+def test_projections_and_historical_graphs_at_every_point_in_time(
     ada: Ada, grant: str, loss: str
 ) -> None:
     projected = "CALL gds.graph.nodeProperty.stream('g', 'pin') YIELD propertyValue"
@@ -112,7 +112,7 @@ def test_the_initial_snapshot_of_a_feed_is_complete_despite_a_denial(
 ) -> None:
     monkeypatch.setattr(feed, "BATCH_CHANGES_MAX", 1)
     ada.db.execute("GRANT ROLE admin TO ada")
-    whole = list(samyama.ChangeFeed(ada, after="snapshot", follow=False))
+    events = list(samyama.ChangeFeed(ada, after="snapshot", follow=False))
     interrupted = samyama.ChangeFeed(ada, after="snapshot", follow=False)
     changes = iter(interrupted)
     seen = [next(changes) for _ in range(delivered)]
@@ -121,12 +121,12 @@ def test_the_initial_snapshot_of_a_feed_is_complete_despite_a_denial(
         seen.extend(changes)
     ada.db.execute(f"REVOKE {denied} FROM staff")
     seen.extend(samyama.ChangeFeed(ada, after=interrupted.position, follow=False))
-    assert (len(seen), seen) == (4, whole)
+    assert (len(seen), seen) == (4, events)
 
 
 @pytest.mark.cluster
 def test_all_partitions_of_a_table_are_read_with_the_same_privileges() -> None:
-    with secured(1, None) as cluster:
+    with secure_cluster(1, None) as cluster:
         node = cluster.node(1)
         administer(node, "CREATE (:Secret {pin: 1234})")
         create_user(node, "ada", "reader")

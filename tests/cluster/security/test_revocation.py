@@ -14,7 +14,7 @@ from tests.cluster.security.tenants import (
     basic_auth,
     connect,
     create_user,
-    secured,
+    secure_cluster,
     wait_for_logs,
 )
 
@@ -41,15 +41,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     log = {"slow_query_ms": 1, "slow_query_parameters": True}
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-        with secured(3, tmp_path_factory.mktemp("revocation"), log=log) as cluster:
+        with secure_cluster(3, tmp_path_factory.mktemp("revocation"), log=log) as cluster:
             yield cluster
 
 
-def remove(cluster: Cluster, how: str) -> None:
+def remove(cluster: Cluster, removal: str) -> None:
     """Apply a removal as one transaction, so that no member sees the state in between."""
     with connect(cluster.nodes[0]) as connection:
         connection.begin(db="system")
-        for statement in REMOVALS[how]:
+        for statement in REMOVALS[removal]:
             connection.run(statement)
         connection.commit()
     # A member of a busy machine may need longer than a command waits for it.
@@ -62,10 +62,10 @@ def request(connection: BoltConnection, message: tuple[object, ...]) -> dict[str
     return connection.summary([])
 
 
-@pytest.mark.parametrize("how", REMOVALS)
+@pytest.mark.parametrize("removal", REMOVALS)
 @pytest.mark.parametrize("statement", ["CREATE (:Late)", "CREATE ROLE late IF NOT EXISTS"])
 def test_work_started_before_the_revocation_does_not_commit(
-    cluster: Cluster, how: str, statement: str
+    cluster: Cluster, removal: str, statement: str
 ) -> None:
     create_user(cluster.nodes[0], "ada", "admin")
     with ExitStack() as stack:
@@ -77,7 +77,7 @@ def test_work_started_before_the_revocation_does_not_commit(
         for connection in opened:
             connection.begin()
             connection.run(statement)
-        remove(cluster, how)
+        remove(cluster, removal)
         for connection in pending + opened:
             with pytest.raises(REJECTED):
                 request(connection, ALL if connection in pending else (COMMIT,))
@@ -87,12 +87,12 @@ def test_work_started_before_the_revocation_does_not_commit(
     assert administer(cluster.nodes[0], "SHOW ROLES WHERE role = 'late'").rows == []
 
 
-@pytest.mark.parametrize("how", ["drop", "revoke"])
-def test_batches_end(cluster: Cluster, how: str) -> None:
+@pytest.mark.parametrize("removal", ["drop", "revoke"])
+def test_revocation_stops_batched_writes(cluster: Cluster, removal: str) -> None:
     first = cluster.nodes[0]
     create_user(first, "ada", "admin")
     query = f"""UNWIND range(1, 100000) AS i
-        CALL () {{ CALL apoc.util.sleep(20) CREATE (:`{how}` {{node: $node}}) }}
+        CALL () {{ CALL apoc.util.sleep(20) CREATE (:`{removal}` {{node: $node}}) }}
         IN TRANSACTIONS OF 1 ROW ON ERROR CONTINUE"""
     with ExitStack() as stack:
         running = {node.id: stack.enter_context(connect(node, "ada")) for node in cluster}
@@ -102,12 +102,12 @@ def test_batches_end(cluster: Cluster, how: str) -> None:
         wait_until(
             "batches",
             lambda: (
-                administer(first, f"MATCH (n:`{how}`) RETURN count(DISTINCT n.node)").value == 3
+                administer(first, f"MATCH (n:`{removal}`) RETURN count(DISTINCT n.node)").value == 3
             ),
         )
-        remove(cluster, how)
+        remove(cluster, removal)
         wait_until(
-            "them to end",
+            "the batches to stop",
             lambda: (
                 not any(
                     administer(node, "SHOW TRANSACTIONS WHERE username = 'ada'").rows
@@ -157,7 +157,7 @@ def test_connections_are_closed_on_every_member(cluster: Cluster) -> None:
             )
         assert all(map(connections, cluster))
         remove(cluster, "suspend")
-        wait_until("them to end", lambda: not any(map(connections, cluster)))
+        wait_until("the batches to stop", lambda: not any(map(connections, cluster)))
 
 
 def test_a_transaction_survives_changes_that_revoke_nothing(cluster: Cluster) -> None:
@@ -235,8 +235,10 @@ def test_the_audit_log_keeps_what_was_committed_however_it_was_written(cluster: 
             end()
     for node in cluster:
         wait_for_logs(node)
-    kept = "".join(path.read_text() for path in cluster.directory.glob("*/audit.jsonl.accounts"))
-    assert [word in kept for word in ("backdoor", "undone", "argon2", PASSWORD)] == [
+    audit_text = "".join(
+        path.read_text() for path in cluster.directory.glob("*/audit.jsonl.accounts")
+    )
+    assert [word in audit_text for word in ("backdoor", "undone", "argon2", PASSWORD)] == [
         True,
         False,
         False,
@@ -244,7 +246,7 @@ def test_the_audit_log_keeps_what_was_committed_however_it_was_written(cluster: 
     ]
 
 
-def test_open_statements_get_nothing_out_of_a_denied_or_dropped_database(cluster: Cluster) -> None:
+def test_open_statements_cannot_read_a_denied_or_dropped_database(cluster: Cluster) -> None:
     node = cluster.nodes[0]
     administer(
         node,
@@ -303,40 +305,43 @@ def test_an_isolated_member_is_reported_and_rejects_users(
         return False
 
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-    with secured(
+    with secure_cluster(
         3, tmp_path, links=True, security={"staleness_max_ms": 2_000}, reads={"timeout_ms": 2_000}
     ) as cluster:
         create_user(cluster.nodes[0], "ada", "admin")
         administer(cluster.nodes[0], "CREATE DATABASE alone TOPOLOGY 1 PRIMARY WAIT")
-        cut = cluster.node(cluster.database_leaders()["alone"])
-        other = next(node for node in cluster if node is not cut)
+        isolated = cluster.node(cluster.database_leaders()["alone"])
+        other = next(node for node in cluster if node is not isolated)
         with (
-            connect(cut, "ada") as idle,
-            connect(cut, "ada") as opened,
+            connect(isolated, "ada") as idle,
+            connect(isolated, "ada") as opened,
             connect(other) as administrator,
         ):
             opened.begin(db="alone")
             opened.run("CREATE ()")
-            cluster.isolate(cut.id)
+            cluster.isolate(isolated.id)
             wait_until("the lease to expire", lambda: is_rejected(idle))
             with pytest.raises(BoltFailure, match="staleness_max_ms"):
                 opened.commit()
             warning = administrator.run("DROP USER ada", db="system").summary["statuses"][-1]
-            assert str(cut.id) in warning["status_description"].partition(".")[0]
+            assert str(isolated.id) in warning["status_description"].partition(".")[0]
             administrator.begin(db="system")
             administrator.run("DROP ROLE reader")
-            assert cut.id in request(administrator, (COMMIT,))["members_not_reached"]
-        assert (http_status(cut, "neo4j"), http_status(cut, "neo4j", "/fingerprints")) == (200, 503)
-        cut.kill()
-        cut.start()
-        wait_until("the start", lambda: cut.log_text().count("node started") == 2)
+            assert isolated.id in request(administrator, (COMMIT,))["members_not_reached"]
+        assert (
+            http_status(isolated, "neo4j"),
+            http_status(isolated, "neo4j", "/fingerprints"),
+        ) == (200, 503)
+        isolated.kill()
+        isolated.start()
+        wait_until("the start", lambda: isolated.log_text().count("node started") == 2)
         with pytest.raises(BoltFailure, match="DatabaseUnavailable"):
-            connect(cut, "ada")
+            connect(isolated, "ada")
         cluster.heal()
-        cut.wait_ready()
+        isolated.wait_ready()
         with pytest.raises(BoltFailure, match="Unauthorized"):
-            connect(cut, "ada")
-        assert administer(cut, "MATCH (n) RETURN count(n)", db="alone").value == 0
+            connect(isolated, "ada")
+        assert administer(isolated, "MATCH (n) RETURN count(n)", db="alone").value == 0
 
 
 def test_suspending_a_user_ends_sessions_that_impersonate_them(cluster: Cluster) -> None:

@@ -48,24 +48,24 @@ def create_user(node: Node, name: str, *privileges: str) -> None:
 
 
 def test_users_log_in_and_change_their_initial_password_without_neo4j(cluster: Cluster) -> None:
-    one, two, three = cluster.nodes
-    run_query(one, "CREATE (:Old)", database=None)
-    run_query(one, "DENY ACCESS ON DATABASE neo4j TO PUBLIC")
-    run_query(two, "DROP DATABASE neo4j WAIT")
-    run_query(three, "CREATE DATABASE films WAIT")
-    run_query(one, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
+    first, second, third = cluster.nodes
+    run_query(first, "CREATE (:Old)", database=None)
+    run_query(first, "DENY ACCESS ON DATABASE neo4j TO PUBLIC")
+    run_query(second, "DROP DATABASE neo4j WAIT")
+    run_query(third, "CREATE DATABASE films WAIT")
+    run_query(first, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
     run_query(
-        two,
+        second,
         f"ALTER CURRENT USER SET PASSWORD FROM 'to be changed' TO '{PASSWORD}'",
         "tina",
         "to be changed",
     )
-    assert run_query(three, "SHOW CURRENT USER", "tina") == ["tina"]
-    assert set(run_query(one, "SHOW DATABASES", "tina")) == {"films", "system"}
+    assert run_query(third, "SHOW CURRENT USER", "tina") == ["tina"]
+    assert set(run_query(first, "SHOW DATABASES", "tina")) == {"films", "system"}
     with pytest.raises(ClientError, match="There is no database `neo4j`"):
-        run_query(one, "CREATE ()", database=None)
-    run_query(two, "CREATE DATABASE neo4j WAIT")
-    assert run_query(three, "MATCH (n) RETURN count(n)", database=None) == [0]
+        run_query(first, "CREATE ()", database=None)
+    run_query(second, "CREATE DATABASE neo4j WAIT")
+    assert run_query(third, "MATCH (n) RETURN count(n)", database=None) == [0]
 
 
 def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster) -> None:
@@ -151,25 +151,25 @@ def test_system_opens_no_files_to_a_user_without_access(cluster: Cluster) -> Non
 
 
 def test_open_transactions_of_any_user_do_not_block_commands(cluster: Cluster) -> None:
-    node, has_begun, is_over = cluster.nodes[0], Event(), Event()
+    node, started, stop = cluster.nodes[0], Event(), Event()
     create_user(node, "blocker")
 
     def block() -> None:
         with neo4j.GraphDatabase.driver(node.bolt_uri, auth=("blocker", PASSWORD)) as driver:
-            while not is_over.is_set():
+            while not stop.is_set():
                 with driver.session(database="system") as session:
                     transaction = session.begin_transaction()
                     transaction.run(
                         f"ALTER CURRENT USER SET PASSWORD FROM '{PASSWORD}' TO 'another one'"
                     ).consume()
-                    has_begun.set()
-                    is_over.wait(1.5)
+                    started.set()
+                    stop.wait(1.5)
 
     with ThreadPoolExecutor(9) as threads:
         blocking = [threads.submit(block) for _ in range(8)]
         try:
-            assert has_begun.wait(60)
+            assert started.wait(60)
             threads.submit(create_user, node, "meanwhile").result(60)
         finally:
-            is_over.set()
+            stop.set()
         assert not any(future.exception() for future in blocking)

@@ -29,9 +29,9 @@ DAY_S = 24 * 60 * 60
 @pytest.fixture
 def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CertificateFiles:
     """Make this process trust the CA as a system root."""
-    made = CertificateFiles(tmp_path)
-    monkeypatch.setenv("SSL_CERT_FILE", str(made.ca))
-    return made
+    instance = CertificateFiles(tmp_path)
+    monkeypatch.setenv("SSL_CERT_FILE", str(instance.ca))
+    return instance
 
 
 def run_query(uri: str) -> int:
@@ -67,22 +67,27 @@ def test_our_own_commands_support_tls(
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         monkeypatch.delenv("SSL_CERT_FILE")
-        trusting = ("--ca", str(files.ca))
+        ca_options = ("--ca", str(files.ca))
         query = ("-c", "RETURN 7 AS n", "--format", "csv")
-        for uri, options in ((f"neo4j+s://{node.bolt}", trusting), (f"bolt+ssc://{node.bolt}", ())):
-            done = samyama_command("shell", uri, *options, *query)
-            assert (done.returncode, done.stdout) == (0, "n\n7\n"), done.stderr
+        for uri, options in (
+            (f"neo4j+s://{node.bolt}", ca_options),
+            (f"bolt+ssc://{node.bolt}", ()),
+        ):
+            result = samyama_command("shell", uri, *options, *query)
+            assert (result.returncode, result.stdout) == (0, "n\n7\n"), result.stderr
         for uri, message in (
             (f"bolt+s://{node.bolt}", "specify the CA (--ca FILE)"),
             (f"bolt://{node.bolt}", "use bolt+s://"),
         ):
-            done = samyama_command("shell", uri, *query)
-            assert done.returncode == 3
-            assert message in done.stderr
+            result = samyama_command("shell", uri, *query)
+            assert result.returncode == 3
+            assert message in result.stderr
         load = ("RETURN 1", "--connections=1", "--warmup-s=0", "--duration-s=0.1")
-        bench = samyama_command("bench", "run", *load, *trusting, f"--address=bolt+s://{node.bolt}")
+        bench = samyama_command(
+            "bench", "run", *load, *ca_options, f"--address=bolt+s://{node.bolt}"
+        )
         assert bench.returncode == 0, bench.stderr
-        status = samyama_command("cluster", "status", *trusting, f"https://{node.http}")
+        status = samyama_command("cluster", "status", *ca_options, f"https://{node.http}")
         assert status.returncode == 0, status.stdout + status.stderr
         outsider = samyama_command("cluster", "status", f"https://{node.http}")
         assert outsider.returncode == 3
@@ -104,8 +109,8 @@ def test_tls_to_a_node_without_it_fails_with_a_reason(files: CertificateFiles) -
             run_query(f"bolt+s://{node.bolt}")
         with pytest.raises(Unreachable, match=r"(?i)handshake.failure"):
             Admin(f"https://{node.http}").status()
-        done = samyama_command("shell", f"bolt+s://{node.bolt}", "-c", "RETURN 1")
-        assert "if TLS is disabled, use bolt://" in done.stderr
+        result = samyama_command("shell", f"bolt+s://{node.bolt}", "-c", "RETURN 1")
+        assert "if TLS is disabled, use bolt://" in result.stderr
         wait_until("both lines", lambda: node.log_text().count("a client attempted TLS") >= 2)
 
 
@@ -151,9 +156,9 @@ def test_a_key_that_others_can_read_is_rejected(files: CertificateFiles, tmp_pat
         "SAMYAMA_TLS__KEY_FILE": str(files.key),
     }
     ports = [part for kind in ("--bolt", "--peer", "--http") for part in (kind, "127.0.0.1:0")]
-    done = samyama_command("server", *ports, cwd=tmp_path, timeout_s=60, **variables)
-    assert done.returncode == 4
-    assert f"{files.key}: other users can read this private key" in done.stderr
+    result = samyama_command("server", *ports, cwd=tmp_path, timeout_s=60, **variables)
+    assert result.returncode == 4
+    assert f"{files.key}: other users can read this private key" in result.stderr
 
 
 @pytest.fixture
@@ -165,9 +170,9 @@ def hosts() -> list[str]:
 
 @pytest.fixture
 def guard() -> Iterator[Guard]:
-    made = Guard()
-    yield made
-    made.close()
+    instance = Guard()
+    yield instance
+    instance.close()
 
 
 def test_a_created_cluster_starts_unmodified(
@@ -179,8 +184,8 @@ def test_a_created_cluster_starts_unmodified(
     assert unrelated.exists()
     assert created.returncode == 0, created.stderr
     assert all(path.stat().st_mode & 0o077 == 0 for path in [directory, *directory.rglob("*")])
-    again = samyama_command("cluster", "create", str(directory), "--nodes", ",".join(hosts))
-    assert (again.returncode, "exists" in again.stderr) == (4, True)
+    repeated = samyama_command("cluster", "create", str(directory), "--nodes", ",".join(hosts))
+    assert (repeated.returncode, "exists" in repeated.stderr) == (4, True)
     two = samyama_command("cluster", "create", str(tmp_path / "two"), "--nodes", "a,b")
     assert (two.returncode, "1, 3, 5 or 7" in two.stderr) == (4, True)
     assert not (tmp_path / "two").exists()

@@ -93,11 +93,11 @@ def test_a_peer_without_a_valid_certificate_is_rejected_even_with_the_secret(
 def test_writes_continue_during_a_handshake_flood(files: CertificateFiles) -> None:
     with Cluster(3, settings={**files.settings("off", "required"), **STEADY}) as cluster:
         leader = cluster.leader()
-        writing, term = BackgroundWriter(leader), leader.status().term
+        writer, term = BackgroundWriter(leader), leader.status().term
         assert flood(cluster, "handshakes", 3.0) > 0
-        before = writing.count
-        wait_until("another write", lambda: writing.count > before)
-        assert writing.stop() > 0
+        before = writer.count
+        wait_until("another write", lambda: writer.count > before)
+        assert writer.stop() > 0
         assert (cluster.leader(), leader.status().term) == (leader, term)
 
 
@@ -133,7 +133,7 @@ def test_tls_is_switched_on_node_by_node_while_clients_write(files: CertificateF
         assert "is not encrypted" in cluster.nodes[0].log_text(), "it was the first one with TLS"
         restart_each(cluster, files.settings("off", "required"))
         for client in clients:
-            client.is_over = True
+            client.stop_requested = True
         for client in clients:
             client.join()
         assert [failure for client in clients for failure in client.failures] == []

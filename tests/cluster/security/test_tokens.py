@@ -95,8 +95,8 @@ def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: 
     run_query(node, "CREATE USER ada SET PASSWORD 'to be changed'")
     run_query(node, "GRANT ROLE editor TO ada")
     assert rejection_code(node, ("ada", "to be changed")) == "CredentialsExpired"
-    alone, grouped = provider.token("ada"), provider.token("ada", groups="analysts")
-    assert run_query(node, ROLES, bearer(alone)) == [["editor", "PUBLIC"]]
+    ungrouped, grouped = provider.token("ada"), provider.token("ada", groups="analysts")
+    assert run_query(node, ROLES, bearer(ungrouped)) == [["editor", "PUBLIC"]]
     assert run_query(node, ROLES, bearer(grouped)) == [["editor", "reader", "PUBLIC"]]
     author = bearer(provider.token("eve", groups=["authors"]))
     run_query(node, "CREATE (:Written)", author)
@@ -113,8 +113,8 @@ def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: 
 
 def test_the_user_of_a_token_finds_its_privileges_by_name(node: Node, provider: Provider) -> None:
     token = bearer(provider.token("ida", groups=["db admins"]))
-    own = run_query(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
-    assert run_query(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == own != []
+    client = run_query(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
+    assert run_query(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == client != []
 
 
 def test_a_suspended_user_is_rejected_also_on_an_open_connection(
@@ -122,7 +122,10 @@ def test_a_suspended_user_is_rejected_also_on_an_open_connection(
 ) -> None:
     run_query(node, "CREATE USER carl SET PASSWORD 'password'")
     auth = bearer(provider.token("carl", groups=["db admins"]))
-    with neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as own, own.session() as session:
+    with (
+        neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as client,
+        client.session() as session,
+    ):
         assert session.run(CURRENT_USER).value() == ["carl"]
         run_query(node, "ALTER USER carl SET STATUS SUSPENDED")
         with pytest.raises(neo4j.exceptions.AuthError):
@@ -154,8 +157,8 @@ def test_invalid_tokens_are_rejected(node: Node, provider: Provider) -> None:
     admins = {"groups": ["db admins"]}
     good = provider.token("mallory", **admins)
     assert run_query(node, CURRENT_USER, bearer(good)) == ["mallory"]
-    head, body, signature = good.split(".")
-    nothing = base64.urlsafe_b64encode(b'{"alg": "none"}').rstrip(b"=").decode()
+    header, body, signature = good.split(".")
+    unsigned = base64.urlsafe_b64encode(b'{"alg": "none"}').rstrip(b"=").decode()
     outsider = Provider("RS256")
     outsider.make_key("unknown")
     for name, token in {
@@ -164,9 +167,9 @@ def test_invalid_tokens_are_rejected(node: Node, provider: Provider) -> None:
         "signed with the public key": signed_as_secret(
             provider, provider.claims("neo4j", **admins)
         ),
-        "without a signature": f"{nothing}.{body}.",
-        "with a wrong signature": f"{head}.{body}.{signature[::-1]}",
-        "with another body": f"{head}.{provider.token('neo4j').split('.')[1]}.{signature}",
+        "without a signature": f"{unsigned}.{body}.",
+        "with a wrong signature": f"{header}.{body}.{signature[::-1]}",
+        "with another body": f"{header}.{provider.token('neo4j').split('.')[1]}.{signature}",
         "without parts": "token",
         "empty": "",
         "long": "x" * 34_000,
@@ -204,12 +207,15 @@ def test_http_accepts_tokens(node: Node, provider: Provider) -> None:
 
 def test_no_open_transaction_keeps_an_expired_token_alive(node: Node, provider: Provider) -> None:
     auth = bearer(provider.token("tim", 3, groups=["authors"]))
-    with neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as own, own.session() as session:
+    with (
+        neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as client,
+        client.session() as session,
+    ):
         transaction = session.begin_transaction()
         transaction.run("CREATE (:InTime)").consume()
-        with own.session() as other:
+        with client.session() as other:
             empty = other.begin_transaction()
-            wait_until("the token to expire", lambda: not own.verify_authentication(auth))
+            wait_until("the token to expire", lambda: not client.verify_authentication(auth))
             with pytest.raises(TokenExpired):
                 empty.run(CURRENT_USER).consume()
         with pytest.raises(TokenExpired):
@@ -223,18 +229,21 @@ def test_no_open_transaction_keeps_an_expired_token_alive(node: Node, provider: 
 
 
 def test_drivers_renew_tokens_by_themselves(node: Node, provider: Provider) -> None:
-    drawn = []
+    issued = []
 
     def issue() -> ExpiringAuth:
-        drawn.append(provider.token("ivy", 2, groups=["authors"]))
-        return ExpiringAuth(bearer(drawn[-1]))
+        issued.append(provider.token("ivy", 2, groups=["authors"]))
+        return ExpiringAuth(bearer(issued[-1]))
 
     manager = AuthManagers.bearer(issue)
-    with neo4j.GraphDatabase.driver(node.bolt_uri, auth=manager) as own, own.session() as session:
+    with (
+        neo4j.GraphDatabase.driver(node.bolt_uri, auth=manager) as client,
+        client.session() as session,
+    ):
 
         def write() -> bool:
             session.execute_write(lambda transaction: transaction.run("CREATE (:Ivy)").consume())
-            return len(drawn) > 2
+            return len(issued) > 2
 
         wait_until("the third token", write)
 
@@ -275,21 +284,19 @@ def test_keys_come_from_the_address_in_the_configuration(
             server.pages["/keys"] = provider.key_set().encode()
             new = bearer(provider.token("zoe", key="second", groups=["analysts"]))
             wait_until("the new key", lambda: accepts(node, new), 30)
-            fetches, began = len(server.paths), time.monotonic()
+            fetches, started = len(server.paths), time.monotonic()
             provider.make_key("never published")
-            wrong = bearer(provider.token("zoe", key="never published", groups=["analysts"]))
-            assert not any(accepts(node, wrong) for _ in range(20))
-            most = 1 + (time.monotonic() - began) / 5
-            assert len(server.paths) - fetches <= most, (
+            invalid = bearer(provider.token("zoe", key="never published", groups=["analysts"]))
+            assert not any(accepts(node, invalid) for _ in range(20))
+            maximum = 1 + (time.monotonic() - started) / 5
+            assert len(server.paths) - fetches <= maximum, (
                 "unauthenticated clients cannot trigger frequent key fetches"
             )
             assert run_query(node, CURRENT_USER, auth) == ["zoe"]
         assert set(server.paths) == {"/keys"}
 
 
-def test_roles_of_a_token_hold_on_every_node(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_token_roles_apply_on_every_node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     provider, keys_file = Provider(), tmp_path / "keys.json"
     keys_file.write_text(provider.key_set(), "utf-8")
@@ -298,8 +305,8 @@ def test_roles_of_a_token_hold_on_every_node(
         author = bearer(provider.token("zoe", groups=["authors"]))
         run_query(follower, "CREATE (:Written {by: 'zoe'})", author)
         with (
-            neo4j.GraphDatabase.driver(follower.bolt_uri, auth=author) as own,
-            own.session() as session,
+            neo4j.GraphDatabase.driver(follower.bolt_uri, auth=author) as client,
+            client.session() as session,
             session.begin_transaction() as transaction,
         ):
             transaction.run("MATCH (n:Written) SET n.at = 1").consume()
@@ -316,8 +323,8 @@ def test_roles_of_a_token_hold_on_every_node(
         (created,) = [event for event in events if "CREATE USER ada" in event["detail"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "olga")
         with (
-            neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as own,
-            own.session(impersonated_user="ada") as session,
+            neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as client,
+            client.session(impersonated_user="ada") as session,
         ):
             assert session.run(CURRENT_USER).value() == ["ada"]
             with pytest.raises(Forbidden):

@@ -20,7 +20,7 @@ __all__ = [
     "BEFORE_HANDSHAKE",
     "Attack",
     "conversation",
-    "mutated",
+    "mutations",
 ]
 
 MAGIC = b"\x60\x60\xb0\x17"
@@ -74,13 +74,13 @@ BEFORE_HANDSHAKE: dict[str, bytes] = {
         b"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
     ),
     "a TLS client": bytes.fromhex("16030100a5010000a10303") + bytes(160),
-    "a secure shell": b"SSH-2.0-OpenSSH_9.2\r\n",
+    "an SSH client": b"SSH-2.0-OpenSSH_9.2\r\n",
     "zeros": bytes(64),
     "noise": random.Random(1).randbytes(256),
     "the wrong magic": b"\x60\x60\xb0\x18" + bytes(16),
     "no version at all": versions(),
     "a version from the future": versions((0, 9, 9)),
-    "a version that Neo4j never spoke": versions((0, 5, 5)),
+    "a version that Neo4j never supported": versions((0, 5, 5)),
     "ancient versions": versions((0, 0, 1), (0, 0, 2), (0, 0, 3)),
     "the manifest and a version that is not in it": versions((1, 255, 0)) + bytes((0, 0, 9, 9, 0)),
     "the manifest and a number that never ends": (
@@ -147,9 +147,9 @@ AFTER_LOGON: dict[str, Attack] = {
     ),
     "text that is not UTF-8": Attack(raw(b"\xb3\x10\x84\xff\xfe\xfd\xfc" + pack({}) + pack({})), INVALID, True),
     "half a surrogate": Attack(raw(b"\xb3\x10\x83\xed\xa0\x80" + pack({}) + pack({})), INVALID, True),
-    "lists in lists in lists": Attack(raw(nested(DEEP, b"\x91")), INVALID, None),
-    "maps in maps in maps": Attack(raw(nested(DEEP, b"\xa1\x81a")), INVALID, None),
-    "structures in structures": Attack(raw(nested(DEEP, b"\xb1\x4e")), "Neo.ClientError.", None),
+    "deeply nested lists": Attack(raw(nested(DEEP, b"\x91")), INVALID, None),
+    "deeply nested maps": Attack(raw(nested(DEEP, b"\xa1\x81a")), INVALID, None),
+    "nested structures": Attack(raw(nested(DEEP, b"\xb1\x4e")), "Neo.ClientError.", None),
     "an unknown structure as a parameter": Attack(
         run("RETURN $x", {"x": Structure(0x21, [1])}), "Neo.ClientError.", None
     ),
@@ -158,7 +158,7 @@ AFTER_LOGON: dict[str, Attack] = {
     ),
     "a node with too few fields": Attack(run("RETURN $x", {"x": Structure(0x4E, [1])}), "Neo.ClientError.", None),
     "a date with a string": Attack(run("RETURN $x", {"x": Structure(0x44, ["today"])}), "Neo.ClientError.", None),
-    "a date at the end of time": Attack(
+    "an out-of-range date": Attack(
         run("RETURN $x", {"x": Structure(0x44, [2**62])}) + PULL, "Neo.ClientError.", None
     ),
     "a datetime with a billion and one nanoseconds": Attack(
@@ -218,7 +218,7 @@ AFTER_LOGON: dict[str, Attack] = {
     ),
     # --- Framing
     "a truncated chunk": Attack(b"\x01\x00" + b"\xb3\x10", "", None),
-    "a message that is never ended": Attack(b"\x00\x02\xb3\x10", "", None),
+    "an unterminated message": Attack(b"\x00\x02\xb3\x10", "", None),
     "a million empty chunks": Attack(b"\0\0" * 1_000_000, "", False),
     "chunks of one byte": Attack(
         b"".join(b"\0\1" + bytes((byte,)) for byte in pack(Structure(0x10, ["CREATE (:Bad", {}, {}]))) + b"\0\0",
@@ -265,30 +265,30 @@ def conversation() -> list[bytes]:
     ]
 
 
-def mutated(seed: int, count: int) -> Iterator[bytes]:
+def mutations(seed: int, count: int) -> Iterator[bytes]:
     """Conversations with some bytes flipped, removed, repeated or moved."""
     rng = random.Random(seed)
     for _ in range(count):
-        pieces = [bytearray(piece) for piece in conversation()]
+        parts = [bytearray(part) for part in conversation()]
         for _ in range(rng.randint(1, 4)):
-            piece = rng.choice(pieces)
-            place = rng.randrange(len(piece)) if piece else 0
+            part = rng.choice(parts)
+            position = rng.randrange(len(part)) if part else 0
             match rng.randrange(6):
-                case 0 if piece:
-                    piece[place] ^= 1 << rng.randrange(8)
-                case 1 if piece:
-                    piece[place] = rng.choice(
+                case 0 if part:
+                    part[position] ^= 1 << rng.randrange(8)
+                case 1 if part:
+                    part[position] = rng.choice(
                         (0x00, 0x7F, 0x80, 0xB1, 0xC0, 0xCB, 0xD6, 0xDA, 0xFF)
                     )
                 case 2:
-                    del piece[place:]
+                    del part[position:]
                 case 3:
-                    piece[place:place] = rng.randbytes(rng.randint(1, 8))
+                    part[position:position] = rng.randbytes(rng.randint(1, 8))
                 case 4:
-                    rng.shuffle(pieces)
+                    rng.shuffle(parts)
                 case _:
-                    pieces.append(bytearray(piece))
-        yield b"".join(pieces)
+                    parts.append(bytearray(part))
+        yield b"".join(parts)
 
 
 # The first bytes of a chunk say how long it is.

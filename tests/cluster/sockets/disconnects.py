@@ -45,31 +45,31 @@ def start_reading(
     return connection
 
 
-def _all_of(address: str, query: str) -> BoltConnection:
+def _pull_all(address: str, query: str) -> BoltConnection:
     return start_reading(address, (RUN, query, {}, {}), (PULL, {"n": -1}))
 
 
 def _close(address: str, query: str) -> None:
-    _all_of(address, query).close()
+    _pull_all(address, query).close()
 
 
 def _abort(address: str, query: str) -> None:
     """Reset the TCP connection, as the OS does when a process exits with unread data."""
-    connection = _all_of(address, query)
-    at_once = struct.pack("ii", 1, 0)
-    connection._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, at_once)
+    connection = _pull_all(address, query)
+    no_linger = struct.pack("ii", 1, 0)
+    connection._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, no_linger)
     connection.close()
 
 
 def _finish_sending(address: str, query: str) -> BoltConnection:
-    connection = _all_of(address, query)
+    connection = _pull_all(address, query)
     connection.finish_sending()
     return connection
 
 
 def _reset(address: str, query: str) -> BoltConnection:
     """Abandon the result but keep the connection, as a driver does."""
-    connection = _all_of(address, query)
+    connection = _pull_all(address, query)
     connection.reset()
     assert connection.run("RETURN 1").value == 1
     return connection

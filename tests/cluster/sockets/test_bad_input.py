@@ -14,7 +14,7 @@ from tests.cluster.sockets.attacks import (
     BEFORE_HANDSHAKE,
     RESET,
     Attack,
-    mutated,
+    mutations,
 )
 from tests.cluster.sockets.web_socket import request
 
@@ -53,12 +53,12 @@ def connect(node: Node) -> socket.socket:
     return socket.create_connection((host, int(port)), 20.0)
 
 
-def read_to_the_end(connection: socket.socket) -> bytes:
+def read_until_closed(connection: socket.socket) -> bytes:
     """Read until the server closes. Raises: TimeoutError: it does not."""
     response = b""
     with contextlib.suppress(ConnectionResetError):
-        while piece := connection.recv(65536):
-            response += piece
+        while chunk := connection.recv(65536):
+            response += chunk
     return response
 
 
@@ -66,7 +66,7 @@ def read_to_the_end(connection: socket.socket) -> bytes:
 def test_an_invalid_handshake_is_rejected(node: Node, name: str) -> None:
     with connect(node) as connection:
         connection.sendall(BEFORE_HANDSHAKE[name])
-        response = read_to_the_end(connection)
+        response = read_until_closed(connection)
     if name == "an HTTP client":
         assert response.startswith(b"HTTP/1.1 "), "an HTTP client gets an HTTP response"
         assert node.http.rsplit(":", 1)[1].encode() in response, (
@@ -76,18 +76,18 @@ def test_an_invalid_handshake_is_rejected(node: Node, name: str) -> None:
 
 def test_truncated_connections_are_released(node: Node) -> None:
     """Truncate at every byte of the handshake and the first messages, then close."""
-    whole = HANDSHAKE + b"".join(attack.payload for attack in list(AFTER_HANDSHAKE.values())[2:4])
-    for size in range(len(whole)):
+    payload = HANDSHAKE + b"".join(attack.payload for attack in list(AFTER_HANDSHAKE.values())[2:4])
+    for size in range(len(payload)):
         with connect(node) as connection:
-            connection.sendall(whole[:size])
+            connection.sendall(payload[:size])
 
 
-def messages_in(payload: bytes) -> int:
+def count_messages(payload: bytes) -> int:
     """Count the complete messages. Each must get one summary response."""
-    count, at, is_empty = 0, 0, True
-    while at + 2 <= len(payload):
-        size = int.from_bytes(payload[at : at + 2])
-        at += 2 + size
+    count, offset, is_empty = 0, 0, True
+    while offset + 2 <= len(payload):
+        size = int.from_bytes(payload[offset : offset + 2])
+        offset += 2 + size
         if size == 0:
             count += not is_empty
         is_empty = size == 0
@@ -103,7 +103,7 @@ def exchange(connection: BoltConnection, payload: bytes) -> tuple[list[Structure
     failure = ""
     try:
         connection.send_raw(payload)
-        due = messages_in(payload)
+        due = count_messages(payload)
         while due:
             responses.append(connection.receive())
             due -= responses[-1].tag != RECORD
@@ -123,7 +123,7 @@ def check_responses(attack: Attack, responses: list[Structure], closed: bool) ->
         f"expected {attack.code}, got {responses}"
     )
     assert all(failure["message"] and failure["gql_status"] for failure in failures)
-    assert attack.closes in (None, closed), f"closed: {closed}, answers: {responses}"
+    assert attack.closes in (None, closed), f"closed: {closed}, responses: {responses}"
 
 
 @pytest.mark.parametrize("name", AFTER_HANDSHAKE)
@@ -151,7 +151,7 @@ def test_bad_input_after_login_gets_an_error(node: Node, name: str) -> None:
 
 @pytest.mark.parametrize("seed", range(4))
 def test_mutated_conversations_end_cleanly(node: Node, seed: int) -> None:
-    for payload in mutated(seed, 150):
+    for payload in mutations(seed, 150):
         with (
             BoltConnection(node.bolt, timeout_s=20.0) as connection,
             contextlib.suppress(ConnectionLost),
@@ -167,23 +167,23 @@ def test_idle_connections_are_closed_and_block_no_other_client(node: Node) -> No
     and all two hundred are closed.
     """
     with contextlib.ExitStack() as stack:
-        silent = [stack.enter_context(connect(node)) for _ in range(100)]
+        idle = [stack.enter_context(connect(node)) for _ in range(100)]
         trickling = [stack.enter_context(connect(node)) for _ in range(100)]
-        opening = request(node.bolt)
-        for connection in silent[::2]:
-            connection.sendall(opening)
-        began = time.monotonic()
-        slowest, place = 0.0, 0
-        while time.monotonic() - began < 4.0:
+        preamble = request(node.bolt)
+        for connection in idle[::2]:
+            connection.sendall(preamble)
+        started = time.monotonic()
+        slowest, position = 0.0, 0
+        while time.monotonic() - started < 4.0:
             for number, connection in enumerate(trickling):
-                slowly = opening if number % 2 else HANDSHAKE
-                connection.sendall(slowly[place : place + 1])
-            place = min(place + 1, len(HANDSHAKE) - 2)
+                payload = preamble if number % 2 else HANDSHAKE
+                connection.sendall(payload[position : position + 1])
+            position = min(position + 1, len(HANDSHAKE) - 2)
             sent_at = time.monotonic()
             with BoltConnection(node.bolt) as legitimate:
                 assert legitimate.run("RETURN 1").value == 1
             slowest = max(slowest, time.monotonic() - sent_at)
             time.sleep(0.25)
         assert slowest < 2.0, f"a legitimate client waited {slowest:.1f} s"
-        for connection in [*silent, *trickling]:
-            read_to_the_end(connection)  # raises if it is still open after 20 s
+        for connection in [*idle, *trickling]:
+            read_until_closed(connection)  # raises if it is still open after 20 s

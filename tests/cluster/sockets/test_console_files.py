@@ -20,9 +20,10 @@ SCRIPT = b"console.log(1)"
 
 
 def start(console: Path) -> Node:
-    nowhere = "127.0.0.1:0"
+    any_port = "127.0.0.1:0"
     settings = Settings(
-        node=NodeSection(data_directory=""), listen=Listen(bolt=nowhere, peer=nowhere, http=nowhere)
+        node=NodeSection(data_directory=""),
+        listen=Listen(bolt=any_port, peer=any_port, http=any_port),
     )
     return Node.start(msgspec.json.encode(settings).decode(), defined.Definitions(), console)
 

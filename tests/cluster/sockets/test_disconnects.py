@@ -55,7 +55,7 @@ def cluster() -> Iterator[Cluster]:
         assert not cluster.panics()
 
 
-def running(node: Node) -> dict[str, str]:
+def running_transactions(node: Node) -> dict[str, str]:
     """Return the current statement of each transaction by id, excluding the caller's."""
     with BoltConnection(node.bolt) as connection:
         rows = connection.run("SHOW TRANSACTIONS YIELD transactionId, currentQuery").rows
@@ -66,32 +66,37 @@ def running(node: Node) -> dict[str, str]:
 def expect_cleanup(cluster: Cluster) -> Iterator[None]:
     """Check that abandoned work stops by itself, using little CPU and memory."""
     nodes = list(cluster)
-    spent = sum(map(cpu_s, nodes))
+    cpu_used_s = sum(map(cpu_s, nodes))
     memory = sum(map(memory_bytes, nodes))
     yield
-    wait_until("all statements to end", lambda: not any(map(running, nodes)), 20.0, interval_s=0.1)
+    wait_until(
+        "all statements to end",
+        lambda: not any(map(running_transactions, nodes)),
+        20.0,
+        interval_s=0.1,
+    )
     time.sleep(0.3)
-    spent = sum(map(cpu_s, nodes)) - spent
+    cpu_used_s = sum(map(cpu_s, nodes)) - cpu_used_s
     growth = sum(map(memory_bytes, nodes)) - memory
-    assert spent < CPU_S_MAX, f"{spent:.1f} s of CPU time for disconnected clients"
+    assert cpu_used_s < CPU_S_MAX, f"{cpu_used_s:.1f} s of CPU time for disconnected clients"
     assert growth < GROWTH_BYTES_MAX, f"{growth >> 20} MB more for disconnected clients"
 
 
-@pytest.mark.parametrize("way", DISCONNECTS)
-def test_a_disconnect_cancels_the_query(cluster: Cluster, way: str) -> None:
-    for _ in range(1 if way == "killed" else 3):
-        kept = DISCONNECTS[way](cluster.leader().bolt, PATHS)
+@pytest.mark.parametrize("method", DISCONNECTS)
+def test_a_disconnect_cancels_the_query(cluster: Cluster, method: str) -> None:
+    for _ in range(1 if method == "killed" else 3):
+        open_connection = DISCONNECTS[method](cluster.leader().bolt, PATHS)
         with expect_cleanup(cluster):
             pass
-        if kept is not None:
-            kept.close()
+        if open_connection is not None:
+            open_connection.close()
 
 
-@pytest.mark.parametrize("at", ["leader", "follower"])
+@pytest.mark.parametrize("role", ["leader", "follower"])
 def test_a_disconnect_cancels_transactions_writes_and_pipelined_requests(
-    cluster: Cluster, at: str
+    cluster: Cluster, role: str
 ) -> None:
-    node = cluster.leader() if at == "leader" else cluster.followers()[0]
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
     pull = (PULL, {"n": -1})
     conversations = {
         "a read in a transaction": [(BEGIN, {"mode": "r"}), (RUN, PATHS, {}, {}), pull],
@@ -105,14 +110,14 @@ def test_a_disconnect_cancels_transactions_writes_and_pipelined_requests(
             connection.close()
 
 
-@pytest.mark.parametrize("at", ["leader", "follower"])
-def test_a_statement_without_rows_ends_with_its_client(cluster: Cluster, at: str) -> None:
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_a_disconnect_cancels_a_statement_without_rows(cluster: Cluster, role: str) -> None:
     """Nothing is sent to this client, so only a socket read can detect the disconnect."""
-    node = cluster.leader() if at == "leader" else cluster.followers()[0]
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
     for begin in [(), ((BEGIN, {}),)]:
         connection = BoltConnection(node.bolt)
         connection.send(*begin, (RUN, NO_ROWS, {}, {}), (PULL, {"n": -1}))
-        wait_until("the statement to run", lambda: running(node))
+        wait_until("the statement to run", lambda: running_transactions(node))
         with expect_cleanup(cluster):
             connection.close()
 
@@ -127,16 +132,16 @@ def test_stalled_clients_do_not_affect_others(cluster: Cluster) -> None:
         ]
 
         def is_quiet() -> bool:
-            spent = cpu_s(node)
+            cpu_used_s = cpu_s(node)
             time.sleep(0.5)
-            return cpu_s(node) - spent < 0.1
+            return cpu_s(node) - cpu_used_s < 0.1
 
         wait_until("their statements to wait without using CPU", is_quiet, 60.0)
         with BoltConnection(node.bolt, timeout_s=30.0) as connection:
-            found = connection.run(
+            actual = connection.run(
                 "UNWIND range(1, 30000) AS i RETURN i, [i, i, i, i] AS list", mode="r"
             )
-            assert len(found.rows) == 30_000
+            assert len(actual.rows) == 30_000
         # No rows were lost.
         for _ in range(3_000):
             assert len(lazy[0].receive().fields[0]) == 3
@@ -168,9 +173,9 @@ def test_the_timeout_applies_to_a_stalled_client(cluster: Cluster) -> None:
     never_reads.close()
 
 
-@pytest.mark.parametrize("at", ["leader", "follower"])
-def test_an_operator_can_terminate_transactions_in_any_state(cluster: Cluster, at: str) -> None:
-    node = cluster.leader() if at == "leader" else cluster.followers()[0]
+@pytest.mark.parametrize("role", ["leader", "follower"])
+def test_an_operator_can_terminate_transactions_in_any_state(cluster: Cluster, role: str) -> None:
+    node = cluster.leader() if role == "leader" else cluster.followers()[0]
     with contextlib.ExitStack() as stack:
         idle, half_read, stuck, busy = (
             stack.enter_context(BoltConnection(node.bolt)) for _ in range(4)
@@ -182,7 +187,9 @@ def test_an_operator_can_terminate_transactions_in_any_state(cluster: Cluster, a
         half_read.summary([])
         stuck.send((RUN, PATHS, {}, {}), (PULL, {"n": -1}))
         busy.send((RUN, NO_ROWS, {}, {}), (PULL, {"n": -1}))
-        connections = wait_until("all four", lambda: len(found := running(node)) == 4 and found)
+        connections = wait_until(
+            "all four", lambda: len(actual := running_transactions(node)) == 4 and actual
+        )
         with BoltConnection(node.bolt) as operator, expect_cleanup(cluster):
             ended = operator.run("TERMINATE TRANSACTIONS $ids", {"ids": list(connections)})
             assert [row[2] for row in ended.rows] == ["Transaction terminated."] * 4

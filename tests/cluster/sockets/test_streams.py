@@ -17,7 +17,7 @@ pytestmark = pytest.mark.cluster
 RECORD, SUCCESS, FAILURE, DISCARD = 0x71, 0x70, 0x7F, 0x2F
 DIVISIONS = "UNWIND [1, 2, 0, 4] AS x RETURN 1 / x"
 #: The error occurs after more than one engine batch of rows.
-LATE = "UNWIND range(1, 100000) AS x RETURN 1 / (x - 70000)"
+LATE_ERROR = "UNWIND range(1, 100000) AS x RETURN 1 / (x - 70000)"
 
 
 @pytest.fixture(scope="module")
@@ -38,19 +38,19 @@ def exchange(connection: BoltConnection, *requests: tuple[Any, ...]) -> list[Any
     SUCCESS, or an error code.
     """
     connection.send(*requests)
-    found: list[Any] = []
+    result: list[Any] = []
     due = len(requests)
     while due:
         response = connection.receive()
         due -= response.tag != RECORD
         if response.tag == FAILURE:
-            found.append(response.fields[0]["neo4j_code"])
+            result.append(response.fields[0]["neo4j_code"])
         elif response.tag == RECORD:
-            found.append(response.fields[0])
+            result.append(response.fields[0])
         elif "fields" not in response.fields[0]:
-            found.append(response.fields[0].get("has_more"))
+            result.append(response.fields[0].get("has_more"))
     connection.reset()
-    return found
+    return result
 
 
 ZERO = "Neo.ClientError.Statement.ArithmeticError"
@@ -73,13 +73,13 @@ def test_rows_arrive_before_a_later_error(
 ) -> None:
     """Matches Neo4j 5.26, request by request."""
     assert exchange(connection, (RUN, DIVISIONS, {}, {}), *requests) == due
-    begun = (BEGIN, {"mode": "r"})
-    assert exchange(connection, begun, (RUN, DIVISIONS, {}, {}), *requests) == [None, *due]
+    begin = (BEGIN, {"mode": "r"})
+    assert exchange(connection, begin, (RUN, DIVISIONS, {}, {}), *requests) == [None, *due]
 
 
 def test_a_late_error_arrives_after_all_preceding_rows(connection: BoltConnection) -> None:
-    found = exchange(connection, (RUN, LATE, {}, {}), (PULL, {"n": -1}))
-    assert (len(found), found[-1]) == (70_000, ZERO)
+    actual = exchange(connection, (RUN, LATE_ERROR, {}, {}), (PULL, {"n": -1}))
+    assert (len(actual), actual[-1]) == (70_000, ZERO)
 
 
 def test_a_write_that_fails_after_its_first_rows_changes_nothing(
@@ -93,8 +93,8 @@ def test_a_write_that_fails_after_its_first_rows_changes_nothing(
 def test_a_discarded_result_is_not_computed(connection: BoltConnection) -> None:
     """Ten billion rows, so the test finishes only if they are never produced."""
     query = "UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b RETURN a"
-    found = exchange(connection, (RUN, query, {}, {}), (PULL, {"n": 2}), (DISCARD, {"n": -1}))
-    assert found == [[1], [1], True, None]
+    actual = exchange(connection, (RUN, query, {}, {}), (PULL, {"n": 2}), (DISCARD, {"n": -1}))
+    assert actual == [[1], [1], True, None]
 
 
 def test_long_queries_and_large_rows_are_supported(connection: BoltConnection) -> None:
@@ -113,7 +113,7 @@ def test_an_oversized_query_is_rejected(connection: BoltConnection) -> None:
     assert connection.run("RETURN 1").value == 1
 
 
-def test_writes_behind_a_long_one_keep_their_order_and_still_share_entries(
+def test_writes_queued_after_a_long_write_keep_their_order_and_still_share_entries(
     cluster: Cluster,
 ) -> None:
     """The writer rejects the writes behind one that runs on the pool. They once were resubmitted one by one."""

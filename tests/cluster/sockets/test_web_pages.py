@@ -67,10 +67,10 @@ def rejection(node: Node, origin: str, host: str | None = None) -> str:
 
 def test_a_page_reads_and_writes_whatever_the_size(node: Node) -> None:
     with WebConnection(node.bolt) as page:
-        found = page.run(
+        actual = page.run(
             "UNWIND range(1, 30000) AS i RETURN i, 'a longer text than before' AS text"
         )
-        assert [row[0] for row in found.rows] == list(range(1, 30_001))
+        assert [row[0] for row in actual.rows] == list(range(1, 30_001))
         # One Bolt message split over many WebSocket messages, one of them fragmented, with a ping in between.
         text = "x" * 3_000_000
         message = chunked(pack(Structure(RUN, ["RETURN size($text)", {"text": text}, {}])))
@@ -114,8 +114,8 @@ def test_with_authentication_all_origins_are_allowed_unless_restricted(
 ) -> None:
     password = "known to the user"
     auth = {"scheme": "basic", "principal": "neo4j", "credentials": password}
-    named = "https://dashboards.example.com"
-    for origins, allowed in (([], FOREIGN), ([named], named)):
+    allowed_origin = "https://dashboards.example.com"
+    for origins, allowed in (([], FOREIGN), ([allowed_origin], allowed_origin)):
         security = {"authentication": "on", "web_origins": origins}
         cluster = Cluster(
             1, settings={"security": security}, directory=tmp_path / str(len(origins))
@@ -132,10 +132,10 @@ def test_with_authentication_all_origins_are_allowed_unless_restricted(
 def test_a_page_can_use_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = CertificateFiles(tmp_path)
     monkeypatch.setenv("SSL_CERT_FILE", str(files.ca))
-    trusting = ssl.create_default_context()
+    tls_context = ssl.create_default_context()
     with Cluster(1, settings=files.settings()) as cluster:
         address = cluster.nodes[0].bolt
-        with WebConnection(address, origin=f"https://{address}", tls=trusting) as page:
+        with WebConnection(address, origin=f"https://{address}", tls=tls_context) as page:
             assert len(page.run("UNWIND range(1, 30000) AS i RETURN i").rows) == 30_000
 
 
@@ -193,14 +193,14 @@ def test_a_ping_flood_closes_only_its_own_connection(node: Node) -> None:
     before = memory_bytes(node)
     with WebConnection(node.bolt, timeout_s=1.0) as flooding:
         flood = 10_000 * frame(PING, bytes(100))
-        began, slowest = time.monotonic(), 0.0
-        while time.monotonic() - began < 2.0:
+        started, slowest = time.monotonic(), 0.0
+        while time.monotonic() - started < 2.0:
             with contextlib.suppress(ConnectionLost):
                 flooding.send_frames(flood)
-            asked = time.monotonic()
+            start = time.monotonic()
             with BoltConnection(node.bolt) as legitimate:
                 assert legitimate.run("RETURN 1").value == 1
-            slowest = max(slowest, time.monotonic() - asked)
+            slowest = max(slowest, time.monotonic() - start)
         assert slowest < 2.0, f"a legitimate client waited {slowest:.1f} s"
         assert memory_bytes(node) - before < 32 << 20
 
@@ -212,9 +212,9 @@ def test_a_stalled_page_uses_little_memory(node: Node) -> None:
         page.summary()
 
         def is_quiet() -> bool:
-            spent = cpu_s(node)
+            cpu_used_s = cpu_s(node)
             time.sleep(0.3)
-            return cpu_s(node) - spent < 0.05
+            return cpu_s(node) - cpu_used_s < 0.05
 
         wait_until("the statement to wait without using CPU", is_quiet, 30.0)
         assert memory_bytes(node) - before < 64 << 20
@@ -222,20 +222,20 @@ def test_a_stalled_page_uses_little_memory(node: Node) -> None:
         assert [page.receive().fields[0][0] for _ in range(3_000)] == list(range(1, 3_001))
 
 
-@pytest.mark.parametrize("way", ["closed", "half closed", "closed cleanly"])
-def test_a_disconnect_cancels_the_query_of_a_page(node: Node, way: str) -> None:
+@pytest.mark.parametrize("method", ["closed", "half closed", "closed cleanly"])
+def test_a_disconnect_cancels_the_query_of_a_page(node: Node, method: str) -> None:
     def running() -> bool:
         with BoltConnection(node.bolt) as connection:
-            asked = "SHOW TRANSACTIONS YIELD currentQuery AS q WHERE q STARTS WITH 'UNWIND' RETURN count(*)"
-            return bool(connection.run(asked).value)
+            start = "SHOW TRANSACTIONS YIELD currentQuery AS q WHERE q STARTS WITH 'UNWIND' RETURN count(*)"
+            return bool(connection.run(start).value)
 
     with WebConnection(node.bolt) as page:
         page.send(*RUN_STRINGS)
         page.summary()
         assert running()
-        if way == "closed":
+        if method == "closed":
             page.close()
-        elif way == "half closed":
+        elif method == "half closed":
             page.finish_sending()
         else:
             page.send_frames(frame(8, b"\x03\xe9"))

@@ -46,17 +46,17 @@ def frame(
 ) -> bytes:
     """Encode a client frame. ``length`` may exceed the actual payload."""
     length = len(content) if length is None else length
-    head = bytes((code | (0x80 if is_last else 0),))
+    header = bytes((code | (0x80 if is_last else 0),))
     if length < 126:
-        head += bytes((0x80 | length,))
+        header += bytes((0x80 | length,))
     elif length < 1 << 16:
-        head += bytes((0x80 | 126,)) + struct.pack(">H", length)
+        header += bytes((0x80 | 126,)) + struct.pack(">H", length)
     else:
-        head += bytes((0x80 | 127,)) + struct.pack(">Q", length)
+        header += bytes((0x80 | 127,)) + struct.pack(">Q", length)
     mask = os.urandom(4)
     pad = (mask * (len(content) // 4 + 1))[: len(content)]
     masked = int.from_bytes(content) ^ int.from_bytes(pad)
-    return head + mask + masked.to_bytes(len(content))
+    return header + mask + masked.to_bytes(len(content))
 
 
 class WebConnection(BoltConnection):
@@ -85,10 +85,10 @@ class WebConnection(BoltConnection):
         self._socket.sendall(request(host or address, origin))
         while b"\r\n\r\n" not in self._frames:
             self._read_more()
-        head, _, rest = bytes(self._frames).partition(b"\r\n\r\n")
-        if not head.startswith(b"HTTP/1.1 101"):
+        header, _, rest = bytes(self._frames).partition(b"\r\n\r\n")
+        if not header.startswith(b"HTTP/1.1 101"):
             self.close()
-            raise ConnectionLost((head + rest).decode(), in_flight=False)
+            raise ConnectionLost((header + rest).decode(), in_flight=False)
         self._frames = bytearray(rest)
         if login:
             self._handshake((5, 8))
@@ -118,9 +118,9 @@ class WebConnection(BoltConnection):
 
     def receive_frame(self) -> tuple[int, bytes]:
         """Return the next frame. Raises: ConnectionLost: the server sent a close frame."""
-        while (whole := self._next_frame()) is None:
+        while (parsed := self._next_frame()) is None:
             self._read_more()
-        code, content = whole
+        code, content = parsed
         if code == CLOSE:
             self.close_code, self.close_reason = int.from_bytes(content[:2]), content[2:].decode()
             raise self._lost(f"closed by the server: {self.close_code} {self.close_reason}")
@@ -143,9 +143,9 @@ class WebConnection(BoltConnection):
 
     def _read_more(self) -> None:
         try:
-            piece = self._socket.recv(65536)
+            chunk = self._socket.recv(65536)
         except OSError as error:
             raise self._lost(str(error)) from None
-        if not piece:
+        if not chunk:
             raise self._lost("closed by the server")
-        self._frames += piece
+        self._frames += chunk

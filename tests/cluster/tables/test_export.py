@@ -58,28 +58,28 @@ def test_a_value_that_would_change_is_rejected_and_nothing_is_left(
     assert [path.name for path in tmp_path.iterdir()] == ["data"]
 
 
-def test_a_damaged_or_hostile_export_is_rejected(tmp_path: Path) -> None:
+def test_a_corrupt_or_hostile_export_is_rejected(tmp_path: Path) -> None:
     export(tmp_path, "CREATE (:A {x: 1})")
-    tables, to = tmp_path / "tables", ["--to", tmp_path / "copy"]
+    tables, target = tmp_path / "tables", ["--to", tmp_path / "copy"]
     assert command("export", "--path", tmp_path / "data", "--to", tables)[0] == Exit.USAGE
-    assert "does not apply" in command("import", "--from", tables, *to, "--bad-tolerance", 1)[1]
+    assert "does not apply" in command("import", "--from", tables, *target, "--bad-tolerance", 1)[1]
     hostile, short = manifest.read_manifest(tables), manifest.read_manifest(tables)
     hostile.schema.append({"index": "MATCH (n) DELETE n"})
     short.files[0].rows += 1
-    whole = (tables / "manifest.json").read_bytes()
-    for name, damaged, words in [
-        ("manifest.json", whole.replace(b'"x"', b'"y"'), "checksum"),
-        ("manifest.json", whole.replace(b'export":1', b'export":2'), "version"),
+    original = (tables / "manifest.json").read_bytes()
+    for name, corrupted, words in [
+        ("manifest.json", original.replace(b'"x"', b'"y"'), "checksum"),
+        ("manifest.json", original.replace(b'export":1', b'export":2'), "version"),
         ("manifest.json", manifest.encode(hostile), "not the definition"),
         ("manifest.json", manifest.encode(short), "the manifest lists 2"),
         ("nodes/A.parquet", b"PAR1", "missing or corrupt"),
     ]:
-        (tables / name).write_bytes(damaged)
-        code, output = command("import", "--from", tables, *to)
+        (tables / name).write_bytes(corrupted)
+        code, output = command("import", "--from", tables, *target)
         assert code == Exit.FAILED
         assert words in output
         assert not (tmp_path / "copy").exists()
-        (tables / "manifest.json").write_bytes(whole)
+        (tables / "manifest.json").write_bytes(original)
 
 
 def test_a_database_with_only_an_index_round_trips(tmp_path: Path) -> None:

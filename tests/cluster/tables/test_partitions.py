@@ -69,8 +69,10 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
     assert reader.schema == pa.schema({"j": pa.int64(), "e": pa.string()})
     assert column(reader, "j", 3) == list(range(1, 301))
     assert column(TableReader(server, label="Nobody"), ":ID", 3) == []
-    whole = TableReader(server, query="CYPHER 25 LET a = 1 RETURN a ORDER BY a DESC; // one row")
-    assert column(whole, "a", 1) == [1]
+    unpartitioned = TableReader(
+        server, query="CYPHER 25 LET a = 1 RETURN a ORDER BY a DESC; // one row"
+    )
+    assert column(unpartitioned, "a", 1) == [1]
     with pytest.raises(ValueError, match="USE is not supported"):
         TableReader(server, query="USE neo4j RETURN 1 AS one")
     with pytest.raises(ValueError, match="first_id"):
@@ -109,9 +111,13 @@ def test_filters_have_spark_semantics(server: Server) -> None:
         (Filter("name", "ENDS WITH", "2"), [2]),
     ]:
         assert column(reader.where(filter).select(["i"]), "i") == expected, filter
-    for wrong in (Filter("f", "=", math.nan), Filter("i", "=", "1"), Filter("i", "> 0 OR 1 =", 1)):
+    for invalid in (
+        Filter("f", "=", math.nan),
+        Filter("i", "=", "1"),
+        Filter("i", "> 0 OR 1 =", 1),
+    ):
         with pytest.raises(ValueError, match="is not valid"):
-            reader.where(wrong)
+            reader.where(invalid)
 
 
 def test_a_retried_partition_is_written_once_or_rejected(cluster: Cluster, server: Server) -> None:
@@ -119,8 +125,8 @@ def test_a_retried_partition_is_written_once_or_rejected(cluster: Cluster, serve
 
     for count in (0, 0, 1, 1, 3, 3, 4):
         assert writer.write(0, numbers(*range(count))) == count
-    again = pickle.loads(pickle.dumps(writer))
-    assert again.write(0, [pa.record_batch({"i": range(9)})]) == 9
+    unpickled = pickle.loads(pickle.dumps(writer))
+    assert unpickled.write(0, [pa.record_batch({"i": range(9)})]) == 9
     for other in (numbers(*range(8, -1, -1)), *(numbers(*range(count)) for count in range(9))):
         with pytest.raises(ValueError, match="differs from an earlier attempt"):
             writer.write(0, other)
@@ -136,8 +142,8 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
 
     run(cluster, "CREATE INDEX names FOR (p:Person) ON p.name")
     assert command("export", cluster.uri, "--to", "tables").exit_code == 0
-    done = command("import", "--from", "tables", "--to", cluster.uri, "--database", "copy")
-    assert done.exit_code == 0, done.stderr
+    result = command("import", "--from", "tables", "--to", cluster.uri, "--database", "copy")
+    assert result.exit_code == 0, result.stderr
     assert "names" in run(cluster, "SHOW INDEXES YIELD name", "copy")
     copy = replace(server, database="copy")
     reader = TableReader(copy, type="KNOWS")
@@ -171,9 +177,9 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
         "GRANT ROLE half TO half",
     ):
         run(cluster, statement, "system")
-    done = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
-    assert done.exit_code == Exit.REJECTED
-    assert "hide part" in done.stderr
+    result = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
+    assert result.exit_code == Exit.REJECTED
+    assert "hide part" in result.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
 
 
@@ -185,8 +191,8 @@ def test_a_reader_trusts_the_given_ca(tmp_path: Path) -> None:
         with Cluster(1, settings=files.settings()) as single:
             patch.delenv("SSL_CERT_FILE")
             server = Server(f"neo4j+s://{single.node(1).bolt}", retry_s=0)
-            trusting = replace(server, ca=str(files.ca))
-            assert column(TableReader(trusting, query="RETURN 7 AS n"), "n") == [7]
+            with_ca = replace(server, ca=str(files.ca))
+            assert column(TableReader(with_ca, query="RETURN 7 AS n"), "n") == [7]
             with pytest.raises(ConnectionError, match="certificate"):
                 TableReader(server, label="Person")
             patch.setenv("SSL_CERT_FILE", str(files.ca))
@@ -199,8 +205,8 @@ def test_partitions_show_one_transaction_although_their_member_is_killed(
     reader = pickle.loads(pickle.dumps(TableReader(server, label="Person")))
     run(cluster, "MATCH (p:Person) WHERE p.i % 3 = 0 DETACH DELETE p CREATE (:Person {i: -1})")
     streams = list(map(reader.batches, reader.partitions(3)))
-    begun = [next(stream) for stream in streams]
+    first_batches = [next(stream) for stream in streams]
     cluster.leader().kill()
     rest = [batch for stream in streams for batch in stream]
-    assert len(begun) == 3 < len(rest)
-    assert sorted(pa.Table.from_batches(begun + rest)["i"].to_pylist()) == list(range(300))
+    assert len(first_batches) == 3 < len(rest)
+    assert sorted(pa.Table.from_batches(first_batches + rest)["i"].to_pylist()) == list(range(300))

@@ -28,49 +28,51 @@ class HistoryGenerator:
         for client in range(self.clients):
             now = self.random.random()
             for _ in range(count // self.clients):
-                began = now + 0.2 * self.random.random()
-                effect = began + self.random.random()
+                started = now + 0.2 * self.random.random()
+                effect = started + self.random.random()
                 now = effect + self.random.random()
-                intervals.append((client, began, effect, now))
+                intervals.append((client, started, effect, now))
         return sorted(intervals, key=lambda interval: interval[2])
 
     def registers(self, count: int, keys: int) -> list[Operation]:
         """Reads, writes of unique values, conditional writes."""
         values: dict[int, Any] = defaultdict(int)
         history = []
-        for number, (_, began, _, ended) in enumerate(self._intervals(count), 1):
+        for number, (_, started, _, ended) in enumerate(self._intervals(count), 1):
             key = self.random.randrange(keys)
             choice = self.random.random()
             is_unknown = self.random.random() < self.unknown
-            happened = not is_unknown or self.random.random() < 0.5
+            took_effect = not is_unknown or self.random.random() < 0.5
             returned = None if is_unknown else ended
             if choice < 0.5:
                 if not is_unknown:
-                    history.append(Operation(key, "read", values[key], began, ended))
+                    history.append(Operation(key, "read", values[key], started, ended))
             elif choice < 0.9:
-                history.append(Operation(key, "write", number, began, returned))
-                if happened:
+                history.append(Operation(key, "write", number, started, returned))
+                if took_effect:
                     values[key] = number
             else:
                 expected = values[key] if self.random.random() < 0.7 else -number
                 matches = expected == values[key]
                 value = (expected, number, None if is_unknown else matches)
-                history.append(Operation(key, "cas", value, began, returned))
-                if happened and matches:
+                history.append(Operation(key, "cas", value, started, returned))
+                if took_effect and matches:
                     values[key] = number
         return history
 
     def counter(self, count: int) -> list[Operation]:
         total, history = 0, []
-        for _, began, _, ended in self._intervals(count):
+        for _, started, _, ended in self._intervals(count):
             if self.random.random() < 0.5:
-                history.append(Operation("n", "read", total, began, ended))
+                history.append(Operation("n", "read", total, started, ended))
                 continue
             is_unknown = self.random.random() < self.unknown
             if not is_unknown or self.random.random() < 0.5:
                 total += 1
             result = None if is_unknown else total
-            history.append(Operation("n", "add", (1, result), began, None if is_unknown else ended))
+            history.append(
+                Operation("n", "add", (1, result), started, None if is_unknown else ended)
+            )
         return history
 
     def transactions(
@@ -79,7 +81,7 @@ class HistoryGenerator:
         """List-append transactions, and the final value of every key."""
         lists: dict[Any, list[int]] = {key: [] for key in range(keys)}
         history, value = [], 0
-        for number, (_, began, _, ended) in enumerate(self._intervals(count), 1):
+        for number, (_, started, _, ended) in enumerate(self._intervals(count), 1):
             outcome = self.random.choices(
                 ("committed", "aborted", "unknown"), (0.93 - self.unknown, 0.07, self.unknown)
             )[0]
@@ -95,5 +97,5 @@ class HistoryGenerator:
                     operations.append(("append", key, value))
             if outcome == "committed" or (outcome == "unknown" and self.random.random() < 0.5):
                 lists = draft
-            history.append(Transaction(number, tuple(operations), began, ended, outcome))  # type: ignore[arg-type]
+            history.append(Transaction(number, tuple(operations), started, ended, outcome))  # type: ignore[arg-type]
         return history, lists

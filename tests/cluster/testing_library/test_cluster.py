@@ -39,10 +39,10 @@ with Cluster(1) as cluster:
 
 def test_nodes_exit_when_their_parent_is_killed() -> None:
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", CRASH], capture_output=True, text=True, env=environment, check=False
     )
-    pid, directory = done.stdout.split()
+    pid, directory = result.stdout.split()
     try:
         wait_until("the node to exit", lambda: not Path(f"/proc/{pid}").exists(), 10.0)
     finally:
@@ -85,8 +85,10 @@ def test_consecutive_seeds_cover_every_kind_of_fault() -> None:
             for seed in range(20)
             for fault in Nemesis(cluster, seed).draw(list(FAULT_FACTORIES), 2)
         }
-        every = {factory().name for category in FAULT_FACTORIES.values() for factory in category}
-        assert names == every - {Ring.name}
+        all_names = {
+            factory().name for category in FAULT_FACTORIES.values() for factory in category
+        }
+        assert names == all_names - {Ring.name}
         same = [[f.name for f in Nemesis(cluster, 7).draw(["kills"], 3)] for _ in range(2)]
         assert same[0] == same[1]
 
@@ -98,7 +100,7 @@ def test_partitions_of_five_nodes_preserve_a_quorum(fault: Halves | Bridge | Rin
         ids = {node.id for node in cluster}
         seen = {id: {other for other in ids if (id, other) not in cut} for id in ids}
         assert any(len(others) >= cluster.quorum_size() for others in seen.values())
-        assert cut, "something is cut"
+        assert cut, "at least one link is cut"
         assert all((b, a) in cut for a, b in cut), "both ways"
 
 
@@ -122,7 +124,7 @@ def test_node_selectors() -> None:
         kill = Kill(pick_leader)
         kill.begin(cluster, random.Random(0))
         assert not leader.alive
-        assert kill.evidence() == "", "it was not started again yet"
+        assert kill.evidence() == "", "the node has not restarted yet"
         kill.end()
         leader.wait_ready()
         assert "SIGKILL" in kill.evidence()

@@ -55,9 +55,9 @@ def test_a_stale_read_is_found(seed: int) -> None:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_lost_update_is_found(seed: int) -> None:
     history = HistoryGenerator(seed, unknown=0.0).counter(200)
-    place = next(i for i, op in enumerate(history) if op.kind == "add" and op.value[1] > 20)
-    lost = replace(history[place], value=(1, history[place].value[1] - 1))
-    assert check_counter([*history[:place], lost, *history[place + 1 :]])
+    position = next(i for i, op in enumerate(history) if op.kind == "add" and op.value[1] > 20)
+    lost = replace(history[position], value=(1, history[position].value[1] - 1))
+    assert check_counter([*history[:position], lost, *history[position + 1 :]])
 
 
 def test_a_phantom_value_is_found() -> None:
@@ -70,11 +70,11 @@ def test_a_visible_rejected_write_is_found() -> None:
     assert check_register([w, Operation("k", "read", 2, 2.0, 3.0)])
 
 
-def test_an_unknown_write_may_happen_late_or_never_but_not_come_and_go() -> None:
+def test_an_unknown_write_may_happen_late_or_never_but_cannot_be_undone() -> None:
     unknown = Operation("k", "write", 1, 0.0, None)
 
-    def read(value: int | None, at: float) -> Operation:
-        return Operation("k", "read", value, at, at + 0.5)
+    def read(value: int | None, timestamp: float) -> Operation:
+        return Operation("k", "read", value, timestamp, timestamp + 0.5)
 
     assert check_register([unknown, read(None, 1.0), read(None, 2.0)]) == []
     assert check_register([unknown, read(None, 1.0), read(1, 2.0)]) == []
@@ -101,21 +101,21 @@ def test_a_search_that_takes_too_long_is_undecided(monkeypatch: pytest.MonkeyPat
         check_register(HistoryGenerator(1).registers(600, keys=1), initial=0)
 
 
-def _by_brute_force(history: list[Operation], model: Model) -> bool:
+def _check_exhaustively(history: list[Operation], model: Model) -> bool:
     """Try every order of every subset of the unknown operations."""
     known = [op for op in history if op.returned is not None]
     unknown = [op for op in history if op.returned is None]
     for count in range(len(unknown) + 1):
         for chosen in itertools.combinations(unknown, count):
             for order in itertools.permutations([*known, *chosen]):
-                in_time = all(
+                respects_real_time = all(
                     not (b.returned is not None and b.returned < a.called)
                     for a, b in itertools.combinations(order, 2)
                 )
                 state = model.initial
                 for op in order:
                     state = IMPOSSIBLE if state is IMPOSSIBLE else model.step(state, op)
-                if in_time and state is not IMPOSSIBLE:
+                if respects_real_time and state is not IMPOSSIBLE:
                     return True
     return False
 
@@ -130,8 +130,8 @@ def small_histories(draw: st.DrawFn) -> list[Operation]:
         kind = draw(st.sampled_from(["read", "read", "write", "write", "cas"]))
         called = draw(timestamps)
         # Timestamps are distinct, because the checker treats ties as overlapping and brute force does not.
-        began = called + number / 100
-        ended: float | None = began + draw(st.integers(0, 6)) + 0.001
+        started = called + number / 100
+        ended: float | None = started + draw(st.integers(0, 6)) + 0.001
         if kind != "read" and draw(st.integers(0, 3)) == 0:
             ended = None
         values = st.integers(0, 6)
@@ -142,14 +142,14 @@ def small_histories(draw: st.DrawFn) -> list[Operation]:
             value = number
         else:
             value = (draw(values), number, None if ended is None else draw(st.booleans()))
-        history.append(Operation("k", kind, value, began, ended))  # type: ignore[arg-type]
+        history.append(Operation("k", kind, value, started, ended))  # type: ignore[arg-type]
     return history
 
 
 @settings(max_examples=600, deadline=None, derandomize=True)
 @given(small_histories())
 def test_the_search_agrees_with_brute_force(history: list[Operation]) -> None:
-    assert (check_register(history, initial=0) == []) == _by_brute_force(history, Register(0))
+    assert (check_register(history, initial=0) == []) == _check_exhaustively(history, Register(0))
 
 
 def test_an_unknown_operation_never_ends() -> None:

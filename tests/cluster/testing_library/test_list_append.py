@@ -21,11 +21,11 @@ def test_a_serial_history_is_accepted(seed: int) -> None:
 
 
 def txn(
-    number: int, *operations: tuple[str, Any, Any], at: float = 0.0, **rest: Any
+    number: int, *operations: tuple[str, Any, Any], timestamp: float = 0.0, **fields: Any
 ) -> Transaction:
-    """All overlap in time unless ``at`` differs."""
-    rest = {"outcome": "committed", "ended": at + 0.5, **rest}
-    return Transaction(number, operations, at, **rest)
+    """All overlap in time unless ``timestamp`` differs."""
+    fields = {"outcome": "committed", "ended": timestamp + 0.5, **fields}
+    return Transaction(number, operations, timestamp, **fields)
 
 
 def append(key: str, value: int) -> tuple[str, str, int]:
@@ -68,7 +68,7 @@ INJECTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | No
         [txn(1, append("x", 1)), txn(2, append("x", 2))],
         {"x": [2]},
     ),
-    "half of a transaction of unknown outcome is there": (
+    "an in-doubt transaction is partially applied": (
         {"torn"},
         [txn(1, append("x", 1), append("y", 2), outcome="unknown")],
         {"x": [1], "y": []},
@@ -110,22 +110,22 @@ INJECTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | No
     ),
     "a stale read (real time)": (
         {"G-single-realtime"},
-        [txn(1, append("x", 1), at=0.0), txn(2, read("x"), at=1.0)],
+        [txn(1, append("x", 1), timestamp=0.0), txn(2, read("x"), timestamp=1.0)],
         {"x": [1]},
     ),
     "a stale read that no final read reveals": (
         {"G-single-realtime"},
-        [txn(1, append("x", 1), at=0.0), txn(2, read("x"), at=1.0)],
+        [txn(1, append("x", 1), timestamp=0.0), txn(2, read("x"), timestamp=1.0)],
         None,
     ),
     "writes in the wrong order (real time)": (
         {"G0-realtime"},
-        [txn(1, append("x", 1), at=0.0), txn(2, append("x", 2), at=1.0)],
+        [txn(1, append("x", 1), timestamp=0.0), txn(2, append("x", 2), timestamp=1.0)],
         {"x": [2, 1]},
     ),
     "a read from the future (real time)": (
         {"G1c-realtime"},
-        [txn(1, read("x", 1), at=0.0), txn(2, append("x", 1), at=1.0)],
+        [txn(1, read("x", 1), timestamp=0.0), txn(2, append("x", 1), timestamp=1.0)],
         {"x": [1]},
     ),
     "the long fork, seen by two readers (G2)": (
@@ -141,9 +141,9 @@ INJECTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | No
     "write skew over real time": (
         {"G2-realtime"},
         [
-            txn(1, read("x"), at=1.0),
-            txn(2, read("y"), append("x", 1), at=0.2, ended=2.0),
-            txn(3, append("y", 2), at=0.0),
+            txn(1, read("x"), timestamp=1.0),
+            txn(2, read("y"), append("x", 1), timestamp=0.2, ended=2.0),
+            txn(3, append("y", 2), timestamp=0.0),
         ],
         {"x": [1], "y": [2]},
     ),
@@ -153,9 +153,9 @@ INJECTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | No
 @pytest.mark.parametrize("name", INJECTED)
 def test_an_injected_anomaly_is_found(name: str) -> None:
     allowed, history, final = INJECTED[name]
-    found = kinds(check_list_append(history, final))
-    assert found, f"nothing was found in {name}"
-    assert found <= allowed, f"{name}: found {found}, expected only {allowed}"
+    anomalies = kinds(check_list_append(history, final))
+    assert anomalies, f"nothing was found in {name}"
+    assert anomalies <= allowed, f"{name}: found {anomalies}, expected only {allowed}"
 
 
 @pytest.mark.parametrize("name", INJECTED)
@@ -173,11 +173,13 @@ def test_an_anomaly_is_found_among_hundreds_of_valid_transactions(name: str, see
         )
         for transaction in injected
     ]
-    found = check_list_append([*valid, *shifted], {**lists, **final} if final is not None else None)
-    assert kinds(found) & allowed, f"{name} was not detected"
+    anomalies = check_list_append(
+        [*valid, *shifted], {**lists, **final} if final is not None else None
+    )
+    assert kinds(anomalies) & allowed, f"{name} was not detected"
     assert all(
-        min(anomaly.transactions) > base or anomaly.transactions[0] == 0 for anomaly in found
-    ), f"valid transactions were flagged: {found}"
+        min(anomaly.transactions) > base or anomaly.transactions[0] == 0 for anomaly in anomalies
+    ), f"valid transactions were flagged: {anomalies}"
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -190,7 +192,7 @@ def test_a_lost_append_in_the_middle_is_found(seed: int) -> None:
         transaction for transaction in history if ("append", key, lost) in transaction.operations
     )
 
-    def lose_value(transaction: Transaction) -> Transaction:
+    def drop_value(transaction: Transaction) -> Transaction:
         if transaction.number <= writer.number + 20:
             return transaction
         operations = tuple(
@@ -200,8 +202,10 @@ def test_a_lost_append_in_the_middle_is_found(seed: int) -> None:
         return replace(transaction, operations=operations)
 
     final[key].remove(lost)
-    found = kinds(check_list_append([lose_value(transaction) for transaction in history], final))
-    assert "lost-append" in found
+    anomalies = kinds(
+        check_list_append([drop_value(transaction) for transaction in history], final)
+    )
+    assert "lost-append" in anomalies
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -211,8 +215,8 @@ def test_a_snapshot_that_is_too_old_is_found(seed: int) -> None:
     stale = {key: values[: len(values) // 2] for key, values in final.items()}
     late = max(transaction.ended for transaction in history) + 1.0
     operations = tuple(("read", key, values) for key, values in stale.items())
-    found = check_list_append(
+    anomalies = check_list_append(
         [*history, Transaction(9_999, operations, late, late + 1, "committed")], final
     )
-    assert kinds(found) <= {"G-single-realtime", "G2-realtime", "G-single", "G2", "G1b"}
-    assert found
+    assert kinds(anomalies) <= {"G-single-realtime", "G2-realtime", "G-single", "G2", "G1b"}
+    assert anomalies

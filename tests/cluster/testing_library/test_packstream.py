@@ -59,12 +59,12 @@ def test_structures_round_trip() -> None:
 
 
 def test_truncated_or_trailing_data_is_malformed() -> None:
-    whole = pack({"a": [1, "text", 2.5, b"bytes", Structure(0x44, [1])]})
-    for size in range(len(whole)):
+    payload = pack({"a": [1, "text", 2.5, b"bytes", Structure(0x44, [1])]})
+    for size in range(len(payload)):
         with pytest.raises(Malformed):
-            unpack(whole[:size])
+            unpack(payload[:size])
     with pytest.raises(Malformed, match="trailing bytes"):
-        unpack(whole + b"\x00")
+        unpack(payload + b"\x00")
     for data in (b"\xc7", b"\xa1\x01\x01", b"\xa2\x81a\x01\x81a\x02", b"\x81\xff"):
         with pytest.raises(Malformed):
             unpack(data)

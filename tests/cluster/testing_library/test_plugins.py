@@ -47,7 +47,7 @@ def test_program():
     pytest.skip("helm is not installed")
 
 def test_case():
-    pytest.skip("one node has no minority to be left in")
+    pytest.skip("one node has no minority")
 """
 
 

@@ -27,8 +27,8 @@ def test_doctests_pass(module: object) -> None:
 
 
 def test_each_serial_violation_is_classified() -> None:
-    def check(*found: int) -> dict[str, list[int]]:
-        report = check_serials(found, acknowledged=[1, 2], unknown=[3], rejected=[4])
+    def check(*actual: int) -> dict[str, list[int]]:
+        report = check_serials(actual, acknowledged=[1, 2], unknown=[3], rejected=[4])
         names = ("lost", "duplicated", "resurrected", "phantom")
         broken = {name: getattr(report, name) for name in names if getattr(report, name)}
         assert report.passed == (not broken)
@@ -43,7 +43,7 @@ def test_each_serial_violation_is_classified() -> None:
     assert check(1, 2, 5) == {"phantom": [5]}
 
 
-def test_a_serial_used_twice_is_the_writers_fault() -> None:
+def test_a_serial_used_twice_is_a_writer_bug() -> None:
     with pytest.raises(AssertionError, match="writers are broken"):
         check_serials([1], acknowledged=[1], unknown=[1], rejected=[])
 
@@ -56,8 +56,10 @@ def test_monotonic_reads_are_checked_per_observer() -> None:
         Observation("b", 2, 3.0),
     ]
     assert check_monotonic_reads(observations) == []
-    back = [*observations, Observation("b", 1, 4.0), Observation("b", 1, 5.0)]
-    assert len(check_monotonic_reads(back)) == 2, "reads are compared with the highest value seen"
+    regressed = [*observations, Observation("b", 1, 4.0), Observation("b", 1, 5.0)]
+    assert len(check_monotonic_reads(regressed)) == 2, (
+        "reads are compared with the highest value seen"
+    )
 
 
 def test_a_bookmark_is_a_lower_bound() -> None:

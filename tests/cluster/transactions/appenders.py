@@ -70,14 +70,14 @@ class AppenderSpecification(msgspec.Struct, frozen=True):
     addresses: dict[str, str]
     first: int
     last: int
-    tied: int = 3
+    pinned: int = 3
 
 
 class AppendRecord(msgspec.Struct, frozen=True, array_like=True):
     """One transaction, as :class:`samyama.testing.checkers.Transaction` with its number left out."""
 
     operations: list[tuple[str, int, Any]]
-    began_ns: int
+    start_ns: int
     ended_ns: int
     outcome: Outcome
     code: str
@@ -110,7 +110,7 @@ class _AppenderClient(threading.Thread):
         rolls_back = self.random.random() < 0.05
         reads_only = all(kind == "read" for kind, _ in expected)
         done: list[tuple[str, int, Any]] = []
-        began_ns = time.monotonic_ns()
+        start_ns = time.monotonic_ns()
         outcome: Outcome = "aborted"
         code = ""
         try:
@@ -128,8 +128,8 @@ class _AppenderClient(threading.Thread):
         except ConnectionLost:
             code = "ConnectionLost"
             self._drop()
-        self.done.append(AppendRecord(done, began_ns, time.monotonic_ns(), outcome, code))
-        self.work.used(done)
+        self.done.append(AppendRecord(done, start_ns, time.monotonic_ns(), outcome, code))
+        self.work.record_appends(done)
 
     def _operation(self, connection: BoltConnection, kind: str, key: int) -> tuple[str, int, Any]:
         shape = self.work.specification.shape
@@ -166,7 +166,7 @@ class Appenders:
         self.clients = [
             _AppenderClient(self, f"{id}-{number}", address)
             for id, address in spec.addresses.items()
-            for number in range(spec.tied)
+            for number in range(spec.pinned)
         ]
 
     def next_value(self) -> int:
@@ -176,7 +176,7 @@ class Appenders:
         first = ACTIVE_KEYS * (self._appends // (ACTIVE_KEYS * APPENDS_PER_KEY))
         return self.specification.first + first + random.randrange(ACTIVE_KEYS)
 
-    def used(self, done: list[tuple[str, int, Any]]) -> None:
+    def record_appends(self, done: list[tuple[str, int, Any]]) -> None:
         self._appends += sum(1 for kind, _, _ in done if kind == "append")
 
     def exhausted(self) -> bool:

@@ -2,7 +2,7 @@
 
 A transaction reads; another statement writes and is committed; the transaction repeats the read. It must get the
 same result, and its first write must abort it if that result no longer holds. An abort costs a second of driver
-backoff, so the table shows the needless ones too.
+backoff, so the table shows the spurious ones too.
 """
 
 from __future__ import annotations
@@ -129,7 +129,7 @@ def _rows(result: samyama.Result) -> list[dict[str, Any]]:
 
 def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
     """Return a mark per read. ``x``: the result changed and the transaction aborted. ``.``: neither. ``~``: a
-    needless abort.
+    spurious abort.
 
     Raises: AssertionError: a read was not repeatable, or a stale transaction was not aborted.
     """
@@ -143,45 +143,46 @@ def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
         ]
         database.execute(write).consume()
         after = [_rows(database.execute(read)) for read in reads]
-        found = []
-        for transaction, read, was, now in zip(transactions, reads, before, after, strict=True):
+        result = []
+        for transaction, read, old, now in zip(transactions, reads, before, after, strict=True):
             try:
-                again = _rows(transaction.run(read))
-                assert again == was, f"{read!r} saw {was}, then {again} after {write!r}"
+                reread = _rows(transaction.run(read))
+                assert reread == old, f"{read!r} saw {old}, then {reread} after {write!r}"
                 transaction.run("CREATE (:Own)").consume()
                 transaction.rollback()
             except SamyamaError as error:
                 if error.code != "Neo.TransientError.Transaction.Outdated":
                     raise
-                found.append("x" if was != now else "~")
+                result.append("x" if old != now else "~")
                 continue
-            assert now == was, (
-                f"{read!r} saw {was}, which {write!r} changed to {now}, but was not aborted"
+            assert now == old, (
+                f"{read!r} saw {old}, which {write!r} changed to {now}, but was not aborted"
             )
-            found.append(".")
-        return found
+            result.append(".")
+        return result
 
 
 def table(limits: Limits, prefix: str = "") -> str:
     """Return the matrix, with reads as rows and writes as columns."""
     width = max(map(len, READS))
     lines = [
-        f"{place:3}  {name:20}  {text}" for place, (name, text) in enumerate(WRITES.items(), 1)
+        f"{position:3}  {name:20}  {text}"
+        for position, (name, text) in enumerate(WRITES.items(), 1)
     ]
-    heads = [
+    headers = [
         " " * width
         + "  "
-        + "".join(f"{place // 10 or ' '}" for place in range(1, len(WRITES) + 1)),
-        " " * width + "  " + "".join(f"{place % 10}" for place in range(1, len(WRITES) + 1)),
+        + "".join(f"{position // 10 or ' '}" for position in range(1, len(WRITES) + 1)),
+        " " * width + "  " + "".join(f"{position % 10}" for position in range(1, len(WRITES) + 1)),
     ]
     cells = dict.fromkeys(READS, "")
     for write in WRITES.values():
         # A statement that may create missing data is not a pure read.
-        together = [name for name, read in READS.items() if "merge" not in read]
-        for names in (together, *([name] for name in READS if name not in together)):
+        pure_reads = [name for name, read in READS.items() if "merge" not in read]
+        for names in (pure_reads, *([name] for name in READS if name not in pure_reads)):
             for name, cell in zip(
                 names, outcomes(write, [prefix + READS[n] for n in names], limits), strict=True
             ):
                 cells[name] += cell
     rows = [f"{name:{width}}  {row}" for name, row in cells.items()]
-    return "\n".join([*lines, "", *heads, *rows]) + "\n"
+    return "\n".join([*lines, "", *headers, *rows]) + "\n"

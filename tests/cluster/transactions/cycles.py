@@ -68,14 +68,16 @@ def run_history(
         for statement in SETUP:
             driver.execute_query(statement, {"first": first, "last": last})
     addresses = {str(node.id): node.bolt for node in cluster}
-    alone = len(cluster.nodes) == 1
-    specification = AppenderSpecification(shape, seed, addresses, first, last, 8 if alone else 3)
+    is_single_node = len(cluster.nodes) == 1
+    specification = AppenderSpecification(
+        shape, seed, addresses, first, last, 8 if is_single_node else 3
+    )
     nemesis = Nemesis(cluster, seed)
     with Worker(
         "tests.cluster.transactions.appenders", msgspec.to_builtins(specification)
     ) as clients:
         clients.wait_for("committed", more=150)
-        if alone and faults:
+        if is_single_node and faults:
             for fault in (Kill(pick_all), Pause(pick_all)):
                 nemesis.inject(fault, 0.5)
         elif faults:
@@ -85,15 +87,15 @@ def run_history(
     nemesis.settle()
     history = [
         Transaction(
-            place,
+            position,
             tuple(record.operations),
-            record.began_ns / 1e9,
+            record.start_ns / 1e9,
             record.ended_ns / 1e9,
             record.outcome,
         )
-        for place, record in enumerate(appended, 1)
+        for position, record in enumerate(appended, 1)
     ]
-    began = time.monotonic()
+    started = time.monotonic()
     anomalies = check_list_append(history, _final(cluster, specification))
     verdict = CycleVerdict(
         f"{shape} on {len(cluster.nodes)} nodes, seed {seed}",
@@ -101,7 +103,7 @@ def run_history(
         dict(Counter(record.outcome for record in appended)),
         dict(Counter(record.code for record in appended if record.code)),
         nemesis.history,
-        time.monotonic() - began,
+        time.monotonic() - started,
         anomalies,
     )
     if anomalies:
@@ -113,14 +115,14 @@ def run_history(
 
 def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]]:
     """Every list, read on every node; they must be the same."""
-    found = []
+    result = []
     for node in cluster:
         with BoltConnection(node.bolt) as connection:
             limits = {"first": spec.first, "last": spec.last}
             rows = run_with_retries(connection, FINAL_READ[spec.shape], limits, mode="r").rows
-            found.append({int(key): list(values) for key, values in rows})
-    assert all(lists == found[0] for lists in found), "the nodes hold different lists"
-    return found[0]
+            result.append({int(key): list(values) for key, values in rows})
+    assert all(lists == result[0] for lists in result), "the nodes hold different lists"
+    return result[0]
 
 
 @click.command()

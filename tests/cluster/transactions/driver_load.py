@@ -98,8 +98,8 @@ class _Load:
 
     def _run(self, number: int) -> None:
         rng = random.Random(f"{self.load.seed}/{number}")
-        tied = self.drivers[1 + number // 2 % (len(self.drivers) - 1)]
-        driver = self.drivers[0] if number % 2 else tied
+        pinned = self.drivers[1 + number // 2 % (len(self.drivers) - 1)]
+        driver = self.drivers[0] if number % 2 else pinned
         if self.load.kind == "merge":
             keys = list(range(self.load.keys))
             rng.shuffle(keys)

@@ -28,7 +28,7 @@ from tests.cluster.transactions.pairs import (
     StaleReadCase,
 )
 from tests.embedded.metamorphic.other_plans import other_plans
-from tests.embedded.metamorphic.relations.replanned import shaped
+from tests.embedded.metamorphic.relations.replanned import shaped_query
 from tests.support.generators.choices import Choices, Seeded
 from tests.support.generators.graphs import GraphSpec
 from tests.support.generators.queries import Query, generate_query
@@ -50,12 +50,16 @@ _NOTES = "("
 class Plans:
     """The planner rules to disable, and the seed for fake statistics (0 for none)."""
 
-    without: frozenset[str] = frozenset()
-    lies: int = 0
+    disabled_rules: frozenset[str] = frozenset()
+    statistics_seed: int = 0
     limits: Limits = field(default_factory=Limits)
 
     def applied(self) -> AbstractContextManager[None]:
-        return other_plans(self.without, self.lies) if self.lies else nullcontext()
+        return (
+            other_plans(self.disabled_rules, self.statistics_seed)
+            if self.statistics_seed
+            else nullcontext()
+        )
 
 
 @dataclass
@@ -67,7 +71,7 @@ class IsolationFinding:
     schema: list[str]
     graph: GraphSpec
     case: StaleReadCase | Skew | Race
-    broken: IsolationViolation
+    violation: IsolationViolation
 
     @property
     def script(self) -> str:
@@ -78,10 +82,10 @@ class IsolationFinding:
             "",
             f"with {opened}:",
         ]
-        if self.plans.lies:
-            rules, lies = sorted(self.plans.without), self.plans.lies
+        if self.plans.statistics_seed:
+            rules, statistics_seed = sorted(self.plans.disabled_rules), self.plans.statistics_seed
             lines[1:1] = ["from tests.embedded.metamorphic.other_plans import other_plans"]
-            lines[-1] = f"with other_plans(frozenset({rules}), {lies}), {opened}:"
+            lines[-1] = f"with other_plans(frozenset({rules}), {statistics_seed}), {opened}:"
         for statement in [*self.schema, self.graph.create()]:
             lines.append(f"    database.execute({statement!r}).consume()")
         match self.case:
@@ -91,7 +95,7 @@ class IsolationFinding:
                 lines += _race_lines(race)
             case case:
                 lines += _case_lines(case)
-        return "\n".join([f"# {self.broken.what}", *self.broken.details, *lines])
+        return "\n".join([f"# {self.violation.kind}", *self.violation.details, *lines])
 
 
 def _case_lines(case: StaleReadCase) -> Iterator[str]:
@@ -166,7 +170,7 @@ class Campaign:
             harness.close()
 
     def _read(self, choices: Choices) -> Query:
-        form = choices.weighted((55, templates.read), (35, generate_query), (10, shaped))
+        form = choices.weighted((55, templates.read), (35, generate_query), (10, shaped_query))
         return form(choices)
 
     def _writes(self, choices: Choices) -> tuple[str, ...]:
@@ -185,29 +189,29 @@ class Campaign:
     ) -> None:
         graph = templates.graph(choices)
         changes: dict[int, set[int]] = {}
-        for place, texts in enumerate(writes):
+        for position, statements in enumerate(writes):
             if not harness.load(graph):
                 return
             # The reader that commits goes last, because its write would abort the others.
             ending = choices.pick(("again", "again and commit", "commit"))
-            cases = [StaleReadCase(read, texts) for read in reads]
+            cases = [StaleReadCase(read, statements) for read in reads]
             cases[-1] = dataclasses.replace(cases[-1], ending=ending)
             changed: set[int] = set()
-            for case, broken in harness.stale_reads(cases, changed):
-                self._report(harness, number, graph, case, broken)
-            changes[place] = changed
+            for case, violation in harness.stale_reads(cases, changed):
+                self._report(harness, number, graph, case, violation)
+            changes[position] = changed
         for _ in range(SKEWS):
             skew = self._skew(choices, reads, writes[:WRITES], changes)
             if skew is not None and harness.load(graph):
-                broken = harness.skew(skew)
-                if broken is not None:
-                    self._report(harness, number, graph, skew, broken)
+                violation = harness.skew(skew)
+                if violation is not None:
+                    self._report(harness, number, graph, skew, violation)
         for _ in range(RACES):
             first, second, third = (choices.pick(writes[:WRITES]) for _ in range(3))
             race = Race(((*first, *second), third))
-            broken = harness.race(graph, race)
-            if broken is not None:
-                self._report(harness, number, graph, race, broken)
+            violation = harness.race(graph, race)
+            if violation is not None:
+                self._report(harness, number, graph, race, violation)
 
     def _skew(
         self,
@@ -217,7 +221,7 @@ class Campaign:
         changes: dict[int, set[int]],
     ) -> Skew | None:
         """Two reads and two writes, each of which changes the other's result."""
-        changing = [place for place in range(len(writes)) if changes[place]]
+        changing = [position for position in range(len(writes)) if changes[position]]
         if not changing:
             return None
         item, other = choices.pick(changing), choices.pick(changing)
@@ -230,10 +234,12 @@ class Campaign:
         number: int,
         graph: GraphSpec,
         case: StaleReadCase | Skew | Race,
-        broken: IsolationViolation,
+        violation: IsolationViolation,
     ) -> None:
         self.findings += 1
-        finding = IsolationFinding(number, self._plans, list(harness.schema), graph, case, broken)
+        finding = IsolationFinding(
+            number, self._plans, list(harness.schema), graph, case, violation
+        )
         self.on_finding(minimize(finding) if self.findings <= 12 else finding)
 
 
@@ -257,30 +263,30 @@ def reproduce(finding: IsolationFinding) -> IsolationFinding | None:
         if isinstance(finding.case, Skew):
             # Write skew requires that each write changes the other's read. So shrink only the graph and the schema,
             # and recheck both changes.
-            if not all(_changes(finding, at) for at in (0, 1)):
+            if not all(_changes(finding, i) for i in (0, 1)):
                 return None
-            broken = harness.skew(finding.case)
+            violation = harness.skew(finding.case)
         elif isinstance(finding.case, Race):
-            broken = harness.race(finding.graph, finding.case)
+            violation = harness.race(finding.graph, finding.case)
         else:
-            broken = next((b for _, b in harness.stale_reads([finding.case])), None)
+            violation = next((b for _, b in harness.stale_reads([finding.case])), None)
     except Exception:
         return None
     finally:
         harness.close()
-    if broken is None or broken.what != finding.broken.what:
+    if violation is None or violation.kind != finding.violation.kind:
         return None
-    return dataclasses.replace(finding, broken=broken)
+    return dataclasses.replace(finding, violation=violation)
 
 
-def _changes(finding: IsolationFinding, at: int) -> bool:
+def _changes(finding: IsolationFinding, i: int) -> bool:
     assert isinstance(finding.case, Skew)
     harness = IsolationHarness(finding.schema, Counter(), finding.plans.limits)
     changed: set[int] = set()
     try:
         harness.load(finding.graph)
         harness.stale_reads(
-            [StaleReadCase(finding.case.reads[at], finding.case.writes[1 - at])], changed
+            [StaleReadCase(finding.case.reads[i], finding.case.writes[1 - i])], changed
         )
     finally:
         harness.close()
@@ -292,60 +298,60 @@ def minimize(finding: IsolationFinding) -> IsolationFinding:
     if reproduce(finding) is None:
         return finding
 
-    def try_(**parts: object) -> bool:
+    def attempt(**parts: object) -> bool:
         nonlocal finding
         smaller = reproduce(dataclasses.replace(finding, **parts))  # type: ignore[arg-type]
         finding = smaller or finding
         return smaller is not None
 
     for statement in list(finding.schema):
-        try_(schema=[item for item in finding.schema if item != statement])
+        attempt(schema=[item for item in finding.schema if item != statement])
     case = finding.case
     if isinstance(case, StaleReadCase):
-        for at in reversed(range(len(case.writes))):
-            fewer = (*case.writes[:at], *case.writes[at + 1 :])
-            if fewer and try_(case=dataclasses.replace(case, writes=fewer)):
+        for i in reversed(range(len(case.writes))):
+            fewer = (*case.writes[:i], *case.writes[i + 1 :])
+            if fewer and attempt(case=dataclasses.replace(case, writes=fewer)):
                 case = dataclasses.replace(case, writes=fewer)
-    reduce_graph(finding.graph, lambda graph: try_(graph=graph))
+    reduce_graph(finding.graph, lambda graph: attempt(graph=graph))
     if isinstance(case, StaleReadCase):
-        kept = case
+        smallest = case
 
         def with_read(text: str) -> bool:
-            read = dataclasses.replace(kept.read, clauses=[text])
-            return try_(case=dataclasses.replace(kept, read=read))
+            read = dataclasses.replace(smallest.read, clauses=[text])
+            return attempt(case=dataclasses.replace(smallest, read=read))
 
-        reduce_query(kept.read.text, with_read)
-        reduce_graph(finding.graph, lambda graph: try_(graph=graph))
+        reduce_query(smallest.read.text, with_read)
+        reduce_graph(finding.graph, lambda graph: attempt(graph=graph))
     return finding
 
 
 @click.command()
 @click.option("--checks", default=10_000, help="Stop after this many checks.")
 @click.option("--seconds", type=float, help="Stop after this time.")
-@click.option("--seed", default=1, help="The same seed makes the same rounds.")
+@click.option("--seed", default=1, help="Seed for the round generator.")
 @click.option("--from", "first", default=0, help="Begin with this round.")
 def main(checks: int, seconds: float | None, seed: int, first: int) -> None:
     """Search for missed conflicts and non-repeatable reads."""
-    began = shown = time.monotonic()
+    started = last_report = time.monotonic()
     seen: Counter[tuple[str, str]] = Counter()
 
     def print_finding(finding: IsolationFinding) -> None:
         read = finding.case.read.text if isinstance(finding.case, StaleReadCase) else ""
-        seen[finding.broken.what, read[:24]] += 1
-        if seen[finding.broken.what, read[:24]] <= 2:
+        seen[finding.violation.kind, read[:24]] += 1
+        if seen[finding.violation.kind, read[:24]] <= 2:
             reproduce = f"--seed {seed} --from {finding.number}"
             click.echo(f"# ==== python -m tests.cluster.transactions.isolation_fuzzer {reproduce}")
             click.echo(finding.script)
 
     campaign = Campaign(seed, print_finding)
     number = first
-    while campaign.checks < checks and (seconds is None or time.monotonic() - began < seconds):
+    while campaign.checks < checks and (seconds is None or time.monotonic() - started < seconds):
         campaign.round(number)
         number += 1
-        if time.monotonic() - shown >= PROGRESS_S:
-            shown = time.monotonic()
-            click.echo(_line(campaign, number, shown - began))
-    click.echo(_line(campaign, number, time.monotonic() - began))
+        if time.monotonic() - last_report >= PROGRESS_S:
+            last_report = time.monotonic()
+            click.echo(_line(campaign, number, last_report - started))
+    click.echo(_line(campaign, number, time.monotonic() - started))
     sys.exit(1 if campaign.findings else 0)
 
 

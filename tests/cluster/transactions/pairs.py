@@ -46,9 +46,9 @@ class Inconclusive(Exception):
 
 @dataclass
 class IsolationViolation:
-    """``what`` names the violation, and ``details`` describes it for the reproduction script."""
+    """``kind`` names the violation, and ``details`` describes it for the reproduction script."""
 
-    what: str
+    kind: str
     details: list[str]
 
 
@@ -130,10 +130,10 @@ class IsolationHarness:
 
         ``changed`` receives the indexes of the cases whose result the writes changed.
         """
-        readers = [(at, case, self._begin(case.read)) for at, case in enumerate(cases)]
+        readers = [(i, case, self._begin(case.read)) for i, case in enumerate(cases)]
         self._write(cases[0].writes)
-        found = []
-        for at, case, reader in readers:
+        result = []
+        for i, case, reader in readers:
             if reader is None:
                 continue
             try:
@@ -144,10 +144,10 @@ class IsolationHarness:
             finally:
                 reader.transaction.rollback()
             if is_changed and changed is not None:
-                changed.add(at)
+                changed.add(i)
             if broken is not None:
-                found.append((case, broken))
-        return found
+                result.append((case, broken))
+        return result
 
     def _begin(self, query: Query) -> _ReadingTransaction | None:
         """Return None if the read fails or exceeds a limit."""
@@ -165,7 +165,7 @@ class IsolationHarness:
         """A write that violates a constraint has no effect, so no result may change."""
         try:
             if len(writes) == 1:
-                self.database.execute(_timed(writes[0])).consume()
+                self.database.execute(_with_timeout(writes[0])).consume()
                 return
             with self._transaction() as transaction:
                 for statement in writes:
@@ -178,10 +178,10 @@ class IsolationHarness:
     ) -> tuple[IsolationViolation | None, bool]:
         before, query = reader.before, case.read
         changed = _differ(query, before, after)
-        rejected, again = self._end(case, reader)
+        rejected, reread = self._end(case, reader)
         details = [f"# it read: {_format(before)}", f"# and would now: {_format(after)}"]
-        if again is not None and _differ(query, before, again):
-            details.append(f"# and read again: {_format(again)}")
+        if reread is not None and _differ(query, before, reread):
+            details.append(f"# and read again: {_format(reread)}")
             return IsolationViolation("non-repeatable read", details), changed
         if rejected is None and changed:
             return IsolationViolation("missed conflict", details), changed
@@ -195,12 +195,12 @@ class IsolationHarness:
         self, case: StaleReadCase, reader: _ReadingTransaction
     ) -> tuple[str | None, QueryResult | None]:
         """Return the rejection code and the result of the repeated read."""
-        again = None
+        reread = None
         transaction = reader.transaction
         if case.ending != "commit":
-            again = self._result(transaction, case.read)
-            if again.error is not None:
-                return again.message, None
+            reread = self._result(transaction, case.read)
+            if reread.error is not None:
+                return reread.message, None
         try:
             transaction.run("CREATE (:Own)").consume()
             if case.ending != "again":
@@ -208,8 +208,8 @@ class IsolationHarness:
         except SamyamaError as error:
             if error.code in LIMIT_ERRORS:
                 raise Inconclusive from None
-            return error.code, again
-        return None, again
+            return error.code, reread
+        return None, reread
 
     def _result(self, source: Any, query: Query) -> QueryResult:
         """An error has its code as its message."""
@@ -217,7 +217,7 @@ class IsolationHarness:
             result = (
                 source.run(query.text)
                 if hasattr(source, "run")
-                else source.execute(_timed(query.text))
+                else source.execute(_with_timeout(query.text))
             )
             columns, rows = result.keys(), []
             for record in result:
@@ -284,10 +284,10 @@ class IsolationHarness:
         if not self.load(graph):
             return None
         committed = self._run_interleaved(case)
-        found = self._form()
+        result = self._form()
         orders = [committed, committed[::-1]]
-        forms = [self._run_serially(graph, [case.writes[at] for at in order]) for order in orders]
-        if None in forms or found not in forms:
+        forms = [self._run_serially(graph, [case.writes[i] for i in order]) for order in orders]
+        if None in forms or result not in forms:
             details = [f"# committed, of 0 and 1: {committed}; the graph matches no serial order"]
             return IsolationViolation("no order gives this graph", details)
         self.counts["race" if len(committed) == 2 else "race, rejected"] += 1
@@ -299,7 +299,7 @@ class IsolationHarness:
         while any(writer.is_active for writer in writers):
             for writer in writers:
                 writer.step()
-        return [at for at, writer in enumerate(writers) if writer.is_committed]
+        return [i for i, writer in enumerate(writers) if writer.is_committed]
 
     def _run_serially(
         self, graph: GraphSpec, all_writes: list[tuple[str, ...]]
@@ -368,5 +368,5 @@ def _format(result: QueryResult) -> str:
     return text if len(text) < 400 else text[:400] + " ..."
 
 
-def _timed(text: str) -> samyama.Query:
+def _with_timeout(text: str) -> samyama.Query:
     return samyama.Query(text, timeout=TIMEOUT_MS / 1_000)

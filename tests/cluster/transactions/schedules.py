@@ -18,7 +18,7 @@ __all__ = ["play"]
 
 _SETUP = "CREATE (:T {id: 1, v: 10}), (:T {id: 2, v: 20}), (:T {id: 3, v: 30})"
 _SHORTHANDS = {f"@{name}": f"MATCH ({name}:T {{id: {id}}})" for id, name in enumerate("xyz", 1)}
-_NAMED = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.name = $name RETURN transactionId"
+_FIND_BY_NAME = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.name = $name RETURN transactionId"
 _BLOCKED = "SHOW TRANSACTIONS YIELD metaData, status WHERE status STARTS WITH 'Blocked by' RETURN metaData.name"
 
 
@@ -32,7 +32,7 @@ class _Client:
     def run(self, text: str) -> str:
         try:
             if text.startswith("terminate "):
-                ids = self._database.execute(_NAMED, {"name": text.split()[1]}).value()
+                ids = self._database.execute(_FIND_BY_NAME, {"name": text.split()[1]}).value()
                 return str(
                     self._database.execute("TERMINATE TRANSACTIONS $ids", {"ids": ids}).value()
                 )
@@ -69,10 +69,10 @@ def play(schedule: str, isolation: str | None = None, **limits: int) -> None:
             if text != "...":
                 client.running = threads.submit(client.run, text)
             must_end = expected.startswith(("!", "ends")) or (text == "..." and expected != "waits")
-            found = client.running.result(60) if must_end else wait_until(line, client.outcome)
+            actual = client.running.result(60) if must_end else wait_until(line, client.outcome)
             if expected.startswith("!"):
-                assert expected[1:] in found, (line, found)
+                assert expected[1:] in actual, (line, actual)
             elif expected in ("", "ends"):
-                assert found.startswith("["), (line, found)
+                assert actual.startswith("["), (line, actual)
             else:
-                assert found == expected, (line, found)
+                assert actual == expected, (line, actual)

@@ -205,8 +205,8 @@ _TEMPLATES = {kind: text.strip().splitlines() for kind, text in (("r", _READS), 
 def _fill_template(template: str, choices: Choices) -> str:
     key = choices.pick(KEYS)
 
-    def slot(found: re.Match[str]) -> str:
-        match found[1]:
+    def slot(match: re.Match[str]) -> str:
+        match match[1]:
             case "L":
                 return choices.pick(LABELS)
             case "T":

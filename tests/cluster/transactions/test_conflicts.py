@@ -11,13 +11,13 @@ from samyama._engine.config.schema import Limits
 GOLDEN_FILE = Path(__file__).with_name("conflicts.txt")
 
 
-def test_no_conflict_is_missed_and_few_aborts_are_needless(
+def test_no_conflict_is_missed_and_few_aborts_are_spurious(
     update: bool,
 ) -> None:
-    found = table(Limits())
+    actual = table(Limits())
     if update:
-        GOLDEN_FILE.write_text(found, encoding="utf-8")
-    assert found == GOLDEN_FILE.read_text(encoding="utf-8")
+        GOLDEN_FILE.write_text(actual, encoding="utf-8")
+    assert actual == GOLDEN_FILE.read_text(encoding="utf-8")
 
 
 def test_comparing_snapshots_finds_the_conflicts_of_the_validation_log() -> None:

@@ -52,7 +52,7 @@ def test_disjoint_transactions_never_abort(nodes: int) -> None:
 
         def client(key: int) -> None:
             node = cluster.nodes[key % nodes]
-            with cluster.driver(node) as own, own.session() as session:
+            with cluster.driver(node) as user_driver, user_driver.session() as session:
                 for call in range(1, CALLS + 1):
                     session.execute_write(rewire, key, call)
 

@@ -44,8 +44,8 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
             range(1, len(outcome.calls) + 1)
         )
         for client in range(load.clients):
-            mine = [call.value for call in outcome.calls if call.client == client]
-            assert mine == sorted(mine), f"client {client} went back in time"
+            client_values = [call.value for call in outcome.calls if call.client == client]
+            assert client_values == sorted(client_values), f"client {client} went back in time"
         record = driver.execute_query("MATCH (c:Counter) RETURN c.n AS n").records[0]
         assert record["n"] == len(outcome.calls)
 

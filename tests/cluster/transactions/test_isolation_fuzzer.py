@@ -14,13 +14,13 @@ SEED, CHECKS = 3, 2_000
 
 
 def test_no_conflict_is_missed() -> None:
-    found: list[IsolationFinding] = []
-    campaign = Campaign(SEED, found.append)
+    findings: list[IsolationFinding] = []
+    campaign = Campaign(SEED, findings.append)
     number = 0
     while campaign.checks < CHECKS:
         campaign.round(number)
         number += 1
-    assert not found, "\n\n".join(finding.script for finding in found)
+    assert not findings, "\n\n".join(finding.script for finding in findings)
     # The run must cover changed results, unchanged results and transaction pairs.
     assert campaign.counts["rejected"] > CHECKS / 20
     assert campaign.counts["kept"] > CHECKS / 4
@@ -36,7 +36,7 @@ def harness() -> Iterator[IsolationHarness]:
 
 
 @pytest.mark.parametrize(
-    ("ending", "what"),
+    ("ending", "kind"),
     [
         ("again", "non-repeatable read"),
         ("again and commit", "non-repeatable read"),
@@ -44,18 +44,18 @@ def harness() -> Iterator[IsolationHarness]:
     ],
 )
 def test_a_non_repeatable_read_is_detected(
-    harness: IsolationHarness, ending: str, what: str
+    harness: IsolationHarness, ending: str, kind: str
 ) -> None:
     case = StaleReadCase(Query(["RETURN rand() AS number"]), ("CREATE (:A)",), ending)
     ((_, broken),) = harness.stale_reads([case])
-    assert broken.what == what
+    assert broken.kind == kind
 
 
 def test_a_pair_without_an_abort_is_detected(harness: IsolationHarness) -> None:
-    nothing = Query(["RETURN 1 AS one"])
-    broken = harness.skew(Skew((nothing, nothing), (("CREATE (:A)",), ("CREATE (:A)",))))
+    no_op = Query(["RETURN 1 AS one"])
+    broken = harness.skew(Skew((no_op, no_op), (("CREATE (:A)",), ("CREATE (:A)",))))
     assert broken is not None
-    assert broken.what == "write skew"
+    assert broken.kind == "write skew"
 
 
 def test_write_skew_is_rejected(harness: IsolationHarness) -> None:
@@ -73,4 +73,4 @@ def test_interleaved_commits_match_a_serial_order(harness: IsolationHarness) -> 
     nondeterministic = "CREATE (:B {k: rand()})"
     broken = harness.race(graph, Race(((nondeterministic,), (add,))))
     assert broken is not None
-    assert broken.what == "no order gives this graph"
+    assert broken.kind == "no order gives this graph"

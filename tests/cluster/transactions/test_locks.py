@@ -302,13 +302,13 @@ def test_long_statements_commit_under_conflicting_traffic() -> None:
         SET c.n = n + 1 CREATE (:Done:$('Label' + $number))"""
     with samyama.open() as db, ThreadPoolExecutor(5) as threads:
         db.execute("CREATE (:Counter {n: 0})").consume()
-        is_over = threading.Event()
+        stop = threading.Event()
 
         def count() -> None:
-            while not is_over.is_set():
+            while not stop.is_set():
                 db.execute("MATCH (c:Counter) SET c.n = c.n + 1 CREATE (:Done)").consume()
 
-        counting = threads.submit(count)
+        count_future = threads.submit(count)
         try:
             list(
                 threads.map(
@@ -316,6 +316,6 @@ def test_long_statements_commit_under_conflicting_traffic() -> None:
                 )
             )
         finally:
-            is_over.set()
-        counting.result()
+            stop.set()
+        count_future.result()
         assert db.execute("MATCH (c:Counter) RETURN c.n - COUNT { (:Done) }").value() == [0]

@@ -16,7 +16,9 @@ from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
 #: More nodes than an effect indexes itself.
-MANY = "auto: UNWIND range(100, 999) AS i CREATE (:T {id: i, v: i, s: 'word' + i, e: [i, 1.0]})"
+CREATE_NODES = (
+    "auto: UNWIND range(100, 999) AS i CREATE (:T {id: i, v: i, s: 'word' + i, e: [i, 1.0]})"
+)
 SCHEDULES = {
     "an index waits for no small transaction": """
         a: @x SET x.v = 11
@@ -110,7 +112,7 @@ SCHEDULES = {
 
 @pytest.mark.parametrize("name", SCHEDULES)
 def test_schedule(name: str) -> None:
-    play(MANY + SCHEDULES[name])
+    play(CREATE_NODES + SCHEDULES[name])
 
 
 @pytest.mark.parametrize(
@@ -118,7 +120,7 @@ def test_schedule(name: str) -> None:
     [("UNIQUE", "20.0"), ("NODE KEY", "null"), ("NOT NULL", "null"), (":: INTEGER", "'a'")],
 )
 def test_a_violation_after_the_scan_fails_the_constraint(rule: str, value: str) -> None:
-    play(f"""{MANY}
+    play(f"""{CREATE_NODES}
         a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS {rule}
         auto: @x SET x.v = {value}
         a: commit -> !Outdated
@@ -151,13 +153,13 @@ def populating(node: Node, create: str) -> Iterator[Future[list[Any]]]:
         for attempt in itertools.count():
             assert attempt < 20, "no write was acknowledged during a build"
             run_query(node, "DROP INDEX i IF EXISTS")
-            creating = thread.submit(run_query, node, create)
+            create_future = thread.submit(run_query, node, create)
             wait_until("the index", lambda: run_query(node, state))
             run_query(node, "MATCH (d:Doc) WITH d LIMIT 1 SET d.text = 'changed'")
             if run_query(node, state) == ["POPULATING"]:
                 break
-            creating.result()
-        yield creating
+            create_future.result()
+        yield create_future
 
 
 @pytest.mark.cluster
@@ -176,10 +178,12 @@ def test_a_build_survives_failover_and_restart(cluster: Cluster) -> None:
 @pytest.mark.cluster
 def test_lookups_work_during_a_build_and_drop_cancels_it(cluster: Cluster) -> None:
     leader = cluster.leader()
-    with populating(leader, "CREATE TEXT INDEX i IF NOT EXISTS FOR (d:Doc) ON d.text") as creating:
+    with populating(
+        leader, "CREATE TEXT INDEX i IF NOT EXISTS FOR (d:Doc) ON d.text"
+    ) as create_future:
         assert run_query(leader, "MATCH (d:Doc) WHERE d.text CONTAINS 'hanged' RETURN d.id") == [1]
         run_query(leader, "DROP INDEX i")
-        creating.result()
+        create_future.result()
     assert run_query(leader, "SHOW TEXT INDEXES") == []
 
 

@@ -26,7 +26,7 @@ def test_pattern(drivers: list[neo4j.Driver], pattern: Pattern) -> None:
     reset(drivers[0])
     load = LiveLoad(drivers, pattern)
     # All arrivals of an open loop are served, however slow the machine is.
-    samples = load.during(lambda: time.sleep(0.1), len(drivers), 20 * pattern.rate_per_s)
+    samples = load.run_during(lambda: time.sleep(0.1), len(drivers), 20 * pattern.rate_per_s)
     assert len(samples.times_s) > 4
     assert not samples.failures
     assert pattern.has_conflict or samples.retries == 0

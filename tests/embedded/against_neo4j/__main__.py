@@ -17,14 +17,14 @@ from typing import TypeVar
 
 import click
 from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
-from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.bench import ComparedServer
 from tests.embedded.against_neo4j.cases import case_files
 from tests.embedded.against_neo4j.forms import Form, all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, Neo4jUnavailable
+from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.report import DifferenceReport
-from tests.embedded.against_neo4j.sides import Combination, Side, empty, prepare
+from tests.embedded.against_neo4j.sides import Combination, Side, clear_graph, prepare
 from tests.embedded.features.scripts import SETTINGS, load_all
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
@@ -87,7 +87,7 @@ def main(
             compare_scripts(ours, neo4j(LTS), report)
         if "cases" in parts:
             compare_cases(only, ours, neo4j, report, keep=keep)
-    report.show(whole=set(parts) == set(PARTS) and only == "*")
+    report.show(is_full_run=set(parts) == set(PARTS) and only == "*")
     path = path or ROOT / "reports" / "against_neo4j.json"
     write_report(path, report.document())
     click.echo(f"Report: {path}")
@@ -97,8 +97,8 @@ def main(
 def compare_expressions(
     forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, keep: bool
 ) -> None:
-    every = all_forms()
-    recorded = read_results(EXPRESSIONS.read_text("utf-8"), every)
+    selected = all_forms()
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), selected)
     prepare(ours)
     prepare(theirs)
 
@@ -109,21 +109,21 @@ def compare_expressions(
         results = samyama.results(form.text, combinations, expected)
         return form, results, neo4j.results(form.text, combinations, expected or results)
 
-    for form, results, right in _side_by_side(run_query, forms, lambda: (Side(ours), Side(theirs))):
+    for form, results, right in _run_parallel(run_query, forms, lambda: (Side(ours), Side(theirs))):
         recorded[form.text] = right
-        found = list(matrix.differences(form, results, right, report.known))
-        report.add("combinations", len(results), found)
+        mismatches = list(matrix.differences(form, results, right, report.known))
+        report.add("combinations", len(results), mismatches)
     if keep:
-        every = [form for form in every if recorded[form.text]]
-        EXPRESSIONS.write_text(write_results(every, recorded), "utf-8")
+        selected = [form for form in selected if recorded[form.text]]
+        EXPRESSIONS.write_text(write_results(selected, recorded), "utf-8")
 
 
 def compare_queries(
     seed: int, count: int, ours: str, theirs: str, report: DifferenceReport, cypher: int
 ) -> None:
     kind = f"queries in Cypher {cypher}"
-    empty(ours)
-    empty(theirs)
+    clear_graph(ours)
+    clear_graph(theirs)
 
     def run_query(
         graph: int, benches: tuple[ComparedServer, ComparedServer]
@@ -134,16 +134,16 @@ def compare_queries(
 
     # Inconclusive queries are replaced by new ones.
     graphs = range(2 * count // random_queries.QUERIES_PER_GRAPH + 1)
-    turns = threading.Lock()
+    lock = threading.Lock()
 
     def connect() -> tuple[ComparedServer, ComparedServer]:
-        return ComparedServer(ours, alone=turns), ComparedServer(theirs, alone=nullcontext())
+        return ComparedServer(ours, lock=lock), ComparedServer(theirs, lock=nullcontext())
 
-    for compared, found in _side_by_side(run_query, graphs, connect):
-        report.add(kind, compared, found)
+    for compared, mismatches in _run_parallel(run_query, graphs, connect):
+        report.add(kind, compared, mismatches)
 
 
-def _side_by_side(
+def _run_parallel(
     work: Callable[[Task, Sides], Result], tasks: Iterable[Task], connect: Callable[[], Sides]
 ) -> Iterator[Result]:
     """Results in the order of the tasks. Each thread has its own connections."""

@@ -28,12 +28,12 @@ _ALL_RELATIONSHIPS = "MATCH (a)-[r]->(b) RETURN r, id(a), id(b)"
 class ComparedServer:
     """A connection. Each transaction creates its own uncommitted graph, so many can run concurrently.
 
-    ``alone`` serializes them, because Samyama detects conflicts between transactions that read and write everything.
+    ``lock`` serializes them, because Samyama detects conflicts between transactions that read and write everything.
     """
 
-    def __init__(self, address: str, *, alone: AbstractContextManager[Any]) -> None:
+    def __init__(self, address: str, *, lock: AbstractContextManager[Any]) -> None:
         self.connection = BoltConnection(address, timeout_s=120)
-        self._alone = alone
+        self._lock = lock
         self.numbers: Numbers = {}
         #: Creates the graph and returns the ids.
         self.create = ""
@@ -43,7 +43,7 @@ class ComparedServer:
 
         Raises: StepLimitExceeded: a limit was reached.
         """
-        with self._alone:
+        with self._lock:
             return self._run_query(text, writes=writes)
 
     def _run_query(self, text: str, *, writes: bool) -> QueryResult:
@@ -51,8 +51,8 @@ class ComparedServer:
         try:
             nodes, relationships = self.connection.run(self.create).rows[0]
             self.numbers = {
-                "node": {id: at for at, id in enumerate(nodes)},
-                "relationship": {id: at for at, id in enumerate(relationships)},
+                "node": {id: i for i, id in enumerate(nodes)},
+                "relationship": {id: i for i, id in enumerate(relationships)},
             }
             reply = self.connection.run(text)
             if len(reply.rows) > ROWS_MAX:
@@ -60,7 +60,7 @@ class ComparedServer:
             rows = [tuple(canonical(value, self.numbers) for value in row) for row in reply.rows]
             result = QueryResult(reply.fields, rows, counters=_counters(reply.summary))
             if writes:
-                self._look_at_graph(result)
+                self._capture_graph(result)
             return result
         except BoltFailure as failure:
             if failure.code.endswith(_LIMITS):
@@ -70,7 +70,7 @@ class ComparedServer:
             # After a failure there is no transaction to roll back; this one ends it in any case.
             self.connection.reset()
 
-    def _look_at_graph(self, result: QueryResult) -> None:
+    def _capture_graph(self, result: QueryResult) -> None:
         """Add the graph's state to the result.
 
         Neo4j rejects a dangling relationship only at commit. This transaction never commits, so check here.
@@ -103,7 +103,7 @@ def _counters(summary: Mapping[str, Any]) -> dict[str, int]:
 def canonical(value: Any, numbers: Numbers) -> Canonical:
     """Convert a Bolt value to the form of ``tests.embedded.differential.canonical``."""
 
-    def of(item: Any) -> Canonical:
+    def convert(item: Any) -> Canonical:
         return canonical(item, numbers)
 
     match value:
@@ -118,7 +118,7 @@ def canonical(value: Any, numbers: Numbers) -> Canonical:
         case str():
             return "string", value
         case list():
-            return ("list", *map(of, value))
+            return ("list", *map(convert, value))
         case dict():
             return "map", _map(value, numbers)
         case Structure():
@@ -142,21 +142,21 @@ def _relationship(fields: Sequence[Any], numbers: Numbers) -> Canonical:
 
 def _path(fields: Sequence[Any], numbers: Numbers) -> Canonical:
     nodes, relationships, steps = fields
-    turns = [canonical(nodes[0], numbers)]
+    elements = [canonical(nodes[0], numbers)]
     for step, node in zip(steps[::2], steps[1::2], strict=True):
-        turns.append(canonical(relationships[abs(step) - 1], numbers))
-        turns.append(canonical(nodes[node], numbers))
-    return ("path", *turns)
+        elements.append(canonical(relationships[abs(step) - 1], numbers))
+        elements.append(canonical(nodes[node], numbers))
+    return ("path", *elements)
 
 
-def _zoned(fields: Sequence[Any], _: Numbers) -> Canonical:
+def _zoned_datetime(fields: Sequence[Any], _: Numbers) -> Canonical:
     seconds, nanoseconds, zone = fields
     offset = datetime.fromtimestamp(seconds, UTC).astimezone(ZoneInfo(zone)).utcoffset()
     assert offset is not None, "a zone has an offset"
     return "datetime", seconds, nanoseconds, int(offset.total_seconds()), zone
 
 
-def _tagged(kind: str) -> Any:
+def _tag_decoder(kind: str) -> Any:
     return lambda fields, _: (kind, *fields)
 
 
@@ -165,13 +165,13 @@ _STRUCTURES: dict[int, Any] = {
     0x52: _relationship,
     0x72: _relationship,
     0x50: _path,
-    0x44: _tagged("date"),
-    0x54: _tagged("time"),
-    0x74: _tagged("local_time"),
-    0x64: _tagged("local_datetime"),
+    0x44: _tag_decoder("date"),
+    0x54: _tag_decoder("time"),
+    0x74: _tag_decoder("local_time"),
+    0x64: _tag_decoder("local_datetime"),
     0x49: lambda fields, _: ("datetime", *fields, None),
-    0x69: _zoned,
-    0x45: _tagged("duration"),
+    0x69: _zoned_datetime,
+    0x45: _tag_decoder("duration"),
     0x58: lambda fields, _: ("point", *fields, None),
-    0x59: _tagged("point"),
+    0x59: _tag_decoder("point"),
 }

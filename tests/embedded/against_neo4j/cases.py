@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from tests.embedded.against_neo4j.feature_scripts import empty_with_schema
+from tests.embedded.against_neo4j.feature_scripts import clear_database
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
-from tests.embedded.against_neo4j.matrix import alike
+from tests.embedded.against_neo4j.matrix import results_match
 from tests.embedded.against_neo4j.sides import error_text
 from tests.embedded.against_neo4j.wire import text_of
 
@@ -53,7 +53,7 @@ class CaseFile:
         return f"{self.path.parent.name}/{self.path.name}"
 
     def _results(self, connection: BoltConnection) -> Iterator[tuple[Case, list[str]]]:
-        empty_with_schema(connection)
+        clear_database(connection)
         for case in self.cases:
             if case.is_statement:
                 yield case, _result(connection, case.line, self.cypher)
@@ -75,11 +75,17 @@ class CaseFile:
     ) -> Iterator[Difference | None]:
         """Yield the difference for each statement, or None."""
         for case, result in self._results(samyama):
-            ours, theirs, place = "\n".join(result), "\n".join(case.result), f"{self} {case.line}"
+            ours, theirs, location = (
+                "\n".join(result),
+                "\n".join(case.result),
+                f"{self} {case.line}",
+            )
             yield (
                 None
-                if alike(ours, theirs)
-                else Difference(place, place, ours, theirs, known.excuse((place,), ours, theirs))
+                if results_match(ours, theirs)
+                else Difference(
+                    location, location, ours, theirs, known.exemption((location,), ours, theirs)
+                )
             )
 
 
@@ -94,9 +100,9 @@ def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     prefix = "" if cypher == 5 or "CYPHER " in statement else f"CYPHER {cypher} "
     parameters: dict[str, Any] = {}
 
-    def as_parameter(found: re.Match[str]) -> str:
+    def as_parameter(match: re.Match[str]) -> str:
         name = f"bytes{len(parameters)}"
-        parameters[name] = found[1].replace("⏎", "\n").encode()
+        parameters[name] = match[1].replace("⏎", "\n").encode()
         return f"${name}"
 
     try:
@@ -104,7 +110,7 @@ def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     except BoltFailure as failure:
         return [error_text(failure)]
     rows = [" | ".join(map(text_of, row)) for row in reply.rows]
-    head = [" | ".join(reply.fields)] if reply.fields and not is_expression else []
+    header = [" | ".join(reply.fields)] if reply.fields and not is_expression else []
     if "CALL apoc." in line:
         # Neo4j does not count what a procedure changes.
         reply.summary.pop("stats", None)
@@ -114,7 +120,7 @@ def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
     if "CALL apoc.import.csv" in line:
         # APOC declares that it changes the schema.
         reply.summary["type"] = "rw"
-    return [*head, *(rows if "ORDER BY" in line else sorted(rows)), *_summary(reply.summary)]
+    return [*header, *(rows if "ORDER BY" in line else sorted(rows)), *_summary(reply.summary)]
 
 
 def _summary(summary: dict[str, Any]) -> Iterator[str]:

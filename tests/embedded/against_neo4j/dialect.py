@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 
-__all__ = ["rewritten"]
+__all__ = ["rewrite_query"]
 
 _OFFSET = re.compile(r"\(offset: (\d+)\)\)")
 _EXISTS = re.compile(r"exists\((\w+\.\w+)\)")
@@ -16,20 +16,20 @@ _DYNAMIC = re.compile(r"\$(any)?\((\[[^]]*\]|'[^']*')\)")
 _WRITES = re.compile(r"\s*(ON (CREATE|MATCH) )?(SET|REMOVE|CREATE|MERGE)")
 
 
-def rewritten(query: str, message: str) -> str | None:
+def rewrite_query(query: str, message: str) -> str | None:
     """Rewrite the construct that the error mentions. Return None if no rewrite applies."""
     for words, rewrite in _REWRITES.items():
         if words in message:
-            found = rewrite(query, message)
-            return None if found == query else found
+            result = rewrite(query, message)
+            return None if result == query else result
     return None
 
 
 def _with_between(query: str, message: str) -> str:
-    place = _OFFSET.search(message)
-    assert place is not None, "a syntax error has a position"
-    at = int(place[1])
-    return f"{query[:at]}WITH *\n{query[at:]}"
+    match = _OFFSET.search(message)
+    assert match is not None, "a syntax error has a position"
+    offset = int(match[1])
+    return f"{query[:offset]}WITH *\n{query[offset:]}"
 
 
 def _without_exists(query: str, _: str) -> str:

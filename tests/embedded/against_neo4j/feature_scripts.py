@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
-from tests.embedded.against_neo4j.matrix import alike
+from tests.embedded.against_neo4j.matrix import results_match
 from tests.embedded.against_neo4j.sides import error_text
 from tests.embedded.against_neo4j.wire import text_of
 from tests.embedded.features.scripts import Script, parameters_of
@@ -14,7 +14,7 @@ from tests.support.markdown import blocks, statements
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-__all__ = ["compare", "empty_with_schema"]
+__all__ = ["compare", "clear_database"]
 
 #: Some statements would take Neo4j hours.
 TIMEOUT_MS = 5_000
@@ -29,19 +29,21 @@ def compare(
     if script.path.stem in NOT_COMPARED:
         return
     for connection in (samyama, neo4j):
-        empty_with_schema(connection)
+        clear_database(connection)
     number = 0
     for source in blocks(script.path, "cypher"):
-        texts, parameters = parameters_of(source)
-        for statement in statements(texts):
+        queries, parameters = parameters_of(source)
+        for statement in statements(queries):
             number += 1
             ours, theirs = (_result(side, statement, parameters) for side in (samyama, neo4j))
-            if _alike(ours, theirs):
+            if _results_match(ours, theirs):
                 yield None
                 continue
-            place = f"{script.path.name} {number}"
-            excuse = known.excuse((" ".join([script.path.name, *statement.split()]),), ours, theirs)
-            yield Difference(f"{place}\n{statement}", place, ours, theirs, excuse)
+            location = f"{script.path.name} {number}"
+            exemption = known.exemption(
+                (" ".join([script.path.name, *statement.split()]),), ours, theirs
+            )
+            yield Difference(f"{location}\n{statement}", location, ours, theirs, exemption)
             if _state(samyama) != _state(neo4j):
                 # One side rejected a write, so later results are not comparable.
                 return
@@ -61,17 +63,17 @@ def _state(side: BoltConnection) -> list[Any]:
     return [counts, *names]
 
 
-def _alike(ours: str, theirs: str) -> bool:
+def _results_match(ours: str, theirs: str) -> bool:
     if ours.startswith("error ") and theirs.startswith("error "):
         return ours.split(":")[0] == theirs.split(":")[0]
-    return alike(ours, theirs)
+    return results_match(ours, theirs)
 
 
-def _result(side: BoltConnection, statement: str, written: dict[str, str]) -> str:
+def _result(side: BoltConnection, statement: str, expressions: dict[str, str]) -> str:
     """Return the columns and the unordered rows."""
     try:
         parameters: dict[str, Any] = {
-            name: side.run(f"RETURN {text}").value for name, text in written.items()
+            name: side.run(f"RETURN {text}").value for name, text in expressions.items()
         }
         reply = side.run(statement, parameters, tx_timeout=TIMEOUT_MS)
     except BoltFailure as failure:
@@ -80,7 +82,7 @@ def _result(side: BoltConnection, statement: str, written: dict[str, str]) -> st
     return "\n".join([" | ".join(reply.fields), *rows])
 
 
-def empty_with_schema(side: BoltConnection) -> None:
+def clear_database(side: BoltConnection) -> None:
     side.run("MATCH (n) DETACH DELETE n")
     for kind, kinds in (("CONSTRAINT", "CONSTRAINTS"), ("INDEX", "INDEXES")):
         names = side.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows

@@ -39,7 +39,7 @@ NOT_COMPARED = {
     *("graph.names", "graph.propertiesByName"),
 }
 #: Neo4j 5 does not have these. The case files compare them with the current Neo4j.
-_OF_CYPHER_25 = {
+_CYPHER_25_ONLY = {
     *("format", "uuid", "uuid.leastSignificantBits", "uuid.mostSignificantBits"),
     *("vector", "vector_dimension_count", "vector_distance", "vector_norm"),
     *("sinh", "cosh", "tanh", "coth"),
@@ -52,17 +52,17 @@ _TEMPORAL = {"date", "time", "datetime", "localtime", "localdatetime", "duration
 
 @dataclass(frozen=True)
 class Form:
-    """``text`` has the placeholders ``$a``, ``$b`` and ``$c``; ``places`` lists the values for each."""
+    """``text`` has the placeholders ``$a``, ``$b`` and ``$c``; ``domains`` lists the values for each."""
 
     text: str
-    places: tuple[tuple[str, ...], ...]
+    domains: tuple[tuple[str, ...], ...]
     #: Whether ``make test`` compares all combinations, and not a sample.
     is_always_compared: bool = False
 
     def combinations(self) -> Iterator[tuple[str, ...]]:
         """For two untyped arguments: all pairs within a type, and each value with the first of every other type."""
-        for combination in itertools.product(*self.places):
-            if self.places != (VALUES, VALUES) or _is_informative(*combination):
+        for combination in itertools.product(*self.domains):
+            if self.domains != (VALUES, VALUES) or _is_informative(*combination):
                 yield combination
 
 
@@ -73,12 +73,12 @@ def _is_informative(a: str, b: str) -> bool:
 def all_forms() -> list[Form]:
     forms = [Form(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
     for function in FUNCTIONS:
-        if function.name not in NOT_COMPARED | SYNTAX | _OF_CYPHER_25 and not (
+        if function.name not in NOT_COMPARED | SYNTAX | _CYPHER_25_ONLY and not (
             function.body or function.name.startswith(("apoc.", "gds."))
         ):
             calls = list(_calls(function))
-            forms += [*calls, *(_in_upper_case(function, call) for call in calls[:1])]
-    return [*forms, _STORED, *_temporal_fields(), *_selections(), *_respelled_arguments()]
+            forms += [*calls, *(_uppercase_call(function, call) for call in calls[:1])]
+    return [*forms, _STORED, *_temporal_fields(), *_selections(), *_spelling_variants()]
 
 
 #: Property values, including overwrites of another value.
@@ -134,33 +134,33 @@ def _calls(function: Function) -> Iterator[Form]:
     if function.name.endswith(".truncate"):
         yield from _truncations(function.name)
         return
-    most = _ARGUMENTS_MAX.get(function.name, function.max_arity or 2)
-    for count in range(function.min_arity, most + 1):
-        places = ", ".join(f"${letter}" for letter in "abcd"[:count])
-        wanted = [_sample_values(argument, count) for argument in function.arguments[:count]]
+    max_arity = _ARGUMENTS_MAX.get(function.name, function.max_arity or 2)
+    for count in range(function.min_arity, max_arity + 1):
+        domains = ", ".join(f"${letter}" for letter in "abcd"[:count])
+        candidates = [_sample_values(argument, count) for argument in function.arguments[:count]]
         if function.max_arity is None:
-            wanted = [VALUES] * count
-        yield Form(f"{function.name}({places})", tuple(wanted))
+            candidates = [VALUES] * count
+        yield Form(f"{function.name}({domains})", tuple(candidates))
 
 
-def _in_upper_case(function: Function, call: Form) -> Form:
+def _uppercase_call(function: Function, call: Form) -> Form:
     """The call with the function's name in upper case, and a sample of its arguments."""
     text = call.text.replace(f"{function.name}(", f"{function.name.upper()}(")
-    return Form(text, tuple(values[1::7] for values in call.places))
+    return Form(text, tuple(values[1::7] for values in call.domains))
 
 
 def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
     """All values of the accepted types and one of every other type; fewer if there are many arguments."""
     if argument.expected_type == ANY or count == 1:
         return VALUES
-    fitting = [
+    matching = [
         value
         for name, values in BY_TYPE.items()
         if name in argument.expected_type.names
         for value in (values if count == 2 else values[:6])
     ]
     others = REPRESENTATIVES if count == 2 else ("null", "'a'", "1.5", "2")
-    return tuple(dict.fromkeys([*fitting, *others]))
+    return tuple(dict.fromkeys([*matching, *others]))
 
 
 def _aggregates(function: Function) -> Iterator[Form]:
@@ -208,8 +208,8 @@ def _temporal_fields() -> Iterator[Form]:
     values = tuple(value for name in (*kinds, "POINT") for value in BY_TYPE[name])
     for component in _COMPONENTS:
         yield Form(f"$a.{component}", (values,))
-    respelled = {spelling for name in _COMPONENTS for spelling in _spellings(name)}
-    for name in sorted(respelled - set(_COMPONENTS)):
+    variants = {spelling for name in _COMPONENTS for spelling in _spellings(name)}
+    for name in sorted(variants - set(_COMPONENTS)):
         yield Form(f"$a.{name}", (_WITH_ALL_FIELDS,), is_always_compared=True)
 
 
@@ -263,7 +263,7 @@ _NAMES_IN_ARGUMENTS = {
 _KEY_OR_OPTION = re.compile(r"[A-Za-z]+(?=: )|(?<=')[A-Za-z][\w-]+(?=')")
 
 
-def _respelled_arguments() -> Iterator[Form]:
+def _spelling_variants() -> Iterator[Form]:
     """Calls in whose argument one map key or option name is spelled differently."""
     for call, arguments in _NAMES_IN_ARGUMENTS.items():
         values = tuple(

@@ -1,10 +1,10 @@
 """The allow-list of differences from Neo4j, ``known.toml``.
 
-The outcome of a statement decides which section may excuse it:
+The outcome of a statement decides which section may allow it:
 
 - ``both_fail``, ``only_samyama_fails`` and ``only_neo4j_fails`` have patterns, in which ``*`` matches anything. An
   expression is matched with its values, ``abs(1)``, and with their types, ``abs(INTEGER)``.
-- ``different`` is the only section for two different values, and for a null where Neo4j reports a mistake. It has no
+- ``different`` is the only section for two different values, and for a null where Neo4j reports a user error. It has no
   patterns, and each entry needs one of three justifications.
 """
 
@@ -25,13 +25,13 @@ ALLOW_LIST = Path(__file__).with_name("known.toml")
 
 @dataclass(frozen=True)
 class Difference:
-    """A mismatch. ``kind`` groups those with a likely common cause; ``excuse`` is its allow-list entry, if any."""
+    """A mismatch. ``kind`` groups those with a likely common cause; ``exemption`` is its allow-list entry, if any."""
 
     statement: str
     kind: str
     ours: str
     theirs: str
-    excuse: str | None
+    exemption: str | None
 
 
 class _Failure(msgspec.Struct, forbid_unknown_fields=True):
@@ -71,7 +71,7 @@ class _Extension(_Failure):
 
 
 class _DifferentValue(msgspec.Struct, forbid_unknown_fields=True):
-    """Exact statements that succeed here with another result than in Neo4j."""
+    """Exact statements that succeed here with a different result from Neo4j's."""
 
     #: A statement, our result and Neo4j's. Unspecified results of a feature script can vary between runs and may be
     #: omitted, because the script itself pins ours.
@@ -111,14 +111,14 @@ class _Entries(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class KnownDifferences:
-    """``used``: how often each entry has excused a difference."""
+    """``used``: how often each entry has matched a difference."""
 
     def __init__(self, toml: str | None = None) -> None:
         self.entries = msgspec.toml.decode(toml or ALLOW_LIST.read_bytes(), type=_Entries)
         self.used: Counter[str] = Counter()
 
-    def excuse(self, statements: tuple[str, ...], ours: str, theirs: str) -> str | None:
-        """The name of the entry that excuses this difference. ``statements`` are notations of one statement."""
+    def exemption(self, statements: tuple[str, ...], ours: str, theirs: str) -> str | None:
+        """The name of the entry that allows this difference. ``statements`` are notations of one statement."""
         for name, entry in self.entries.for_outcome(ours, theirs).items():
             if any(entry.matches(statement, ours, theirs) for statement in statements):
                 self.used[name] += 1

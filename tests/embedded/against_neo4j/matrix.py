@@ -11,12 +11,12 @@ from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.sides import Combination
 from tests.embedded.against_neo4j.values import TYPES
 
-__all__ = ["alike", "differences", "informative_combinations", "written"]
+__all__ = ["results_match", "differences", "informative_combinations", "render_call"]
 
 _FLOAT = re.compile(r"-?\d+\.\d+(?:e[+-]?\d+)?")
 
 
-def written(form: Form, combination: Combination, *, typed: bool = False) -> str:
+def render_call(form: Form, combination: Combination, *, typed: bool = False) -> str:
     """The expression with its values, ``abs(1)``, or with their types, ``abs(INTEGER)``."""
     text = form.text
     for letter, value in zip("abcd", combination, strict=False):
@@ -33,17 +33,17 @@ def informative_combinations(form: Form, recorded: Mapping[Combination, str]) ->
 
     A failure ends its transaction, so these cases are much slower and less informative.
     """
-    found: dict[object, Combination] = {}
+    actual: dict[object, Combination] = {}
     for combination in form.combinations():
         result = recorded.get(combination, "")
         types = tuple(TYPES.get(value, value) for value in combination)
-        found.setdefault(
+        actual.setdefault(
             (result, types) if result.startswith("error") else combination, combination
         )
-    return list(found.values())
+    return list(actual.values())
 
 
-def alike(ours: str, theirs: str) -> bool:
+def results_match(ours: str, theirs: str) -> bool:
     """Compare, ignoring the last digit of floats, which math libraries round differently."""
     if ours == theirs:
         return True
@@ -61,8 +61,8 @@ def differences(
 ) -> Iterator[Difference]:
     for combination, result in ours.items():
         right = theirs[combination]
-        if not alike(result, right):
-            statement = written(form, combination)
-            typed = written(form, combination, typed=True)
-            excuse = known.excuse((statement, typed), result, right)
-            yield Difference(statement, typed, result, right, excuse)
+        if not results_match(result, right):
+            statement = render_call(form, combination)
+            typed = render_call(form, combination, typed=True)
+            exemption = known.exemption((statement, typed), result, right)
+            yield Difference(statement, typed, result, right, exemption)

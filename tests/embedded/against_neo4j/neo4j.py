@@ -104,7 +104,7 @@ def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) ->
         *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"], version),
         "org.neo4j.cli.AdminTool",
     ]
-    done = subprocess.run(
+    result = subprocess.run(
         [*command, "database", "import", "full", "neo4j", *arguments],
         env=os.environ | {"NEO4J_HOME": str(home), "NEO4J_CONF": str(home / "conf")},
         cwd=home,
@@ -112,8 +112,8 @@ def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) ->
         text=True,
         check=False,
     )
-    if done.returncode != 0:
-        raise Neo4jUnavailable(f"Neo4j's import failed:\n{done.stdout[-2000:]}{done.stderr}")
+    if result.returncode != 0:
+        raise Neo4jUnavailable(f"Neo4j's import failed:\n{result.stdout[-2000:]}{result.stderr}")
 
 
 def _jdk(release_min: int) -> Path:
@@ -122,8 +122,8 @@ def _jdk(release_min: int) -> Path:
     homes += [Path(javac).resolve().parents[1] for javac in [shutil.which("javac")] if javac]
     for home in [*homes, *sorted(Path("/usr/lib/jvm").glob("*"))]:
         if (home / "bin" / "javac").exists() and (home / "release").exists():
-            found = re.search(r'JAVA_VERSION="(\d+)', (home / "release").read_text())
-            if found and int(found[1]) >= release_min:
+            match = re.search(r'JAVA_VERSION="(\d+)', (home / "release").read_text())
+            if match and int(match[1]) >= release_min:
                 return home / "bin"
     raise Neo4jUnavailable(
         f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it"
@@ -133,12 +133,12 @@ def _jdk(release_min: int) -> Path:
 def _java(options: Sequence[str], version: str, *, has_gds: bool = False) -> list[str]:
     if shutil.which("mvn") is None:
         raise Neo4jUnavailable("`mvn` is missing: install Maven")
-    jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
-    classes = _compiled(libraries, jdk)
+    jdk, libraries = _jdk(_JAVA_MIN[version]), _fetch_neo4j(version)
+    classes = _compile(libraries, jdk)
     plugins = libraries.parent / "plugins"
     path = f"{classes}:{libraries}/*:{plugins}/*"
     if has_gds:
-        gds = _fetched_gds()
+        gds = _fetch_gds()
         plugins, path = gds / "plugins", f"{classes}:{libraries}/*:{gds}/lib/*"
     return [str(jdk / "java"), *options, *_OPENS, f"-Dplugins={plugins}", "-cp", path]
 
@@ -151,11 +151,11 @@ def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         stderr=log,
-        # Linux shares the processors between sessions, and each node of Samyama has its own, too.
+        # Linux shares CPU time between sessions, and each node of Samyama has its own, too.
         start_new_session=True,
         text=True,
     )
-    assert process.stdout is not None, "it was opened with a pipe"
+    assert process.stdout is not None, "opened with PIPE"
     for line in process.stdout:
         if line.strip() == "ready":
             Path(log.name).unlink()
@@ -164,7 +164,7 @@ def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
     raise Neo4jUnavailable(f"Neo4j exited during startup: see {log.name}")
 
 
-def _fetched(version: str) -> Path:
+def _fetch_neo4j(version: str) -> Path:
     """Return the directory of Neo4j's jars, refetching them if pom.xml changed."""
     target = TARGET / version
     pom, libraries, stamp = HERE / "server" / "pom.xml", target / "lib", target / "pom.xml"
@@ -173,10 +173,10 @@ def _fetched(version: str) -> Path:
         target.mkdir(parents=True)
         command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
         command += [f"-Dapoc.version={_APOC[version]}"] if version in _APOC else []
-        done = subprocess.run(
+        result = subprocess.run(
             [*command, f"-Dneo4j.version={version}", f"-DoutputDirectory={libraries}"], check=False
         )
-        if done.returncode != 0:
+        if result.returncode != 0:
             raise Neo4jUnavailable("Maven could not fetch Neo4j: it needs Maven Central")
         (target / "plugins").mkdir()
         for jar in libraries.glob("apoc-*.jar"):
@@ -185,7 +185,7 @@ def _fetched(version: str) -> Path:
     return libraries
 
 
-def _fetched_gds() -> Path:
+def _fetch_gds() -> Path:
     """The folder with the jars of GDS in ``lib``. Neo4j looks for procedures only in those in ``plugins``."""
     target = TARGET / "gds"
     pom, stamp = HERE / "server" / "gds.xml", target / "pom.xml"
@@ -201,7 +201,7 @@ def _fetched_gds() -> Path:
     return target
 
 
-def _compiled(libraries: Path, jdk: Path) -> Path:
+def _compile(libraries: Path, jdk: Path) -> Path:
     classes = libraries.parent / "classes"
     source = HERE / "server" / "ComparisonServer.java"
     built = classes / "ComparisonServer.class"

@@ -18,7 +18,7 @@ SHOWN_CHARACTERS_MAX = 1_500
 class DifferenceReport:
     def __init__(self, known: KnownDifferences) -> None:
         self.known = known
-        self.began = self._shown = time.monotonic()
+        self.started = self._last_report = time.monotonic()
         #: The number of comparisons, by part.
         self.compared: Counter[str] = Counter()
         self.differences: list[Difference] = []
@@ -30,36 +30,36 @@ class DifferenceReport:
         self.compared[part] += compared
         self.differences += differences
         for difference in differences:
-            if difference.excuse is None:
+            if difference.exemption is None:
                 kind = _kind(difference)
                 self.kinds[kind] += 1
                 if self.kinds[kind] == 1:
                     _show(difference)
-        if time.monotonic() - self._shown >= PROGRESS_S:
-            self._shown = time.monotonic()
+        if time.monotonic() - self._last_report >= PROGRESS_S:
+            self._last_report = time.monotonic()
             click.echo(self.line())
 
     @property
     def seconds(self) -> float:
-        return time.monotonic() - self.began
+        return time.monotonic() - self.started
 
     @property
     def unexplained(self) -> list[Difference]:
-        return [difference for difference in self.differences if difference.excuse is None]
+        return [difference for difference in self.differences if difference.exemption is None]
 
     def line(self) -> str:
         parts = ", ".join(f"{count:,} {part}" for part, count in self.compared.items())
         known = len(self.differences) - len(self.unexplained)
-        found = f"{len(self.unexplained):,} differences of {len(self.kinds):,} kinds"
-        return f"{parts}: {found}, {known:,} known, {self.seconds:,.0f} s"
+        result = f"{len(self.unexplained):,} differences of {len(self.kinds):,} kinds"
+        return f"{parts}: {result}, {known:,} known, {self.seconds:,.0f} s"
 
-    def show(self, *, whole: bool) -> None:
-        """Print the summary. After a ``whole`` run, also list the obsolete allow-list entries."""
+    def show(self, *, is_full_run: bool) -> None:
+        """Print the summary. After a ``is_full_run`` run, also list the obsolete allow-list entries."""
         for (kind, ours, theirs), count in self.kinds.most_common():
             click.echo(f"{count:6} x {' '.join(kind.split())[:100]}: {ours}, in Neo4j {theirs}")
-        if whole and self.known.unused:
-            gone = ", ".join(self.known.unused)
-            click.echo(f"obsolete entry in known.toml: {gone}")
+        if is_full_run and self.known.unused:
+            obsolete = ", ".join(self.known.unused)
+            click.echo(f"obsolete entry in known.toml: {obsolete}")
         click.echo(self.line())
 
     def document(self) -> dict[str, Any]:

@@ -10,7 +10,7 @@ from tests.embedded.against_neo4j.wire import text_of
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-__all__ = ["Combination", "Side", "empty", "error_text", "prepare"]
+__all__ = ["Combination", "Side", "clear_graph", "error_text", "prepare"]
 
 #: A value for each placeholder of an expression.
 Combination = tuple[str, ...]
@@ -26,7 +26,7 @@ def error_text(failure: BoltFailure) -> str:
     return f"error {failure.code.rpartition('.')[2]}"
 
 
-def empty(address: str) -> None:
+def clear_graph(address: str) -> None:
     """Delete the whole graph."""
     with BoltConnection(address, timeout_s=120) as connection:
         connection.run("MATCH (n) DETACH DELETE n")
@@ -34,7 +34,7 @@ def empty(address: str) -> None:
 
 def prepare(address: str) -> None:
     """Make a graph of only the node, relationship and path that are among the values."""
-    empty(address)
+    clear_graph(address)
     with BoltConnection(address, timeout_s=120) as connection:
         connection.run("CREATE (:From {k: 1})-[:LINK {k: 2}]->(:To)")
 
@@ -53,16 +53,16 @@ class Side:
 
         An error aborts the whole statement, so expected failures run individually, and the rest in batches.
         """
-        found: dict[Combination, str] = {}
-        together = []
+        actual: dict[Combination, str] = {}
+        batchable = []
         for combination in combinations:
             if expected.get(combination, "error").startswith("error"):
-                found |= self._run_query(form, [combination])
+                actual |= self._run_query(form, [combination])
             else:
-                together.append(combination)
-        for first in range(0, len(together), BATCH_ROWS_MAX):
-            found |= self._run_query(form, together[first : first + BATCH_ROWS_MAX])
-        return found
+                batchable.append(combination)
+        for first in range(0, len(batchable), BATCH_ROWS_MAX):
+            actual |= self._run_query(form, batchable[first : first + BATCH_ROWS_MAX])
+        return actual
 
     def _run_query(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
         """Evaluate a batch in one statement, and bisect on failure."""
@@ -87,17 +87,17 @@ class Side:
         """The values come out of a list of mixed types, so that no type is known before the statement runs."""
         values = list(dict.fromkeys(value for combination in combinations for value in combination))
         sent = [1, "a", *(self._parameter(value) for value in values if value not in ENTITIES)]
-        places = {value: at for at, value in enumerate(ENTITIES)}
+        positions = {value: i for i, value in enumerate(ENTITIES)}
         for value in values:
-            places.setdefault(value, len(places) + 2)
-        arguments = [_LETTERS[at] for at in range(len(combinations[0]))]
-        named = ", ".join(f"v[row[{at}]] AS {letter}" for at, letter in enumerate(arguments))
+            positions.setdefault(value, len(positions) + 2)
+        arguments = [_LETTERS[i] for i in range(len(combinations[0]))]
+        aliases = ", ".join(f"v[row[{i}]] AS {letter}" for i, letter in enumerate(arguments))
         for letter in arguments:
             form = form.replace(f"${letter}", letter)
         evaluation = form if form.startswith("CREATE") else f"RETURN {form}"
-        named = named or "row"
-        text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {named} {evaluation} AS answer"
-        rows = [[places[value] for value in combination] for combination in combinations]
+        aliases = aliases or "row"
+        text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {aliases} {evaluation} AS answer"
+        rows = [[positions[value] for value in combination] for combination in combinations]
         return text, {"v": sent, "rows": rows}
 
     def _parameter(self, text: str) -> Any:

@@ -6,11 +6,11 @@ import itertools
 
 import msgspec
 import pytest
-from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_results
 from tests.embedded.against_neo4j.cases import case_files
 from tests.embedded.against_neo4j.forms import all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import differences
+from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results
 from tests.embedded.against_neo4j.sides import Side, prepare
 from tests.embedded.tck.suite import find_suite
 
@@ -22,31 +22,31 @@ from samyama.testing.bolt import BoltConnection
 
 FORMS = all_forms()
 #: A prime stride, so that the sample covers all values of each argument.
-EVERY = 97
+SAMPLE_STRIDE = 97
 
 
 @pytest.mark.cluster
 def test_sampled_expressions_match_neo4j() -> None:
     recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
-    known, wrong = KnownDifferences(), []
+    known, unexpected = KnownDifferences(), []
     with Cluster(1) as cluster:
         prepare(cluster.nodes[0].bolt)
         side = Side(cluster.nodes[0].bolt)
         for number, form in enumerate(FORMS):
-            step = 1 if form.is_always_compared else EVERY
+            step = 1 if form.is_always_compared else SAMPLE_STRIDE
             first = number % min(step, len(recorded[form.text]))
             slice = dict(itertools.islice(recorded[form.text].items(), first, None, step))
             ours = side.results(form.text, list(slice), slice)
-            found = differences(form, ours, slice, known)
-            wrong += found
-    assert_excused(wrong)
+            mismatches = differences(form, ours, slice, known)
+            unexpected += mismatches
+    assert_allowed(unexpected)
 
 
 @pytest.mark.cluster
 def test_cases_match_neo4j() -> None:
     known = KnownDifferences()
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as ours:
-        assert_excused(
+        assert_allowed(
             [
                 difference
                 for file in case_files()
@@ -72,15 +72,15 @@ def test_function_names_ignore_case_but_not_spelling() -> None:
             assert is_known(f"{name}s") == (f"{name}s" in names), name
 
 
-def assert_excused(found: list[Difference]) -> None:
-    wrong = (difference for difference in found if difference.excuse is None)
-    shown = [
+def assert_allowed(mismatches: list[Difference]) -> None:
+    unexpected = (difference for difference in mismatches if difference.exemption is None)
+    lines = [
         f"{difference.statement} is {difference.ours}, in Neo4j {difference.theirs}"
-        for difference in wrong
+        for difference in unexpected
     ]
-    assert not shown, (
+    assert not lines, (
         "results differ from Neo4j's: fix them (known.py says which exceptions are allowed)\n"
-        + "\n".join(shown[:40])
+        + "\n".join(lines[:40])
     )
 
 
@@ -116,7 +116,7 @@ cases = [["2 * 3", "6", "7"]]
 
 
 @pytest.mark.parametrize(
-    ("statement", "ours", "theirs", "excuse"),
+    ("statement", "ours", "theirs", "exemption"),
     [
         ("x", "error TypeError", "error SyntaxError", "codes"),
         ("x", "error TypeError", "1", None),
@@ -132,10 +132,10 @@ cases = [["2 * 3", "6", "7"]]
         ("2 * 3", "6", "8", None),
     ],
 )
-def test_an_entry_excuses_only_what_it_names(
-    statement: str, ours: str, theirs: str, excuse: str | None
+def test_an_entry_allows_only_what_it_names(
+    statement: str, ours: str, theirs: str, exemption: str | None
 ) -> None:
-    assert KnownDifferences(PATTERNS).excuse((statement,), ours, theirs) == excuse
+    assert KnownDifferences(PATTERNS).exemption((statement,), ours, theirs) == exemption
 
 
 @pytest.mark.parametrize(

@@ -10,21 +10,21 @@ from pathlib import Path
 
 import click
 from tests.embedded.against_neo4j.neo4j import Neo4j
-from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
+from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted_graph
 from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
-RECORDED = Path(__file__).with_name("answers.jsonl")
+RECORDED = Path(__file__).with_name("gds.jsonl")
 #: The graph whose results ``test_algorithms.py`` compares without Java.
-KEPT_SEED, KEPT_NODES = 1, 12
+RECORDED_SEED, RECORDED_NODES = 1, 12
 MODULARITY_RATIO_MIN = 0.99
 _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
 
 
 @contextmanager
-def both_sides() -> Iterator[tuple[RunQuery, RunQuery]]:
+def query_functions() -> Iterator[tuple[RunQuery, RunQuery]]:
     """Yield a query function for Samyama and one for GDS."""
     with (
         Cluster(1) as cluster,
@@ -33,8 +33,8 @@ def both_sides() -> Iterator[tuple[RunQuery, RunQuery]]:
         BoltConnection(neo4j.address, timeout_s=3_600) as theirs,
     ):
         yield (
-            lambda query, given: ours.run(query, given).rows,
-            lambda query, given: theirs.run(query, given).rows,
+            lambda query, parameters: ours.run(query, parameters).rows,
+            lambda query, parameters: theirs.run(query, parameters).rows,
         )
 
 
@@ -43,30 +43,30 @@ def both_sides() -> Iterator[tuple[RunQuery, RunQuery]]:
 @click.option("--keep", is_flag=True, help="Record GDS's results for `make test`.")
 def main(graphs: int, *, keep: bool) -> None:
     """Check that deterministic algorithms match GDS, and that community detection approaches its modularity."""
-    compared = wrong = 0
-    with both_sides() as sides:
-        for seed in range(KEPT_SEED, KEPT_SEED + graphs):
+    compared = mismatches = 0
+    with query_functions() as sides:
+        for seed in range(RECORDED_SEED, RECORDED_SEED + graphs):
             for run_query in sides:
-                load(run_query, seed, KEPT_NODES + 3 * (seed - KEPT_SEED))
+                load(run_query, seed, RECORDED_NODES + 3 * (seed - RECORDED_SEED))
             ours, theirs = (list(results(run_query)) for run_query in sides)
-            if keep and seed == KEPT_SEED:
+            if keep and seed == RECORDED_SEED:
                 RECORDED.write_text(
                     "".join(f"{json.dumps(rows, sort_keys=True)}\n" for _, rows in theirs), "utf-8"
                 )
             for (statement, actual), (_, expected) in zip(ours, theirs, strict=True):
                 compared += 1
                 if differs(actual, expected):
-                    wrong += 1
+                    mismatches += 1
                     click.echo(f"graph {seed}: {statement}\n  here {actual}\n  GDS  {expected}")
-        click.echo(f"{compared} results on {graphs} graphs, {wrong} differ")
+        click.echo(f"{compared} results on {graphs} graphs, {mismatches} differ")
         ratios = [
             ratio for mixing in (0.1, 0.3, 0.5, 0.7) for ratio in _modularity_ratios(sides, mixing)
         ]
-    sys.exit(wrong > 0 or min(ratios) < MODULARITY_RATIO_MIN)
+    sys.exit(mismatches > 0 or min(ratios) < MODULARITY_RATIO_MIN)
 
 
 def _modularity_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Iterator[float]:
-    ends, graph = planted(3_000, 20_000, 1, mixing), f"planted {mixing}"
+    ends, graph = planted_graph(3_000, 20_000, 1, mixing), f"planted {mixing}"
     for run_query in sides:
         run_query("MATCH (n) DETACH DELETE n", {})
         load_planted(run_query, 3_000, ends)

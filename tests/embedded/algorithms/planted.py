@@ -8,13 +8,15 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 from tests.embedded.algorithms.queries import RunQuery
 
-__all__ = ["communities", "load_planted", "modularity", "planted"]
+__all__ = ["communities", "load_planted", "modularity", "planted_graph"]
 
 _BATCH_ROWS = 20_000
 _GROUP_NODES = 50
 
 
-def planted(nodes: int, relationships: int, seed: int, mixing: float = 0.3) -> list[list[int]]:
+def planted_graph(
+    nodes: int, relationships: int, seed: int, mixing: float = 0.3
+) -> list[list[int]]:
     """Return edges with skewed degrees. About a fraction ``mixing`` of them cross communities."""
     random = np.random.default_rng(seed)
     sources = (nodes * random.random(relationships) ** 1.5).astype(np.int64)
@@ -57,8 +59,8 @@ def communities(
     return {row[0]: row[1] for row in rows}
 
 
-def modularity(ends: Sequence[Sequence[int]], found: Mapping[int, int]) -> float:
+def modularity(ends: Sequence[Sequence[int]], membership: Mapping[int, int]) -> float:
     """Newman's modularity of the undirected graph."""
-    volumes = Counter(found[node] for pair in ends for node in pair)
-    inside = sum(found[a] == found[b] for a, b in ends)
+    volumes = Counter(membership[node] for pair in ends for node in pair)
+    inside = sum(membership[a] == membership[b] for a, b in ends)
     return inside / len(ends) - sum((volume / (2 * len(ends))) ** 2 for volume in volumes.values())

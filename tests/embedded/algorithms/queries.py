@@ -59,7 +59,7 @@ def load(run_query: RunQuery, seed: int, count: int) -> None:
     ]
     ends += [*random.sample(ends, count // 4), [0, 3], [3, 1], [3, 3], [4, 4]]
     relationships = [
-        [*pair, "RS"[at % 3 == 0], 1 + 9 * random.random()] for at, pair in enumerate(ends)
+        [*pair, "RS"[i % 3 == 0], 1 + 9 * random.random()] for i, pair in enumerate(ends)
     ]
     run_query("MATCH (n) DETACH DELETE n", {})
     run_query(_CREATE, {"nodes": nodes, "relationships": relationships})
@@ -86,7 +86,7 @@ def _k(column: str) -> str:
     return f"gds.util.asNode({column}).k"
 
 
-def _by_node(name: str, graph: str, keys: str, column: str, value: str = "") -> str:
+def _per_node_query(name: str, graph: str, keys: str, column: str, value: str = "") -> str:
     call = f"{_ENDS} CALL gds.{name}.stream('{graph}', {{{keys}}}) YIELD nodeId, {column}"
     return f"{call} WITH {value or column} AS value ORDER BY {_k('nodeId')} RETURN collect(value)"
 
@@ -101,10 +101,10 @@ def _centralities() -> Iterator[str]:
     for graph in ("natural", "two", "undirected", "merged"):
         for name in ("pageRank", "articleRank", "eigenvector", "degree", "betweenness"):
             for keys in ("", _WEIGHTED):
-                yield _by_node(name, graph, keys, "score")
-        yield _by_node("closeness", graph, "", "score")
+                yield _per_node_query(name, graph, keys, "score")
+        yield _per_node_query("closeness", graph, "", "score")
         if graph != "undirected":
-            yield _by_node(
+            yield _per_node_query(
                 "hits", graph, "hitsIterations: 3", "values", "[values.auth, values.hub]"
             )
     for name in ("pageRank", "articleRank", "eigenvector"):
@@ -114,14 +114,18 @@ def _centralities() -> Iterator[str]:
             "maxIterations: 1",
             "tolerance: 0.01",
         ):
-            yield _by_node(name, "natural", keys, "score")
+            yield _per_node_query(name, "natural", keys, "score")
         call = f"CALL gds.{name}.stats('natural', {{tolerance: 0.01, maxIterations: 99}})"
         yield f"{call} YIELD ranIterations, didConverge"
     for scaler in ("MinMax", "Max", "Mean", "Log", "StdScore", "Center", "L1Norm", "L2Norm"):
-        yield _by_node("pageRank", "natural", f"scaler: '{scaler}', dampingFactor: 0.5", "score")
+        yield _per_node_query(
+            "pageRank", "natural", f"scaler: '{scaler}', dampingFactor: 0.5", "score"
+        )
     for orientation in ("REVERSE", "UNDIRECTED"):
-        yield _by_node("degree", "natural", f"orientation: '{orientation}', {_WEIGHTED}", "score")
-    yield _by_node("closeness", "natural", "useWassermanFaust: true", "score")
+        yield _per_node_query(
+            "degree", "natural", f"orientation: '{orientation}', {_WEIGHTED}", "score"
+        )
+    yield _per_node_query("closeness", "natural", "useWassermanFaust: true", "score")
 
 
 def _communities() -> Iterator[str]:
@@ -130,22 +134,22 @@ def _communities() -> Iterator[str]:
         yield _partition("wcc", graph, "", "componentId")
     for keys in (f"threshold: 7.0, {_WEIGHTED}", "minComponentSize: 2", "nodeLabels: ['B']"):
         yield _partition("wcc", "merged", keys, "componentId")
-    yield _by_node("wcc", "merged", "consecutiveIds: true", "componentId")
-    yield _by_node("wcc", "merged", "seedProperty: 'k'", "componentId")
+    yield _per_node_query("wcc", "merged", "consecutiveIds: true", "componentId")
+    yield _per_node_query("wcc", "merged", "seedProperty: 'k'", "componentId")
     yield "CALL gds.wcc.stats('merged') YIELD componentCount, componentDistribution"
     for graph in ("natural", "undirected"):
         for keys in ("", f", {_WEIGHTED}", ", nodeWeightProperty: 'x'"):
-            yield _by_node(
+            yield _per_node_query(
                 "labelPropagation",
                 graph,
                 f"concurrency: 1, seedProperty: 'seed'{keys}",
                 "communityId",
             )
     for graph in ("undirected", "simple"):
-        yield _by_node("triangleCount", graph, "", "triangleCount")
-        yield _by_node("triangleCount", graph, "maxDegree: 6", "triangleCount")
-        yield _by_node("localClusteringCoefficient", graph, "", "localClusteringCoefficient")
-        yield _by_node("kcore", graph, "", "coreValue")
+        yield _per_node_query("triangleCount", graph, "", "triangleCount")
+        yield _per_node_query("triangleCount", graph, "maxDegree: 6", "triangleCount")
+        yield _per_node_query("localClusteringCoefficient", graph, "", "localClusteringCoefficient")
+        yield _per_node_query("kcore", graph, "", "coreValue")
         yield f"CALL gds.triangleCount.stats('{graph}') YIELD globalTriangleCount, nodeCount"
 
 
@@ -179,8 +183,8 @@ def _paths() -> Iterator[str]:
 
 def _similarities() -> Iterator[str]:
     # Of equally similar nodes either may be chosen, so only the similarities of each node are compared.
-    rest = f"YIELD node1, similarity WITH {_k('node1')} AS k, similarity ORDER BY similarity"
-    rest += " RETURN k, collect(similarity) ORDER BY k"
+    tail = f"YIELD node1, similarity WITH {_k('node1')} AS k, similarity ORDER BY similarity"
+    tail += " RETURN k, collect(similarity) ORDER BY k"
     for graph, keys in [
         *(("natural", keys) for keys in ("", "topK: 2", "degreeCutoff: 2, upperDegreeCutoff: 4")),
         *(("merged", f"topK: 3, similarityCutoff: {cutoff}") for cutoff in (0.0, 0.3)),
@@ -190,7 +194,7 @@ def _similarities() -> Iterator[str]:
             for weight in ("", f", {_WEIGHTED}")
         ),
     ]:
-        yield f"CALL gds.nodeSimilarity.stream('{graph}', {{{keys}}}) {rest}"
+        yield f"CALL gds.nodeSimilarity.stream('{graph}', {{{keys}}}) {tail}"
     yield "CALL gds.nodeSimilarity.stream('merged', {topN: 5}) YIELD similarity"
     yield "CALL gds.nodeSimilarity.stats('merged') YIELD nodesCompared, similarityPairs"
     metrics = [
@@ -238,7 +242,7 @@ def _catalog() -> Iterator[str]:
     yield "CALL gds.degree.mutate('natural', {nodeLabels: ['B'], mutateProperty: 'd'}) YIELD nodePropertiesWritten"
     yield "CALL gds.graph.nodeProperties.write('natural', ['d'], ['B']) YIELD propertiesWritten"
     yield "CALL gds.hits.write('natural', {writeProperty: '_h'}) YIELD nodePropertiesWritten"
-    # GDS 2.13.9 writes the authority also in the place of the hub score.
+    # GDS 2.13.9 writes the authority score in place of the hub score.
     yield "MATCH (n) RETURN n.d, n.auth_h ORDER BY n.k"
     yield "CALL gds.graph.relationship.write('two', 'M', 'w') YIELD relationshipsWritten"
     yield "MATCH (a)-[r:M]->(b) RETURN count(*), sum(r.w * (a.k + 2 * b.k))"

@@ -12,8 +12,8 @@ from typing import Any
 import networkx as nx
 import numpy as np
 import pytest
-from tests.embedded.algorithms.__main__ import KEPT_NODES, KEPT_SEED, RECORDED
-from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
+from tests.embedded.algorithms.__main__ import RECORDED, RECORDED_NODES, RECORDED_SEED
+from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted_graph
 from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 import samyama
@@ -25,7 +25,7 @@ from samyama.errors import SamyamaError
 
 #: More than two chunks of parallel work.
 NODES = 4_500
-ENDS = planted(NODES, 18_000, 1)
+ENDS = planted_graph(NODES, 18_000, 1)
 #: The keys that have no default, and those that make an algorithm repeatable or quick.
 KEYS: dict[str, dict[str, Any]] = {
     "betweenness": {"samplingSize": 40, "samplingSeed": 1},
@@ -63,10 +63,10 @@ def run_query() -> Iterator[RunQuery]:
 
 def test_results_match_gds() -> None:
     """``make long NAME=against-gds ARGS=--keep`` writes them."""
-    kept = map(json.loads, RECORDED.read_text("utf-8").splitlines())
+    recorded = map(json.loads, RECORDED.read_text("utf-8").splitlines())
     with samyama.open() as db:
-        load(query_function(db), KEPT_SEED, KEPT_NODES)
-        for (statement, ours), theirs in zip(results(query_function(db)), kept, strict=True):
+        load(query_function(db), RECORDED_SEED, RECORDED_NODES)
+        for (statement, ours), theirs in zip(results(query_function(db)), recorded, strict=True):
             assert not differs(ours, theirs), statement
 
 
@@ -89,12 +89,14 @@ def test_every_mode_of_every_algorithm_runs() -> None:
         db.execute(PROJECT).consume()
         for number, kind in enumerate(ALGORITHMS):
             for mode in ("stream", "stats", *mode_keys(kind)):
-                own = (
+                fields = (
                     mode_keys(kind)[mode].__struct_encode_fields__
                     if mode in mode_keys(kind)
                     else ()
                 )
-                names = {key: f"made{number}" for key in own if key.endswith(("Property", "Type"))}
+                names = {
+                    key: f"made{number}" for key in fields if key.endswith(("Property", "Type"))
+                }
                 keys = keys_of(kind) | names | {"relationshipTypes": "R"}
                 for name in (f"gds.{kind.NAME}.{mode}", f"gds.{kind.NAME}.{mode}.estimate"):
                     (row, *_) = db.execute(f"CALL {name}('g', $keys)", keys=keys).data()
@@ -135,16 +137,16 @@ def test_a_result_does_not_depend_on_the_threads(run_query: RunQuery, kind: Any)
 def test_communities_are_as_good_as_those_of_networkx(run_query: RunQuery, name: str) -> None:
     graph = nx.MultiGraph(map(tuple, ENDS))
     graph.add_nodes_from(range(NODES))
-    found = communities(run_query, name, "g", KEYS.get(name, {}))
+    actual = communities(run_query, name, "g", KEYS.get(name, {}))
     theirs = nx.community.louvain_communities(graph, seed=1)
     best = modularity(ENDS, {node: number for number, nodes in enumerate(theirs) for node in nodes})
-    assert modularity(ENDS, found) >= 0.99 * best
+    assert modularity(ENDS, actual) >= 0.99 * best
     ((reported,),) = run_query(
         f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": KEYS.get(name, {})}
     )
-    assert reported == pytest.approx(modularity(ENDS, found))
+    assert reported == pytest.approx(modularity(ENDS, actual))
     members = defaultdict(list)
-    for node, community in found.items():
+    for node, community in actual.items():
         members[community].append(node)
     assert name == "louvain" or all(
         nx.is_connected(graph.subgraph(nodes)) for nodes in members.values()
@@ -176,12 +178,12 @@ def test_personalized_page_rank_needs_no_projection(run_query: RunQuery) -> None
     keys = {"tolerance": 1e-3, "relationshipWeightProperty": "w"}
     graph = {"relationshipProjection": {"R": {"properties": "w"}}}
     local = "CALL samyama.personalizedPageRank($sources, $keys) YIELD node, score RETURN id(node), score"
-    whole = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
+    global_query = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
     sources = [ENDS[0][0], ENDS[1][0]]
-    found = {row[0]: row[1] for row in run_query(local, {"sources": sources, "keys": keys})}
-    expected = run_query(whole, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
-    assert found == pytest.approx({row[0]: row[1] for row in expected})
-    assert len(sources) < len(found) < NODES / 4
+    actual = {row[0]: row[1] for row in run_query(local, {"sources": sources, "keys": keys})}
+    expected = run_query(global_query, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
+    assert actual == pytest.approx({row[0]: row[1] for row in expected})
+    assert len(sources) < len(actual) < NODES / 4
 
 
 def test_path_nodes_are_real_graph_nodes(run_query: RunQuery) -> None:
@@ -263,11 +265,11 @@ def test_a_projection_holds_no_reusable_id(projecting: str) -> None:
 )
 def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) -> None:
     """Such a node may differ from the projected one, if a new leader reused its id."""
-    has_begun, is_committed = threading.Event(), threading.Event()
+    started, is_committed = threading.Event(), threading.Event()
 
     @samyama.function("test.later")
     def later(name: str) -> str:
-        has_begun.set()
+        started.set()
         assert is_committed.wait(60)
         return name
 
@@ -283,7 +285,7 @@ def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) ->
         transaction.run("MATCH (n {last: true}) CREATE (n)-[:R]->(:New)").consume()
         transaction.run("CALL gds.graph.project('g', '*', '*')").consume()
         running = threads.submit(lambda: db.execute(f"CALL {call}").value())
-        assert has_begun.wait(60), running.result()
+        assert started.wait(60), running.result()
         transaction.commit()
         is_committed.set()
         assert running.result() == [2]

@@ -56,8 +56,8 @@ def groups(ids: dict[int, Any]) -> set[frozenset[int]]:
 @pytest.mark.parametrize("graph", ["wcc-dir", "wcc-undir"])
 def test_components(db: samyama.Database, graph: str) -> None:
     expected = project(db, graph)
-    found = db.execute("CALL gds.wcc.stream($graph)", graph=graph).values()
-    assert groups(dict(found)) == groups(expected)
+    actual = db.execute("CALL gds.wcc.stream($graph)", graph=graph).values()
+    assert groups(dict(actual)) == groups(expected)
 
 
 @pytest.mark.parametrize("graph", ["bfs-dir", "bfs-undir", "sssp-dir", "sssp-undir"])
@@ -67,8 +67,8 @@ def test_distances(db: samyama.Database, graph: str) -> None:
     paths = """
         CALL gds.allShortestPaths.dijkstra.stream($graph, {sourceNode: $source, relationshipWeightProperty: 'w'})
         YIELD targetNode, totalCost"""
-    found = db.execute(paths, graph=graph, source=source).values()
-    assert dict(found) == pytest.approx(expected, rel=TOLERANCE)
+    actual = db.execute(paths, graph=graph, source=source).values()
+    assert dict(actual) == pytest.approx(expected, rel=TOLERANCE)
     if graph.startswith("bfs"):
         # `gds.bfs` returns no depths, but the nodes in the order of their depths.
         search = "CALL gds.bfs.stream($graph, {sourceNode: $source}) YIELD nodeIds"
@@ -79,5 +79,5 @@ def test_distances(db: samyama.Database, graph: str) -> None:
 
 def test_clustering_coefficients(db: samyama.Database) -> None:
     expected = project(db, "lcc-undir")
-    found = db.execute("CALL gds.localClusteringCoefficient.stream('lcc-undir')").values()
-    assert dict(found) == pytest.approx(expected, rel=TOLERANCE)
+    actual = db.execute("CALL gds.localClusteringCoefficient.stream('lcc-undir')").values()
+    assert dict(actual) == pytest.approx(expected, rel=TOLERANCE)

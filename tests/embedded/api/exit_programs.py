@@ -1,4 +1,4 @@
-"""Programs that exit at an awkward moment. ``test_process.py`` runs each as ``__main__``, with a folder."""
+"""Programs that exit at an awkward time. ``test_process.py`` runs each as ``__main__``, with a folder."""
 
 import os
 import signal
@@ -75,10 +75,10 @@ def after_a_fork() -> None:
         os.read(read_end, 1)
         os._exit(0)
     db.close()
-    with samyama.open(sys.argv[2]) as again:
-        print(again.execute("MATCH (n) RETURN count(n)").value())
+    with samyama.open(sys.argv[2]) as reopened:
+        print(reopened.execute("MATCH (n) RETURN count(n)").value())
 
 
 if __name__ == "__main__":
     db = samyama.open(sys.argv[2])
-    kept = globals()[sys.argv[1]]()
+    retained = globals()[sys.argv[1]]()

@@ -33,7 +33,7 @@ COLUMNS = [
     ("null, null", pa.null(), [None, None]),
 ]  # fmt: skip
 #: More rows than one batch has.
-MANY = 150_000
+MANY_ROWS = 150_000
 
 
 @pytest.mark.parametrize("fetch_size", [1, 1000], ids=["from the engine", "fetched before"])
@@ -73,16 +73,16 @@ def test_a_value_that_does_not_fit_is_rejected(
 def test_a_table_takes_its_types_from_all_rows_and_a_stream_from_the_first(
     db: samyama.Database,
 ) -> None:
-    query = f"UNWIND range(1, {MANY}) AS i RETURN i, CASE WHEN i = {MANY} THEN 'last' END AS late"
+    query = f"UNWIND range(1, {MANY_ROWS}) AS i RETURN i, CASE WHEN i = {MANY_ROWS} THEN 'last' END AS late"
     table = db.execute(query).to_arrow()
-    assert table["i"].to_pylist() == list(range(1, MANY + 1))
+    assert table["i"].to_pylist() == list(range(1, MANY_ROWS + 1))
     assert table["late"].drop_null().to_pylist() == ["last"]
     assert db.execute(query).to_arrow_reader({"late": "string"}).read_all() == table
     with pytest.raises(TypeError, match=r"column `late` .* declare the type"):
         db.execute(query).to_arrow_reader().read_all()
-    for wrong in ({"other": "STRING"}, {"late": "TEXT"}):
+    for invalid in ({"other": "STRING"}, {"late": "TEXT"}):
         with pytest.raises(ValueError, match=r"not a column|unknown type"):
-            db.execute(query).to_arrow(wrong)
+            db.execute(query).to_arrow(invalid)
     empty = db.execute("UNWIND [] AS x RETURN x, x AS y").to_arrow({"x": "LIST<FLOAT>"})
     assert empty.schema.types == [pa.list_(pa.float64()), pa.null()]
 
@@ -103,17 +103,21 @@ def test_a_stream_is_computed_as_it_is_read_and_never_ends_early(db: samyama.Dat
     endless = db.execute("UNWIND range(1, 4000000000000) AS i RETURN i").to_arrow_reader()
     assert endless.read_next_batch()["i"][0].as_py() == 1
     with pytest.raises(QueryError, match="by zero"):
-        db.execute(f"UNWIND range({MANY}, 0, -1) AS i RETURN 1 / i").to_arrow_reader().read_all()
+        db.execute(
+            f"UNWIND range({MANY_ROWS}, 0, -1) AS i RETURN 1 / i"
+        ).to_arrow_reader().read_all()
     with db.begin() as transaction:
-        reader = transaction.run(f"UNWIND range(1, {MANY}) AS i RETURN i, i AS j").to_arrow_reader()
+        reader = transaction.run(
+            f"UNWIND range(1, {MANY_ROWS}) AS i RETURN i, i AS j"
+        ).to_arrow_reader()
     with pytest.raises(ResultError, match="transaction has ended"):
         reader.read_all()
     with pytest.raises(ResultError, match="the reader failed"):
         reader.read_all()
     session = db.session()
-    reader = session.run(f"UNWIND range(1, {MANY}) AS i RETURN i").to_arrow_reader()
+    reader = session.run(f"UNWIND range(1, {MANY_ROWS}) AS i RETURN i").to_arrow_reader()
     session.run("RETURN 1").consume()
-    assert reader.read_all()["i"].to_pylist() == list(range(1, MANY + 1))
+    assert reader.read_all()["i"].to_pylist() == list(range(1, MANY_ROWS + 1))
 
 
 def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
@@ -136,7 +140,7 @@ def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
     ]
     db.execute("UNWIND $rows AS row CREATE (p:P) SET p = row", rows=pandas.DataFrame({"x": [1, 2]}))
     assert db.execute("MATCH (p:P) RETURN sum(p.x)").value() == [3]
-    for wrong, message in [
+    for invalid, message in [
         (table.to_reader(), "only once"),
         (pa.table({"d": [decimal.Decimal(1)]}), "column `d`"),
         (pa.table({"u": pa.array([2**63], pa.uint64())}), "cannot be a parameter"),
@@ -144,13 +148,13 @@ def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
         (pa.table([[1], [2]], names=["x", "x"]), "two columns"),
     ]:
         with pytest.raises(TypeError, match=message):
-            db.execute("RETURN $t", t=wrong)
+            db.execute("RETURN $t", t=invalid)
 
 
 def test_the_index_of_a_frame_counts_if_it_has_a_name(db: samyama.Database) -> None:
     frame = pandas.DataFrame({"id": [1, 2, 3], "a": [7, 8, 7]})
-    for given in (frame[frame.a == 7], frame.set_index("id"), frame.set_index(["id", "a"])):
-        assert db.execute("RETURN $t[0]", t=given).value() == [{"id": 1, "a": 7}]
+    for source in (frame[frame.a == 7], frame.set_index("id"), frame.set_index(["id", "a"])):
+        assert db.execute("RETURN $t[0]", t=source).value() == [{"id": 1, "a": 7}]
 
 
 def test_a_table_keeps_its_rows_and_its_names(db: samyama.Database) -> None:

@@ -34,11 +34,11 @@ def test_the_async_api_has_the_same_names_and_parameters(sync: type, twin: type)
     ours, theirs = public(sync), public(twin)
     assert set(theirs) - ONLY_ASYNC == set(ours)
     for name, method in ours.items():
-        there = theirs[name]
-        assert list(inspect.signature(there).parameters) == list(
+        counterpart = theirs[name]
+        assert list(inspect.signature(counterpart).parameters) == list(
             inspect.signature(method).parameters
         ), name
-        assert inspect.iscoroutinefunction(there) == (name not in NOT_AWAITED), name
+        assert inspect.iscoroutinefunction(counterpart) == (name not in NOT_AWAITED), name
 
 
 def test_end_to_end_usage() -> None:
@@ -54,8 +54,8 @@ def test_end_to_end_usage() -> None:
 
                 async def work(tx: samyama.AsyncTransaction, n: int) -> int:
                     await tx.run("CREATE (:A {n: $n})", n=n)
-                    found = await tx.run("MATCH (a:A) RETURN count(a)")
-                    return int((await found.single(strict=True))[0])
+                    actual = await tx.run("MATCH (a:A) RETURN count(a)")
+                    return int((await actual.single(strict=True))[0])
 
                 assert await session.execute_write(work, 2) == 2
             async with await db.begin() as transaction:
@@ -71,7 +71,7 @@ def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
 
-            async def lose_a_conflict(_: samyama.AsyncResult) -> None:
+            async def cause_conflict(_: samyama.AsyncResult) -> None:
                 async with await db.begin() as transaction:
                     await transaction.run("MATCH (c:Counter) RETURN c.n")
                     await db.execute("MATCH (c:Counter) SET c.n = c.n + 1")
@@ -79,7 +79,7 @@ def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
 
             with pytest.raises(TransientError):
                 await db.execute_query(
-                    "CREATE (:Counter {n: 0})", result_transformer_=lose_a_conflict
+                    "CREATE (:Counter {n: 0})", result_transformer_=cause_conflict
                 )
             assert await (await db.execute("MATCH (c:Counter) RETURN count(c)")).value() == [1]
 
@@ -147,8 +147,8 @@ def test_a_session_is_usable_after_cancellation(
 
 
 async def _runs(db: samyama.AsyncDatabase, text: str) -> bool:
-    shown = await db.execute("SHOW TRANSACTIONS YIELD currentQuery RETURN currentQuery AS q")
-    return any(text in q for q in await shown.value())
+    rows = await db.execute("SHOW TRANSACTIONS YIELD currentQuery RETURN currentQuery AS q")
+    return any(text in q for q in await rows.value())
 
 
 def test_errors_after_close_match_the_blocking_api() -> None:

@@ -72,8 +72,10 @@ def test_graphs_hold_each_entity_once_with_its_properties(db: samyama.Database) 
 
 def test_importing_samyama_imports_none_of_them() -> None:
     check = "import samyama, sys; print([m for m in ('pandas', 'numpy', 'pyarrow', 'networkx') if m in sys.modules])"
-    done = subprocess.run([sys.executable, "-c", check], capture_output=True, text=True, check=True)
-    assert done.stdout.strip() == "[]"
+    result = subprocess.run(
+        [sys.executable, "-c", check], capture_output=True, text=True, check=True
+    )
+    assert result.stdout.strip() == "[]"
 
 
 def test_a_missing_library_error_says_how_to_install_it() -> None:
@@ -82,5 +84,5 @@ def test_a_missing_library_error_says_how_to_install_it() -> None:
         "import samyama\n"
         "with samyama.open() as db: db.execute('RETURN 1').to_df()\n"
     )
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
-    assert "pip install 'samyama-db[pandas]'" in done.stderr
+    result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
+    assert "pip install 'samyama-db[pandas]'" in result.stderr

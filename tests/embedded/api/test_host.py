@@ -95,7 +95,7 @@ with samyama.open() as db:
     thread.start()
     thread.join()
 """
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
     )
-    assert "[[1]]" in done.stdout or "raise threading.stack_size()" in done.stderr
+    assert "[[1]]" in result.stdout or "raise threading.stack_size()" in result.stderr

@@ -64,9 +64,9 @@ def test_nan_and_named_zones(reader: Any) -> None:
     assert math.isnan(reader(literal(math.nan)))
     assert reader(literal(-math.inf)) == -math.inf
     for fold in (0, 1):
-        at = dt.datetime(2025, 10, 26, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"), fold=fold)
-        back = reader(literal(at))
-        assert (back, back.utcoffset()) == (at, at.utcoffset())
+        timestamp = dt.datetime(2025, 10, 26, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"), fold=fold)
+        decoded = reader(literal(timestamp))
+        assert (decoded, decoded.utcoffset()) == (timestamp, timestamp.utcoffset())
 
 
 @pytest.mark.parametrize("value", [b"x", samyama.Node(1, "4:u:1", [], {})])

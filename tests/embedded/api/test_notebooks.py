@@ -13,26 +13,26 @@ VIEW = "application/vnd.jupyter.widget-view+json"
 
 
 @pytest.fixture
-def drawn(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, object]]:
+def rendered(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> list[dict[str, object]]:
     """The data passed to the widgets."""
     if not notebook.DRAW.exists():
         source = tmp_path / "draw.js"
         source.write_text("export const drawGraph = () => {}, drawPlan = () => {}")
         monkeypatch.setattr(notebook, "DRAW", source)
     notebook._widget.cache_clear()
-    given: list[dict[str, object]] = []
+    calls: list[dict[str, object]] = []
     bundle = notebook._bundle
 
-    def recording(what: dict[str, object]) -> dict[str, object]:
-        given.append(what)
-        return bundle(what)
+    def recording(data: dict[str, object]) -> dict[str, object]:
+        calls.append(data)
+        return bundle(data)
 
     monkeypatch.setattr(notebook, "_bundle", recording)
-    return given
+    return calls
 
 
 def test_nodes_render_as_a_graph_or_fall_back_to_a_table(
-    drawn: list[dict[str, object]],
+    rendered: list[dict[str, object]],
 ) -> None:
     with samyama.open() as db:
         result = db.execute(
@@ -57,16 +57,16 @@ def test_nodes_render_as_a_graph_or_fall_back_to_a_table(
                 }
             ],
         }
-        assert drawn == [{"graph": graph}]
+        assert rendered == [{"graph": graph}]
         assert db.execute("RETURN 1")._repr_mimebundle_() == {}
         assert VIEW in db.execute_query("MATCH (n) RETURN n")._repr_mimebundle_()
 
 
-def test_a_plan_renders_as_a_widget(drawn: list[dict[str, object]]) -> None:
+def test_a_plan_renders_as_a_widget(rendered: list[dict[str, object]]) -> None:
     with samyama.open() as db:
         plan = db.execute("EXPLAIN MATCH (n) RETURN n").plan
         assert plan is not None
         assert plan["operatorType"].startswith("ProduceResults")
         assert VIEW in plan._repr_mimebundle_()
-        assert drawn == [{"plan": plan}]
+        assert rendered == [{"plan": plan}]
         assert db.execute("RETURN 1").plan is None

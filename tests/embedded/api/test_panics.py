@@ -11,17 +11,19 @@ from samyama.errors import DatabaseError, SamyamaError
 from samyama.testing import wait_until
 
 
-def broken(place: str, path: Path | None, monkeypatch: pytest.MonkeyPatch) -> samyama.Database:
-    """A database that panics once, at ``place``."""
-    monkeypatch.setenv("SAMYAMA_FAILPOINTS", place)
+def open_with_panic(
+    site: str, path: Path | None, monkeypatch: pytest.MonkeyPatch
+) -> samyama.Database:
+    """A database that panics once, at ``site``."""
+    monkeypatch.setenv("SAMYAMA_FAILPOINTS", site)
     return samyama.open() if path is None else samyama.open(path)
 
 
-@pytest.mark.parametrize("place", ["write", "planner", "plan", "session", "apply"])
+@pytest.mark.parametrize("site", ["write", "planner", "plan", "session", "apply"])
 def test_a_write_that_panics_changes_nothing_and_the_next_one_works(
-    place: str, monkeypatch: pytest.MonkeyPatch
+    site: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with broken(place, None, monkeypatch) as db:
+    with open_with_panic(site, None, monkeypatch) as db:
         with pytest.raises(DatabaseError, match=r"panic-[0-9a-f]+-\d+"):
             db.execute("CREATE (:N {i: 1})")
         db.execute("CREATE (:N {i: 2})")
@@ -29,14 +31,14 @@ def test_a_write_that_panics_changes_nothing_and_the_next_one_works(
 
 
 def test_a_read_panic_affects_only_its_statement(monkeypatch: pytest.MonkeyPatch) -> None:
-    with broken("read", None, monkeypatch) as db:
+    with open_with_panic("read", None, monkeypatch) as db:
         with pytest.raises(DatabaseError, match=r"internal error\. It had no effect"):
             db.execute("RETURN 1")
         assert db.execute("RETURN 1").value() == [1]
 
 
 def test_completed_writes_survive_a_writer_panic(monkeypatch: pytest.MonkeyPatch) -> None:
-    with broken("writer", None, monkeypatch) as db:
+    with open_with_panic("writer", None, monkeypatch) as db:
         db.execute("CREATE (:N {i: 1})")
         assert db.execute("MATCH (n:N) RETURN n.i").value() == [1]
 
@@ -55,7 +57,7 @@ def test_a_fatal_failure_is_reported_and_the_database_can_be_reopened(
         return False
 
     # The task that supervises consensus is essential.
-    with broken("watcher", tmp_path / "db", monkeypatch) as db:
+    with open_with_panic("watcher", tmp_path / "db", monkeypatch) as db:
         wait_until("the database to notice", reports_panic)
     monkeypatch.delenv("SAMYAMA_FAILPOINTS")
     with samyama.open(tmp_path / "db") as db:

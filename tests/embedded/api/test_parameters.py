@@ -67,7 +67,7 @@ def test_a_value_is_a_parameter_only_within_its_range(db: samyama.Database) -> N
     assert db.execute(f"RETURN $x = {ends}", x=db.execute(f"RETURN {ends}").value()[0]).value() == [
         True
     ]
-    for wrong in (
+    for invalid in (
         samyama.Temporal("local_time", seconds=10**6),
         samyama.Temporal("date", days=10**12),
         samyama.Point(999, 1, 2),
@@ -81,13 +81,13 @@ def test_a_value_is_a_parameter_only_within_its_range(db: samyama.Database) -> N
         with pytest.raises(
             ValueError, match=r"out of range|srid|latitude|dimensions|too long|18 hours"
         ):
-            db.execute("RETURN $x", x=wrong)
+            db.execute("RETURN $x", x=invalid)
 
 
 def test_a_time_keeps_its_instant_and_its_nanoseconds(db: samyama.Database) -> None:
     skipped = dt.datetime(2020, 3, 29, 2, 30, tzinfo=ZoneInfo("Europe/Berlin"))
-    given = [skipped, pandas.Timestamp(1), pandas.Timedelta(1)]
-    assert db.execute("UNWIND $all AS x RETURN toString(x)", all=given).value() == [
+    values = [skipped, pandas.Timestamp(1), pandas.Timedelta(1)]
+    assert db.execute("UNWIND $all AS x RETURN toString(x)", all=values).value() == [
         "2020-03-29T03:30:00+02:00[Europe/Berlin]",
         "1970-01-01T00:00:00.000000001",
         "PT0.000000001S",

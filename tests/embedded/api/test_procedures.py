@@ -89,7 +89,7 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
 
 
 @pytest.mark.parametrize(
-    ("signature", "body", "why"),
+    ("signature", "body", "reason"),
     [
         ("no signature", "RETURN 1 AS a", "is not a valid signature"),
         ("p(a) :: (b :: ANY)", "RETURN 1 AS b", "not a list of name :: TYPE"),
@@ -106,9 +106,9 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
         ("p() :: VOID", "DROP USER x", "not a command"),
     ],
 )
-def test_errors_are_reported_at_definition(signature: str, body: str, why: str) -> None:
+def test_errors_are_reported_at_definition(signature: str, body: str, reason: str) -> None:
     with samyama.open() as db:
-        with pytest.raises(ValueError, match=why):
+        with pytest.raises(ValueError, match=reason):
             db.define_procedure(signature, body)
         with pytest.raises(QueryError):
             db.execute("CALL p()")
@@ -143,7 +143,7 @@ def test_a_file_defines_procedures_and_its_errors_name_it(tmp_path: Path) -> Non
     settings = Settings(procedures=Procedures(file=str(path)))
     with samyama.open(settings=settings) as db:
         assert db.execute("CALL one()").single(strict=True)[0] == 1
-    for text, why in [
+    for text, reason in [
         ("[[procedure]]\nsignature = 'x'\nbody = ''", "is not a valid signature"),
         ("[[procedure]]\nsignature = 'x() :: VOID'", "body"),
         ("[procedures]", "only \\[\\[procedure\\]\\]"),
@@ -151,7 +151,7 @@ def test_a_file_defines_procedures_and_its_errors_name_it(tmp_path: Path) -> Non
         ("oops", "mine.toml"),
     ]:
         path.write_text(text)
-        with pytest.raises(ValueError, match=why) as error:
+        with pytest.raises(ValueError, match=reason) as error:
             samyama.open(settings=settings)
         assert str(path) in str(error.value)
     path.unlink()

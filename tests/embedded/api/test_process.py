@@ -23,8 +23,8 @@ def test_an_embedded_database_is_quiet_by_default(tmp_path: Path) -> None:
     code = "import samyama, sys\nwith samyama.open(sys.argv[1]{}) as db: db.execute('CREATE ()')"
     quiet = python(code.format(""), str(tmp_path / "a"))
     assert (quiet.returncode, quiet.stdout, quiet.stderr) == (0, "", "")
-    asked = python(code.format(", log_level='info'"), str(tmp_path / "b"))
-    assert "INFO" in asked.stderr
+    verbose = python(code.format(", log_level='info'"), str(tmp_path / "b"))
+    assert "INFO" in verbose.stderr
 
 
 def test_a_second_owner_is_rejected_and_the_first_is_not_disturbed(tmp_path: Path) -> None:
@@ -75,9 +75,9 @@ db.close()
 
 @pytest.mark.parametrize("durable", [False, True])
 def test_a_forked_child_must_open_its_own_database(tmp_path: Path, durable: bool) -> None:
-    done = python(FORK, str(tmp_path / "graph") if durable else "")
-    assert done.returncode == 0, done.stderr
-    lines = done.stdout.splitlines()
+    result = python(FORK, str(tmp_path / "graph") if durable else "")
+    assert result.returncode == 0, result.stderr
+    lines = result.stdout.splitlines()
     assert (
         lines[:3]
         == ["the database was opened before this process was forked: open it in the child"] * 3
@@ -85,7 +85,7 @@ def test_a_forked_child_must_open_its_own_database(tmp_path: Path, durable: bool
     assert lines[3:] == ["[1]", "7 [1]"], "the child exits, and the parent continues"
 
 
-CLOSED_MEANWHILE = """
+CONCURRENT_CLOSE = """
 import samyama, threading, time
 from concurrent.futures import ThreadPoolExecutor
 db, running = samyama.open(), threading.Event()
@@ -106,8 +106,8 @@ with ThreadPoolExecutor() as pool:
 
 
 def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
-    done = python(CLOSED_MEANWHILE)
-    assert (done.stdout, done.stderr) == ("the database or the session is closed\n", "")
+    result = python(CONCURRENT_CLOSE)
+    assert (result.stdout, result.stderr) == ("the database or the session is closed\n", "")
 
 
 #: Each program exits while Python code runs below the engine. The sleeps give Python time to end that thread.
@@ -148,12 +148,12 @@ LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
     ids=["compiling", "converting", "opening"],
 )
 def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> None:
-    done = python(EXIT.format(work))
-    assert (done.returncode, done.stdout) == (0, "['an uncached query']\n"), done.stderr
+    result = python(EXIT.format(work))
+    assert (result.returncode, result.stdout) == (0, "['an uncached query']\n"), result.stderr
 
 
 @pytest.mark.parametrize(
-    ("program", "printed"),
+    ("program", "expected"),
     [
         ("inside_a_function", "returned\nflushed\n"),
         ("while_a_library_reads_ahead", "interrupted\n"),
@@ -161,11 +161,11 @@ def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> N
         ("after_a_fork", "[1]\n"),
     ],
 )
-def test_the_exit_of_a_program_leaves_nothing_behind(
-    program: str, printed: str, tmp_path: Path
-) -> None:
-    done = python(Path(__file__).with_name("exit_programs.py").read_text(), program, str(tmp_path))
-    assert (done.returncode, done.stdout, done.stderr) == (0, printed, "")
+def test_program_exit_leaks_nothing(program: str, expected: str, tmp_path: Path) -> None:
+    result = python(
+        Path(__file__).with_name("exit_programs.py").read_text(), program, str(tmp_path)
+    )
+    assert (result.returncode, result.stdout, result.stderr) == (0, expected, "")
 
 
 #: The planner interrupts the compilation of such queries, because they are slow, and compiles them again later.
@@ -212,8 +212,8 @@ print("first")
 
 def test_the_first_two_compilations_may_overlap() -> None:
     """With msgspec 0.22 the second one read a type that was half built, and the process crashed."""
-    done = python(FIRST_COMPILATIONS)
-    assert (done.returncode, done.stdout) == (0, "second\nfirst\n"), done.stderr
+    result = python(FIRST_COMPILATIONS)
+    assert (result.returncode, result.stdout) == (0, "second\nfirst\n"), result.stderr
 
 
 def test_a_directory_with_unrelated_files_is_rejected_untouched(

@@ -27,7 +27,7 @@ def test_memory_is_attributed_to_the_operator_that_holds_it(db: samyama.Database
     plan = profile(
         db, "UNWIND range(1, 1000) AS x WITH x ORDER BY -x RETURN count(DISTINCT x) AS c"
     )
-    memory = {each["operatorType"]: each["args"]["Memory"] for each in operators(plan)}
+    memory = {operator["operatorType"]: operator["args"]["Memory"] for operator in operators(plan)}
     assert memory["Sort"] > 1000 * 16
     assert memory["Unwind"] == memory["Argument"] == 0
     total = plan["args"]["GlobalMemory"]
@@ -48,24 +48,24 @@ def test_memory_is_released_between_rows(db: samyama.Database) -> None:
 def test_searches_are_charged(db: samyama.Database) -> None:
     db.execute("UNWIND range(1, 50) AS i CREATE (:N {i: i})").consume()
     db.execute("MATCH (a:N), (b:N) WHERE b.i = a.i + 1 CREATE (a)-[:T]->(b)").consume()
-    found = {
+    actual = {
         name: next(e for e in operators(profile(db, query)) if e["operatorType"] == name)
         for name, query in {
             "VarLengthExpand": "MATCH (a:N {i: 1})-[:T*]->(b) RETURN DISTINCT b.i",
             "ShortestPath": "MATCH p = shortestPath((a:N {i: 1})-[:T*]->(b:N {i: 50})) RETURN length(p)",
         }.items()
     }
-    assert all(each["args"]["Memory"] > 0 for each in found.values())
+    assert all(operator["args"]["Memory"] > 0 for operator in actual.values())
 
 
 def test_a_write_reports_its_consensus_timeline(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "data") as db:
-        way = profile(db, "CREATE (:N)")["args"]["Consensus"]
-        assert way["index"] > 0
-        assert way["term"] > 0
-        assert way["proposed_us"] == 0 < way["on_disk_here_us"] <= way["applied_us"]
-        assert way["on_quorum_us"] <= way["applied_us"]
-        assert way["on_disk_of_followers_us"] == {}
+        timeline = profile(db, "CREATE (:N)")["args"]["Consensus"]
+        assert timeline["index"] > 0
+        assert timeline["term"] > 0
+        assert timeline["proposed_us"] == 0 < timeline["on_disk_here_us"] <= timeline["applied_us"]
+        assert timeline["on_quorum_us"] <= timeline["applied_us"]
+        assert timeline["on_disk_of_followers_us"] == {}
 
 
 def test_no_timeline_without_a_write(tmp_path: Path) -> None:

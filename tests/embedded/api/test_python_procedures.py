@@ -34,17 +34,17 @@ def db(monkeypatch: pytest.MonkeyPatch) -> Iterator[samyama.Database]:
 
 @pytest.fixture
 def hooks(db: samyama.Database) -> Iterator[Hooks]:  # noqa: ARG001 - opening it imports the module
-    found: Hooks = sys.modules[f"{library.__name__}.samples"].HOOKS
-    yield found
-    found.clear()
+    result: Hooks = sys.modules[f"{library.__name__}.samples"].HOOKS
+    yield result
+    result.clear()
 
 
 def test_a_new_file_is_listed_with_its_signature(db: samyama.Database) -> None:
-    shown = db.execute(
+    rows = db.execute(
         "SHOW PROCEDURES YIELD name, signature, description WHERE name = 'sample.count'"
     ).single(strict=True)
-    assert shown["signature"] == "sample.count(firstValue = 1 :: INTEGER) :: (value :: ANY)"
-    assert shown["description"] == "Counts forever."
+    assert rows["signature"] == "sample.count(firstValue = 1 :: INTEGER) :: (value :: ANY)"
+    assert rows["description"] == "Counts forever."
 
 
 def test_an_endless_procedure_streams_and_ends_with_its_statement(
@@ -60,12 +60,12 @@ def test_an_endless_procedure_streams_and_ends_with_its_statement(
 def test_an_endless_loop_blocks_no_write_and_can_be_terminated(
     db: samyama.Database, hooks: Hooks
 ) -> None:
-    began, ended = threading.Event(), threading.Event()
-    hooks.update(began=began.set, ended=ended.set)
+    started, ended = threading.Event(), threading.Event()
+    hooks.update(began=started.set, ended=ended.set)
     query = "CREATE (:Lost) WITH 1 AS one CALL sample.spin() RETURN one"
     with ThreadPoolExecutor() as pool:
         spinning = pool.submit(lambda: db.execute(query).consume())
-        assert began.wait(TIMEOUT_S)
+        assert started.wait(TIMEOUT_S)
         db.execute("CREATE (:Kept)").consume()
         ids = db.execute(
             "SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery = $q",
@@ -93,7 +93,7 @@ def test_queries_are_part_of_the_calling_statement(db: samyama.Database) -> None
 
 
 @pytest.mark.parametrize(
-    ("call", "why"),
+    ("call", "reason"),
     [
         ("sample.write(['UNWIND [1, 0] AS i CREATE ({k: 1 / i})', 'CREATE ()'])", "by zero"),
         ("sample.write(['CREATE ()', 'CREATE INDEX FOR (n:N) ON (n.k)'])", "cannot change indexes"),
@@ -107,9 +107,9 @@ def test_queries_are_part_of_the_calling_statement(db: samyama.Database) -> None
     ],
 )
 def test_a_failure_cannot_be_caught_and_changes_nothing(
-    db: samyama.Database, call: str, why: str
+    db: samyama.Database, call: str, reason: str
 ) -> None:
-    with pytest.raises(SamyamaError, match=why):
+    with pytest.raises(SamyamaError, match=reason):
         db.execute(f"CALL {call}").consume()
     assert db.execute("MATCH (n) RETURN n").value() == []
 

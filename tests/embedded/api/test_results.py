@@ -30,8 +30,8 @@ def test_data_is_plain_python(db: samyama.Database) -> None:
     row = db.execute("MATCH p = (a:A)-[r]->() RETURN a, r, p, [a] AS l, {k: a} AS m").data()[0]
     a, b = {"n": 1}, {"n": 3}
     assert row == {"a": a, "r": (a, "R", b), "p": [a, "R", b], "l": [a], "m": {"k": a}}
-    alone = db.execute("MATCH ()-[r]->() RETURN r").data()[0]
-    assert alone == {"r": ({}, "R", {})}, "it has only the ids of its end nodes"
+    relationship_row = db.execute("MATCH ()-[r]->() RETURN r").data()[0]
+    assert relationship_row == {"r": ({}, "R", {})}, "it has only the ids of its end nodes"
 
 
 def test_single_can_be_strict_and_never_drops_rows_silently(db: samyama.Database) -> None:
@@ -62,8 +62,8 @@ def test_rows_are_fetched_as_they_are_read(db: samyama.Database) -> None:
 def test_a_statement_may_follow_an_unconsumed_result(db: samyama.Database) -> None:
     with db.session(fetch_size=2) as session:
         first = session.run("UNWIND range(1, 7) AS x RETURN x")
-        two = session.run("UNWIND range(10, 12) AS x RETURN x")
-        assert two.value() == [10, 11, 12]
+        second = session.run("UNWIND range(10, 12) AS x RETURN x")
+        assert second.value() == [10, 11, 12]
         assert first.value() == [1, 2, 3, 4, 5, 6, 7]
 
 
@@ -71,8 +71,8 @@ def test_results_of_one_transaction_can_be_interleaved(db: samyama.Database) -> 
     with db.session(fetch_size=2) as session:
         with session.begin_transaction() as transaction:
             first = transaction.run("UNWIND range(1, 7) AS x RETURN x")
-            two = transaction.run("UNWIND range(10, 16) AS x RETURN x")
-            pairs = [(a["x"], b["x"]) for a, b in zip(first, two, strict=True)]
+            second = transaction.run("UNWIND range(10, 16) AS x RETURN x")
+            pairs = [(a["x"], b["x"]) for a, b in zip(first, second, strict=True)]
             assert pairs == [(i, i + 9) for i in range(1, 8)]
             left = transaction.run("UNWIND range(1, 7) AS x RETURN x")
         assert left.closed()
@@ -112,11 +112,11 @@ def test_execute_query_is_eager(db: samyama.Database) -> None:
 
 def test_a_notebook_shows_a_table_and_the_rows_stay_unread(db: samyama.Database) -> None:
     result = db.execute("UNWIND range(1, 60) AS x RETURN x, '<b>' AS tag")
-    shown = result._repr_html_()
-    assert shown.count("<tr>") == 51
-    assert "more rows" in shown
-    assert "&lt;b&gt;" in shown
-    assert "<b>" not in shown
+    output = result._repr_html_()
+    assert output.count("<tr>") == 51
+    assert "more rows" in output
+    assert "&lt;b&gt;" in output
+    assert "<b>" not in output
     assert len(result.fetch_all()) == 60
     eager = db.execute_query("RETURN null AS nothing")
     assert eager._repr_html_() == (
@@ -127,9 +127,9 @@ def test_a_notebook_shows_a_table_and_the_rows_stay_unread(db: samyama.Database)
 def test_errors_survive_pickling(db: samyama.Database) -> None:
     with pytest.raises(QueryError) as caught:
         db.execute("RETURN x")
-    again = pickle.loads(pickle.dumps(caught.value))
-    assert type(again) is QueryError
-    assert (again.code, again.position, str(again)) == (
+    unpickled = pickle.loads(pickle.dumps(caught.value))
+    assert type(unpickled) is QueryError
+    assert (unpickled.code, unpickled.position, str(unpickled)) == (
         caught.value.code,
         caught.value.position,
         str(caught.value),
@@ -138,9 +138,9 @@ def test_errors_survive_pickling(db: samyama.Database) -> None:
 
 def test_skip_and_limit_may_add_up_to_more_than_an_integer(db: samyama.Database) -> None:
     query = "UNWIND [3, 1, 2] AS x RETURN x ORDER BY x SKIP $skip LIMIT $limit"
-    most = 2**63 - 1
-    assert [r[0] for r in db.execute(query, skip=1, limit=most)] == [2, 3]
-    assert [r[0] for r in db.execute(query, skip=most, limit=most)] == []
+    maximum = 2**63 - 1
+    assert [r[0] for r in db.execute(query, skip=1, limit=maximum)] == [2, 3]
+    assert [r[0] for r in db.execute(query, skip=maximum, limit=maximum)] == []
 
 
 def test_dropping_a_result_stops_its_query(db: samyama.Database) -> None:
@@ -152,9 +152,9 @@ def test_dropping_a_result_stops_its_query(db: samyama.Database) -> None:
         before = time.process_time()
         wait_until("the engine to continue", lambda: time.process_time() - before > 0.1)
         del result
-        spent = time.process_time()
+        cpu_used_s = time.process_time()
         time.sleep(0.3)
-        assert time.process_time() - spent < 0.2, "the abandoned query is still running"
+        assert time.process_time() - cpu_used_s < 0.2, "the abandoned query is still running"
         assert session.run("RETURN 1 AS one").value() == [1]
 
 

@@ -39,13 +39,13 @@ def test_a_filter_matches_where(line: samyama.Database) -> None:
         "p.unknown <> 1": {"unknown": {"ne": 1}},
     }
     among = SEARCH.replace("$options", "{among: reverse(some) + some}")
-    for where, wanted in filters.items():
+    for where, expected_ids in filters.items():
         match = f"MATCH (p:P) WHERE {where}"
         expected = line.execute(f"{match} RETURN p.i ORDER BY abs(p.i - 100.1) LIMIT 3").value()
-        for more in ({}, {"exact": True}, {"candidates": 1}, {"candidates": 2**63 - 1}):
-            assert line.execute(SEARCH, options={"filter": wanted, **more}).value() == expected, (
-                where
-            )
+        for extra in ({}, {"exact": True}, {"candidates": 1}, {"candidates": 2**63 - 1}):
+            assert (
+                line.execute(SEARCH, options={"filter": expected_ids, **extra}).value() == expected
+            ), where
         assert line.execute(f"{match} WITH collect(p) AS some {among}").value() == expected, where
 
 
@@ -93,7 +93,7 @@ def test_only_the_procedure_rounds_a_vector_to_32_bits() -> None:
             db.execute(statement, v=[1e39]).consume()
 
 
-def test_a_search_for_words_skips_frequent_ones_and_loses_none() -> None:
+def test_fulltext_search_skips_frequent_terms_without_losing_hits() -> None:
     with samyama.open() as db:
         db.execute(
             "UNWIND range(1, 100) AS i CREATE (:T {t: 'ab'}), (:T {t: 'abc'}), (:T {t: 'b'})"
@@ -105,7 +105,7 @@ def test_a_search_for_words_skips_frequent_ones_and_loses_none() -> None:
 
 
 def test_the_benchmark_reports_the_recall() -> None:
-    done = CliRunner().invoke(benchmark, "--count 5000 --dimensions 48 --queries 20")
-    assert done.exit_code == 0, done.output
-    (default,) = (row for row in done.output.splitlines() if row.startswith("default"))
+    result = CliRunner().invoke(benchmark, "--count 5000 --dimensions 48 --queries 20")
+    assert result.exit_code == 0, result.output
+    (default,) = (row for row in result.output.splitlines() if row.startswith("default"))
     assert float(default.split()[1]) >= 0.95

@@ -215,12 +215,12 @@ def test_a_failed_transaction_does_not_affect_the_next_one(db: samyama.Database)
 
 
 def test_an_error_of_a_transformer_does_not_repeat_a_committed_write(db: samyama.Database) -> None:
-    def lose_a_conflict(_: samyama.Result) -> None:
+    def cause_conflict(_: samyama.Result) -> None:
         with db.begin() as transaction:
             transaction.run("MATCH (c:Counter) RETURN c.n")
             db.execute("MATCH (c:Counter) SET c.n = c.n + 1")
             transaction.run("MATCH (c:Counter) SET c.n = c.n + 1")
 
     with pytest.raises(TransientError):
-        db.execute_query("CREATE (:Counter {n: 0})", result_transformer_=lose_a_conflict)
+        db.execute_query("CREATE (:Counter {n: 0})", result_transformer_=cause_conflict)
     assert db.execute("MATCH (c:Counter) RETURN count(c)").value() == [1]

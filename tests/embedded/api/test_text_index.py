@@ -25,11 +25,11 @@ def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path
         db.execute(f"MATCH {pattern} SET e.s = $all[e.i]", all=[values[i] for i in range(1_500)])
 
     def check(db: samyama.Database) -> None:
-        for operator, holds in (("CONTAINS", str.__contains__), ("ENDS WITH", str.endswith)):
+        for operator, matches in (("CONTAINS", str.__contains__), ("ENDS WITH", str.endswith)):
             query = f"MATCH {pattern} WHERE e.s {operator} $part RETURN e.i"
             assert "may contain" in str(db.execute(f"EXPLAIN {query}", part="").consume().plan)
             for part in [text(rng, length) for length in [*range(14)] * 3]:
-                expected = [i for i, s in values.items() if isinstance(s, str) and holds(s, part)]
+                expected = [i for i, s in values.items() if isinstance(s, str) and matches(s, part)]
                 assert sorted(db.execute(query, part=part).value()) == sorted(expected), part
             assert db.execute(query, part=None).value() == []
 

@@ -19,13 +19,13 @@ VALUES = """[null, true, 1, 1.5, 'é', [1, [2]], {a: {b: 1}}, date(), localtime(
 
 
 @pytest.fixture(scope="module", params=["registered", "in workers"])
-def place(request: pytest.FixtureRequest) -> str:
+def mode(request: pytest.FixtureRequest) -> str:
     return request.param
 
 
 @pytest.fixture(scope="module")
-def opened(place: str) -> Iterator[samyama.Database]:
-    modules = (user_code.__file__,) if place == "in workers" else ()
+def shared_database(mode: str) -> Iterator[samyama.Database]:
+    modules = (user_code.__file__,) if mode == "in workers" else ()
     with samyama.open(
         settings=Settings(procedures=Procedures(modules=modules, workers_max=1))
     ) as db:
@@ -36,9 +36,9 @@ def opened(place: str) -> Iterator[samyama.Database]:
 
 
 @pytest.fixture
-def db(opened: samyama.Database) -> samyama.Database:
-    opened.execute("MATCH (n) DETACH DELETE n")
-    return opened
+def db(shared_database: samyama.Database) -> samyama.Database:
+    shared_database.execute("MATCH (n) DETACH DELETE n")
+    return shared_database
 
 
 def test_every_value_round_trips(db: samyama.Database) -> None:
@@ -115,7 +115,7 @@ def test_an_error_fails_its_statement_and_changes_nothing(
 
 
 def test_a_projection_is_read_as_arrays_and_a_result_is_written_back(
-    db: samyama.Database, place: str
+    db: samyama.Database, mode: str
 ) -> None:
     db.execute(
         "CREATE (a:P {n: 1})-[:R {weight: 2}]->(b:P {n: 2}), (a)-[:R {weight: 0.5}]->(b),"
@@ -129,7 +129,7 @@ def test_a_projection_is_read_as_arrays_and_a_result_is_written_back(
         "targets": [1, 1, 0],
         "n": [1, 2, 3],
         "e": db.execute("CALL gds.graph.nodeProperty.stream('g', 'e')").value("propertyValue"),
-        "is_shared": place == "registered",
+        "is_shared": mode == "registered",
         "is_writable": False,
     }
     db.execute("MATCH (p:P {n: 3}) DELETE p")

@@ -42,8 +42,8 @@ CASES = {
 def test_no_increment_is_lost(db: samyama.Database, code: Any, increment: str) -> None:
     db.register(code)
     db.execute("CREATE (:Account {balance: 0})")
-    thrice = " WITH a ".join([increment] * 3)
-    assert db.execute(f"MATCH (a:Account) {thrice} RETURN a.balance").value() == [3]
+    three_increments = " WITH a ".join([increment] * 3)
+    assert db.execute(f"MATCH (a:Account) {three_increments} RETURN a.balance").value() == [3]
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(db.execute_query, [f"MATCH (a:Account) {increment}"] * 40))
     assert db.execute("MATCH (a:Account) RETURN a.balance").value() == [43]

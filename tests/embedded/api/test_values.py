@@ -48,18 +48,18 @@ PLAIN = st.one_of(
 
 @given(PLAIN)
 def test_datetime_values_round_trip(value: Any) -> None:
-    back = round_trip(value)
-    assert back == value
-    assert getattr(back, "tzinfo", None) == getattr(value, "tzinfo", None)
+    decoded = round_trip(value)
+    assert decoded == value
+    assert getattr(decoded, "tzinfo", None) == getattr(value, "tzinfo", None)
 
 
 def test_a_zone_keeps_its_name_on_both_sides_of_a_clock_change() -> None:
     berlin = ZoneInfo("Europe/Berlin")
     for fold in (0, 1):
         value = dt.datetime(2025, 10, 26, 2, 30, tzinfo=berlin, fold=fold)
-        back = round_trip(value)
-        assert back.tzinfo is berlin
-        assert back.utcoffset() == value.utcoffset(), "the repeated hour is disambiguated"
+        decoded = round_trip(value)
+        assert decoded.tzinfo is berlin
+        assert decoded.utcoffset() == value.utcoffset(), "the repeated hour is disambiguated"
 
 
 @given(st.integers(0, 86_399), st.integers(0, 999_999_999))

@@ -40,15 +40,15 @@ def _scalar(value: Any) -> Canonical:
     return _SCALARS[type(value)], value
 
 
-def _map(value: Mapping[str, Any], of: Callable[[Any], Canonical]) -> Canonical:
-    return tuple([(key, of(value[key])) for key in sorted(value)])
+def _map(value: Mapping[str, Any], convert: Callable[[Any], Canonical]) -> Canonical:
+    return tuple([(key, convert(value[key])) for key in sorted(value)])
 
 
 def from_engine(value: Any, numbers: Numbers) -> Canonical:
     if kind := _SCALARS.get(type(value)):
         return kind, value
 
-    def of(item: Any) -> Canonical:
+    def convert(item: Any) -> Canonical:
         return from_engine(item, numbers)
 
     match value:
@@ -57,26 +57,26 @@ def from_engine(value: Any, numbers: Numbers) -> Canonical:
         case bool() | int() | float() | str():
             return _scalar(value)
         case list():
-            return ("list", *map(of, value))
+            return ("list", *map(convert, value))
         case types.Node():
             number = numbers["node"].get(value.id)
-            return "node", number, tuple(sorted(value.labels)), _map(value, of)
+            return "node", number, tuple(sorted(value.labels)), _map(value, convert)
         case types.Relationship():
             number = numbers["relationship"].get(value.id)
-            return "relationship", number, value.type, _map(value, of)
+            return "relationship", number, value.type, _map(value, convert)
         case types.Path():
-            turns = [of(value.nodes[0])]
+            elements = [convert(value.nodes[0])]
             for relationship, node in zip(value.relationships, value.nodes[1:], strict=True):
-                turns += [of(relationship), of(node)]
-            return ("path", *turns)
+                elements += [convert(relationship), convert(node)]
+            return ("path", *elements)
         case dict():
-            return "map", _map(value, of)
+            return "map", _map(value, convert)
     kind, parts = types.to_parts(value)
     return kind, *parts
 
 
 def from_reference(value: Any, numbers: Numbers) -> Canonical:
-    def of(item: Any) -> Canonical:
+    def convert(item: Any) -> Canonical:
         return from_reference(item, numbers)
 
     match value:
@@ -85,17 +85,17 @@ def from_reference(value: Any, numbers: Numbers) -> Canonical:
         case bool() | int() | float() | str():
             return _scalar(value)
         case list():
-            return ("list", *map(of, value))
+            return ("list", *map(convert, value))
         case dict():
-            return "map", _map(value, of)
+            return "map", _map(value, convert)
         case reference_graph.Node():
             number = numbers["node"].get(value.id)
-            return "node", number, tuple(sorted(value.labels)), _map(value.properties, of)
+            return "node", number, tuple(sorted(value.labels)), _map(value.properties, convert)
         case reference_graph.Relationship():
             number = numbers["relationship"].get(value.id)
-            return "relationship", number, value.type, _map(value.properties, of)
+            return "relationship", number, value.type, _map(value.properties, convert)
         case reference_graph.Path():
-            return ("path", *map(of, value.entities()))
+            return ("path", *map(convert, value.entities()))
         case Date():
             return "date", value.days
         case LocalTime():
@@ -155,8 +155,8 @@ def rows_differ(
         return False
     rest = list((theirs - ours).elements())
     for row in (ours - theirs).elements():
-        found = next((at for at, other in enumerate(rest) if _close(row, other, mixed=mixed)), None)
-        if found is None:
+        result = next((i for i, other in enumerate(rest) if _close(row, other, mixed=mixed)), None)
+        if result is None:
             return True
-        rest.pop(found)
+        rest.pop(result)
     return False

@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
+from tests.embedded.metamorphic.check import Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.cypher25 import generate_cypher25
 from tests.support.generators.queries import Query, generate_query
@@ -14,9 +14,9 @@ from tests.support.generators.writes import generate_write
 __all__ = ["CHECKS"]
 
 
-def _verify(query: Query, engine: QueryResult, reference: QueryResult) -> Fault | None:
+def _verify(query: Query, engine: QueryResult, reference: QueryResult) -> Violation | None:
     difference = compare(query, engine, reference)
-    return None if difference is None else Fault(difference.what, [(query.text, engine)])
+    return None if difference is None else Violation(difference.kind, [(query.text, engine)])
 
 
 class Reads:
@@ -27,7 +27,7 @@ class Reads:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         reference = bench.oracle.run_query(query.text)
         return _verify(query, bench.engine.run_query(query.text), reference)
 
@@ -58,7 +58,7 @@ class Writes:
     def make(self, choices: Choices) -> Query:
         return generate_write(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         reference = bench.oracle.run_query(query.text, writes=query.writes)
         if choices.chance(25):
             engine = bench.engine

@@ -12,21 +12,21 @@ from tests.support.generators.queries import Query
 __all__ = ["Difference", "compare"]
 
 #: These constructs may keep any of several equivalent values, such as 1 or 1.0.
-_KEEPS_ONE = re.compile(
+_DEDUPLICATES = re.compile(
     r"DISTINCT|UNION\b(?! ALL)|\b(?:min|max|count|sum|avg|collect)\(", re.IGNORECASE
 )
 
 
 @dataclass
 class Difference:
-    what: str
+    kind: str
     engine: QueryResult
     reference: QueryResult
 
 
 def compare(query: Query, engine: QueryResult, reference: QueryResult) -> Difference | None:
-    what = _difference(query, engine, reference)
-    return None if what is None else Difference(what, engine, reference)
+    kind = _difference(query, engine, reference)
+    return None if kind is None else Difference(kind, engine, reference)
 
 
 def _difference(query: Query, engine: QueryResult, reference: QueryResult) -> str | None:
@@ -42,7 +42,7 @@ def _difference(query: Query, engine: QueryResult, reference: QueryResult) -> st
         ]
         for result in (engine, reference)
     )
-    mixed = bool(_KEEPS_ONE.search(query.text))
+    mixed = bool(_DEDUPLICATES.search(query.text))
     if rows_differ(ours, theirs, ordered=query.ordered, mixed=mixed):
         is_order = query.ordered and not rows_differ(ours, theirs, ordered=False, mixed=mixed)
         return "order" if is_order else "rows"
@@ -59,15 +59,15 @@ def _errors(query: Query, engine: QueryResult, reference: QueryResult) -> str | 
     A risky query may fail at run time on one side only, because row order, operand order and the timing of type
     checks are unspecified.
     """
-    found = [error for error in (engine.error, reference.error) if error is not None]
-    if query.risky and all(_is_open(error) for error in found):
+    errors = [error for error in (engine.error, reference.error) if error is not None]
+    if query.risky and all(_is_open(error) for error in errors):
         return None
-    if len(found) == 1:
+    if len(errors) == 1:
         return "error"
-    if any(error[2] == "DeleteConnectedNode" for error in found):
+    if any(error[2] == "DeleteConnectedNode" for error in errors):
         # It is detected at the end of the statement, so another error may come first, depending on row order.
-        return None if all(map(_is_open, found)) else "kind of error"
-    return None if found[0][:2] == found[1][:2] else "kind of error"
+        return None if all(map(_is_open, errors)) else "kind of error"
+    return None if errors[0][:2] == errors[1][:2] else "kind of error"
 
 
 def _is_open(error: tuple[str, str, str]) -> bool:

@@ -65,11 +65,13 @@ def graph_form(
     """Compute entity signatures by three rounds of colour refinement."""
     colours = {id: hash(form) for id, form in nodes.items()}
     for _ in range(3):
-        around: dict[int, list[Hashable]] = {id: [] for id in nodes}
+        neighbours: dict[int, list[Hashable]] = {id: [] for id in nodes}
         for start, end, form in relationships:
-            around[start].append(("out", form, colours[end]))
-            around[end].append(("in", form, colours[start]))
-        colours = {id: hash((colours[id], tuple(sorted(map(hash, around[id]))))) for id in nodes}
+            neighbours[start].append(("out", form, colours[end]))
+            neighbours[end].append(("in", form, colours[start]))
+        colours = {
+            id: hash((colours[id], tuple(sorted(map(hash, neighbours[id]))))) for id in nodes
+        }
     seen: GraphForm = Counter((form, colours[id]) for id, form in nodes.items())
     seen.update((form, colours[s], colours[e]) for s, e, form in relationships)
     return seen
@@ -88,8 +90,8 @@ class Oracle:
     def number_by_id(self) -> None:
         """Number the entities in creation order."""
         self.numbers = {
-            "node": {id: at for at, id in enumerate(sorted(self.graph.nodes))},
-            "relationship": {id: at for at, id in enumerate(sorted(self.graph.relationships))},
+            "node": {id: i for i, id in enumerate(sorted(self.graph.nodes))},
+            "relationship": {id: i for i, id in enumerate(sorted(self.graph.relationships))},
         }
 
     def run_query(
@@ -121,8 +123,8 @@ class Oracle:
 
 def _numbers(row: Mapping[str, Any]) -> dict[str, dict[int, int]]:
     return {
-        "node": {id: at for at, id in enumerate(row["nodes"])},
-        "relationship": {id: at for at, id in enumerate(row["relationships"])},
+        "node": {id: i for i, id in enumerate(row["nodes"])},
+        "relationship": {id: i for i, id in enumerate(row["relationships"])},
     }
 
 
@@ -140,7 +142,7 @@ def role_statements(name: str, privileges: Sequence[str]) -> list[str]:
     ]
 
 
-def timed(text: str) -> samyama.Query:
+def with_timeout(text: str) -> samyama.Query:
     """Return a random query with its time limit."""
     return samyama.Query(text, timeout=TIMEOUT_MS / 1_000)
 
@@ -154,7 +156,7 @@ class Engine:
         )
         self.numbers: dict[str, dict[int, int]] = {"node": {}, "relationship": {}}
         #: The number of results, and of non-empty ones.
-        self.result_count = self.with_rows = 0
+        self.result_count = self.nonempty_count = 0
         self._users: set[str] = set()
         self._prepared: set[str] = set()
 
@@ -175,8 +177,8 @@ class Engine:
         nodes = [record[0].id for record in self._set_up(_ALL_NODES)]
         relationships = [record[0].id for record in self._set_up(_ALL_RELATIONSHIPS)]
         self.numbers = {
-            "node": {id: at for at, id in enumerate(sorted(nodes))},
-            "relationship": {id: at for at, id in enumerate(sorted(relationships))},
+            "node": {id: i for i, id in enumerate(sorted(nodes))},
+            "relationship": {id: i for i, id in enumerate(sorted(relationships))},
         }
 
     def run_query(
@@ -185,9 +187,9 @@ class Engine:
         """Run a read-only query as ``user``, or unrestricted if None."""
         try:
             session = self.database.session(impersonated_user=user)
-            return self._result(session.run(timed(text), parameters))
+            return self._result(session.run(with_timeout(text), parameters))
         except SamyamaError as error:
-            return _failed(error)
+            return _error_result(error)
 
     def set_role(self, name: str, privileges: Sequence[str]) -> None:
         """Create a role with these GRANT and DENY statements, and a user of the same name with that role."""
@@ -212,7 +214,7 @@ class Engine:
                 result = self._result(transaction.run(text, parameters))
                 result.graph = self._form(transaction)
             except SamyamaError as error:
-                return _failed(error)
+                return _error_result(error)
             finally:
                 transaction.rollback()
         return result
@@ -220,9 +222,9 @@ class Engine:
     def write(self, text: str, parameters: Mapping[str, Any] | None = None) -> QueryResult:
         """Run and commit a write. The graph must be reloaded afterwards."""
         try:
-            result = self._result(self.database.execute(timed(text), parameters))
+            result = self._result(self.database.execute(with_timeout(text), parameters))
         except SamyamaError as error:
-            result = _failed(error)
+            result = _error_result(error)
         result.graph = self._form(self.database)
         return result
 
@@ -233,13 +235,13 @@ class Engine:
             raise StepLimitExceeded
         rows = [tuple(from_engine(value, self.numbers) for value in record) for record in records]
         self.result_count += 1
-        self.with_rows += bool(rows)
+        self.nonempty_count += bool(rows)
         return QueryResult(columns, rows, counters=dict(result.consume().counters))
 
     def _form(self, source: Any) -> GraphForm:
         run_query = source.run if hasattr(source, "run") else source.execute
-        found = [record[0] for record in run_query(_ALL_NODES).fetch_all()]
-        nodes = {node.id: from_engine(node, self.numbers) for node in found}
+        result = [record[0] for record in run_query(_ALL_NODES).fetch_all()]
+        nodes = {node.id: from_engine(node, self.numbers) for node in result}
         relationships = [
             (record["s"], record["e"], from_engine(record["r"], self.numbers))
             for record in run_query(_ALL_RELATIONSHIPS).fetch_all()
@@ -247,7 +249,7 @@ class Engine:
         return graph_form(nodes, relationships)
 
 
-def _failed(error: SamyamaError) -> QueryResult:
+def _error_result(error: SamyamaError) -> QueryResult:
     """Raises: StepLimitExceeded: a limit was reached."""
     if error.code in LIMIT_ERRORS:
         raise StepLimitExceeded from None

@@ -9,7 +9,7 @@ from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 from tests.embedded.differential.checks import Reads, Writes
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import generate_graph
 from tests.support.generators.hypothesis_source import HypothesisSource
@@ -35,10 +35,10 @@ def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
     bench.load(graph)
     try:
         fault = check.run(bench, query, choices)
-    except NoVerdict:
+    except Inconclusive:
         assume(False)
         return
-    assert fault is None, f"{fault.what}\n{graph.create()}\n{query.text}\n{fault.executed}"
+    assert fault is None, f"{fault.kind}\n{graph.create()}\n{query.text}\n{fault.executed}"
 
 
 @EXAMPLES

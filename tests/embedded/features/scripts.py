@@ -32,7 +32,7 @@ __all__ = [
     "Script",
     "load_all",
     "parameters_of",
-    "table_of_features",
+    "feature_table",
 ]
 
 HERE = Path(__file__).parent
@@ -55,7 +55,7 @@ class Script:
         return self.text.splitlines()[0].removeprefix("# ")
 
     @property
-    def note(self) -> str:
+    def description(self) -> str:
         return next(line for line in self.text.splitlines()[1:] if line.strip())
 
     def run(self) -> str:
@@ -72,12 +72,12 @@ class Script:
 
 def _result(db: samyama.Database, source: str) -> str:
     try:
-        texts, written = parameters_of(source)
+        queries, expressions = parameters_of(source)
         parameters = {
             name: db.execute(f"RETURN {text}").single(strict=True)[0]
-            for name, text in written.items()
+            for name, text in expressions.items()
         }
-        *before, last = statements(texts)
+        *before, last = statements(queries)
         for statement in before:
             db.execute(statement, parameters).consume()
         result = db.execute(last, parameters)
@@ -95,8 +95,8 @@ def _result(db: samyama.Database, source: str) -> str:
 
 def parameters_of(source: str) -> tuple[str, dict[str, str]]:
     """The statements of a block, and its parameters as expressions by name."""
-    written = {match[1]: match[2] for match in _PARAM.finditer(source)}
-    return _PARAM.sub("", source.removeprefix(_WARNINGS)), written
+    expressions = {match[1]: match[2] for match in _PARAM.finditer(source)}
+    return _PARAM.sub("", source.removeprefix(_WARNINGS)), expressions
 
 
 def _warning(status: dict[str, Any]) -> list[str]:
@@ -104,10 +104,16 @@ def _warning(status: dict[str, Any]) -> list[str]:
     if "title" not in status:
         return []
     record = status["diagnostic_record"]
-    place = record["_position"]
-    head = f"{status['gql_status']} {record['_severity']} {record['_classification']}"
-    at = f"line {place['line']}, column {place['column']} (offset: {place['offset']})"
-    return [f"{head} at {at}", f"  {status['neo4j_code']}", f"  {status['status_description']}"]
+    position = record["_position"]
+    header = f"{status['gql_status']} {record['_severity']} {record['_classification']}"
+    location = (
+        f"line {position['line']}, column {position['column']} (offset: {position['offset']})"
+    )
+    return [
+        f"{header} at {location}",
+        f"  {status['neo4j_code']}",
+        f"  {status['status_description']}",
+    ]
 
 
 def _table(keys: list[str], rows: list[tuple[Any, ...]]) -> Iterator[str]:
@@ -129,11 +135,14 @@ def _plan(plan: dict[str, Any], depth: int = 0) -> list[str]:
     if not plan:
         return []
     arguments = plan.get("args", {})
-    own = "  " * depth + plan["operatorType"]
+    heading = "  " * depth + plan["operatorType"]
     if "dbHits" in plan:
         time = "measured" if "time" in arguments or "time" in plan else "?"
-        own += f" rows={plan['rows']} hits={plan['dbHits']} memory={arguments['Memory'] and 'measured'} time={time}"
-    return [own, *(line for child in plan.get("children", []) for line in _plan(child, depth + 1))]
+        heading += f" rows={plan['rows']} hits={plan['dbHits']} memory={arguments['Memory'] and 'measured'} time={time}"
+    return [
+        heading,
+        *(line for child in plan.get("children", []) for line in _plan(child, depth + 1)),
+    ]
 
 
 def literal(value: Any) -> str:
@@ -191,7 +200,7 @@ def load_all() -> list[Script]:
     return [Script(path, path.read_text("utf-8")) for path in sorted(HERE.glob("*.md"))]
 
 
-def table_of_features() -> str:
+def feature_table() -> str:
     """Render `docs/cypher/features.md`. The support column is derived from the scripts' results."""
     lines = [
         "# Cypher beyond the openCypher TCK",
@@ -206,7 +215,7 @@ def table_of_features() -> str:
     for script in load_all():
         results = markdown.blocks(script.path, "result")
         unsupported = sum(result.startswith("Neo.") and "supported" in result for result in results)
-        escaped = script.note.replace("|", "\\|").replace("](../../../docs/cypher/", "](")
+        escaped = script.description.replace("|", "\\|").replace("](../../../docs/cypher/", "](")
         state = (
             "works"
             if unsupported == 0

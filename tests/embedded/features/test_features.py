@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import pytest
-from tests.embedded.features.scripts import Script, load_all, table_of_features
+from tests.embedded.features.scripts import Script, feature_table, load_all
 from tests.support import markdown
 from tests.support.paths import ROOT
 
@@ -16,7 +16,7 @@ def test_script(script: Script, update: bool) -> None:
 
 
 def test_the_table_of_features_is_current(update: bool) -> None:
-    markdown.compare(ROOT / "docs/cypher/features.md", table_of_features(), update)
+    markdown.compare(ROOT / "docs/cypher/features.md", feature_table(), update)
 
 
 def test_every_script_has_an_example() -> None:

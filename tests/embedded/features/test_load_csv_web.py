@@ -62,9 +62,9 @@ def test_rows_are_loaded_from_a_url(database: samyama.Database, server: Web) -> 
             ("Ada", 2, server.url(path)),
             ("Bob", 3, server.url(path)),
         ]
-    asked = server.headers[-1]
-    assert "accept-encoding" not in asked, "compression is not supported"
-    assert not {"cookie", "authorization"} & set(asked)
+    headers = server.headers[-1]
+    assert "accept-encoding" not in headers, "compression is not supported"
+    assert not {"cookie", "authorization"} & set(headers)
 
 
 def test_chunked_response(server: Web) -> None:
@@ -142,16 +142,16 @@ def test_an_incomplete_download_changes_nothing(
 
 
 def test_unreachable_server() -> None:
-    with web() as gone:
-        url = gone.url("/data/people.csv")
-        load = Load(csv_web_allowed=(gone.url("/"),))
+    with web() as closed:
+        url = closed.url("/data/people.csv")
+        load = Load(csv_web_allowed=(closed.url("/"),))
     with samyama.open(settings=Settings(load=load)) as other:
         assert "Cannot read" in load_error(other, url)
 
 
 def test_the_transaction_timeout_applies(server: Web) -> None:
     """It takes precedence over the longer download timeout."""
-    server.go_on.clear()
+    server.resume.clear()
     load = Load(csv_web_allowed=(server.url("/data/"),), csv_web_timeout_ms=60_000)
     limits = Limits(query_timeout_ms=700)
     with samyama.open(settings=Settings(load=load, limits=limits)) as database:
@@ -167,7 +167,7 @@ def test_the_transaction_timeout_applies(server: Web) -> None:
 def test_a_slow_server_does_not_block_other_writes(server: Web) -> None:
     """A write that waits for rows does not block others. It sees their changes and eventually commits."""
     load = Load(csv_web_allowed=(server.url("/data/"),), csv_web_timeout_ms=60_000)
-    server.go_on.clear()
+    server.resume.clear()
     with samyama.open(settings=Settings(load=load)) as database:
         database.execute("CREATE (:Sum {rows: 0, others: 0})").consume()
         slow = threading.Thread(
@@ -179,11 +179,11 @@ def test_a_slow_server_does_not_block_other_writes(server: Web) -> None:
         )
         before = server.paths.count("/data/slow.csv")
         slow.start()
-        wait_until("it to be asked for", lambda: server.paths.count("/data/slow.csv") > before)
+        wait_until("the request", lambda: server.paths.count("/data/slow.csv") > before)
         for _ in range(50):
             database.execute("MATCH (s:Sum) SET s.others = s.others + 1").consume()
         assert slow.is_alive()
-        server.go_on.set()
+        server.resume.set()
         slow.join(30)
         (record,) = database.execute("MATCH (s:Sum) RETURN s.rows, s.others").fetch_all()
         assert tuple(record) == (3, 50)
@@ -218,9 +218,9 @@ def test_https_requires_a_trusted_certificate(
     with (
         web(tls_of(known, "127.0.0.1")) as good,
         web(tls_of(trustme.CA(), "127.0.0.1")) as untrusted,
-        web(tls_of(known, "example.org")) as another,
+        web(tls_of(known, "example.org")) as wrong_host,
     ):
-        allowed = [server.url("/data/") for server in (good, untrusted, another)]
+        allowed = [server.url("/data/") for server in (good, untrusted, wrong_host)]
         with (
             Cluster(1, settings={"load": {"csv_web_allowed": allowed}}) as cluster,
             cluster.driver() as driver,
@@ -228,9 +228,12 @@ def test_https_requires_a_trusted_certificate(
             query = "LOAD CSV WITH HEADERS FROM $url AS row RETURN row.name"
             records = driver.execute_query(query, url=good.url("/data/people.csv")).records
             assert [record[0] for record in records] == ["Ada", "Bob"]
-            for server, why in ((untrusted, "UnknownIssuer"), (another, "not valid for name")):
+            for server, reason in (
+                (untrusted, "UnknownIssuer"),
+                (wrong_host, "not valid for name"),
+            ):
                 with pytest.raises(neo4j.exceptions.ClientError) as caught:
                     driver.execute_query(query, url=server.url("/data/people.csv"))
                 assert caught.value.code == FAILED
-                assert why in str(caught.value.message)
+                assert reason in str(caught.value.message)
                 assert server.paths == [], "an untrusted server received a request"

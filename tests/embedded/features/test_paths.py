@@ -18,17 +18,17 @@ def _trails(nodes: int, edges: list[tuple[int, int]], directed: bool) -> list[Tr
         steps[start].append((number, end))
         if not directed and start != end:
             steps[end].append((number, start))
-    found: list[Trail] = []
+    trails: list[Trail] = []
     for start in range(nodes):
         stack: list[tuple[int, tuple[int, ...]]] = [(start, ())]
         while stack:
             node, walked = stack.pop()
             if walked:
-                found.append((start, node, len(walked)))
+                trails.append((start, node, len(walked)))
             stack += [
                 (end, (*walked, number)) for number, end in steps[node] if number not in walked
             ]
-    return found
+    return trails
 
 
 def _shortest(trails: list[Trail], lengths: int) -> list[Trail]:
@@ -49,7 +49,7 @@ def test_paths_match_brute_force(seed: int) -> None:
         db.execute(create, e=[list(edge) for edge in edges]).consume()
         for arrow in ("->", "-"):
             trails = _trails(nodes, edges, arrow == "->")
-            asked = {
+            cases = {
                 f"p = SHORTEST 1 (a:V)-[:R]{arrow}+(b:V)": sorted(set(_shortest(trails, 1))),
                 f"p = ALL SHORTEST (a:V)-[:R]{arrow}+(b:V)": sorted(_shortest(trails, 1)),
                 f"p = SHORTEST 2 GROUPS (a:V)-[:R]{arrow}+(b:V)": sorted(_shortest(trails, 2)),
@@ -58,6 +58,6 @@ def test_paths_match_brute_force(seed: int) -> None:
                 ),
                 f"p = (a:V)-[:R]{arrow}{{2,4}}(b:V)": sorted(t for t in trails if 2 <= t[2] <= 4),
             }
-            for pattern, wanted in asked.items():
-                found = db.execute(f"MATCH {pattern} RETURN a.i, b.i, length(p)")
-                assert sorted(tuple(row) for row in found) == wanted, f"{pattern} on {edges}"
+            for pattern, expected in cases.items():
+                actual = db.execute(f"MATCH {pattern} RETURN a.i, b.i, length(p)")
+                assert sorted(tuple(row) for row in actual) == expected, f"{pattern} on {edges}"

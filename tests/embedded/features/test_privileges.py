@@ -38,8 +38,8 @@ def grants(privilege: Privilege) -> list[str]:
     )
     elements = ["", "NODES Person, `Old Person`", "ELEMENTS *"]
     return [
-        f"GRANT {privilege.words} {qualifier} ON {place} {element} TO tested"
-        for place in SCOPES[privilege.on]
+        f"GRANT {privilege.words} {qualifier} ON {scope} {element} TO tested"
+        for scope in SCOPES[privilege.on]
         for element in (elements if "entities" in privilege.argument_kinds else [""])
     ]
 
@@ -48,8 +48,8 @@ def rows(db: samyama.Database) -> list[dict[str, Any]]:
     return [row.data() for row in db.execute("SHOW ROLE tested PRIVILEGES")]
 
 
-def commands(db: samyama.Database, how: str) -> list[str]:
-    return [row[0] for row in db.execute(f"SHOW ROLE tested PRIVILEGES AS {how}")]
+def commands(db: samyama.Database, mode: str) -> list[str]:
+    return [row[0] for row in db.execute(f"SHOW ROLE tested PRIVILEGES AS {mode}")]
 
 
 def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
@@ -75,11 +75,11 @@ def test_every_privilege_is_shown_as_the_command_that_grants_it() -> None:
 def test_requirements_refer_to_existing_names() -> None:
     """Each action can be granted, and each command and procedure of the tables exists."""
     granted = {privilege.action for privilege in PRIVILEGES}
-    of_show = {target: entry.requires for target, entry in show.SHOW_COMMANDS.items()}
+    show_requirements = {target: entry.requires for target, entry in show.SHOW_COMMANDS.items()}
     for table in (
         COMMANDS,
         {procedure.name: procedure.privileges for procedure in built_in().all()},
-        of_show,
+        show_requirements,
     ):
         assert {action for actions in table.values() for action in actions} <= granted
 

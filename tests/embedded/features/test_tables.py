@@ -18,7 +18,7 @@ REWRITTEN = {"exists", "file", "linenumber"}
 
 
 #: Arguments that cannot be null.
-NEEDED = {
+REQUIRED_ARGUMENTS = {
     "percentile": "0.5",
     "predicate": "false",
     "start": "1",
@@ -29,7 +29,7 @@ NEEDED = {
     "metric": "EUCLIDEAN",
 }
 #: The results of functions that do not propagate null.
-OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
+NULL_RESULTS = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
 #: Arguments for procedures that need specific values.
 SPECIAL_ARGUMENTS = {
     "apoc.load.json": "'file:///shops.json'",
@@ -38,9 +38,9 @@ SPECIAL_ARGUMENTS = {
     "apoc.import.csv": "[{fileName: 'file:///graph.csv'}], null, {}",
     "apoc.export.cypher.schema": "null, {stream: true}",
     **{
-        f"apoc.export.{form}.{what}": f"{arguments}null, {{stream: true}}"
+        f"apoc.export.{form}.{variant}": f"{arguments}null, {{stream: true}}"
         for form in ("csv", "cypher", "graphml", "json")
-        for what, arguments in (
+        for variant, arguments in (
             ("all", ""),
             ("data", "null, null, "),
             ("graph", "{nodes: null, relationships: null}, "),
@@ -86,8 +86,8 @@ def test_every_function_runs() -> None:
                 function.min_arity if function.max_arity is None else function.max_arity,
             }:
                 names = [argument.name for argument in function.arguments[:count]]
-                given = ", ".join(NEEDED.get(name, "null") for name in names)
-                query = f"{use}RETURN {function.name}({given}) AS x"
+                call_arguments = ", ".join(REQUIRED_ARGUMENTS.get(name, "null") for name in names)
+                query = f"{use}RETURN {function.name}({call_arguments}) AS x"
                 if function.name.endswith(
                     (".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")
                 ):
@@ -95,8 +95,8 @@ def test_every_function_runs() -> None:
                     with pytest.raises(samyama.errors.QueryError, match="got Null"):
                         db.execute(query).consume()
                 else:
-                    found = db.execute(query).single(strict=True)[0]
-                    assert count == 0 or found in OF_NULL, function.name
+                    actual = db.execute(query).single(strict=True)[0]
+                    assert count == 0 or actual in NULL_RESULTS, function.name
 
 
 def test_every_apoc_name_is_compared_with_real_apoc() -> None:
@@ -140,31 +140,33 @@ def test_every_procedure_runs() -> None:
         ):
             db.execute("MATCH (n) DETACH DELETE n").consume()
             db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
-            given = ", ".join(
+            call_arguments = ", ".join(
                 {"rels": "[r]", "value": "1"}.get(argument.name, arguments[argument.type])
                 for argument in procedure.arguments
                 if argument.default is None
             )
             if procedure.name.startswith("db.index.") and "query" in procedure.name:
-                kind, what = (
+                kind, variant = (
                     procedure.name.split(".")[2].upper(),
                     procedure.name.split("query")[1].lower(),
                 )
-                given = given.replace("'x'", f"'{kind}_{what}'", 1)
+                call_arguments = call_arguments.replace("'x'", f"'{kind}_{variant}'", 1)
             if procedure.name.startswith("db.cdc."):
                 db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
-            given = SPECIAL_ARGUMENTS.get(procedure.name, given)
+            call_arguments = SPECIAL_ARGUMENTS.get(procedure.name, call_arguments)
             kinds = {argument.type for argument in procedure.arguments}
-            stands_alone = procedure.commits
-            if not stands_alone and (
+            standalone = procedure.commits
+            if not standalone and (
                 procedure.mode == "WRITE" or kinds & {"ANY", "NODE", "RELATIONSHIP"}
             ):
-                given = given.replace("[]", "['A']")
+                call_arguments = call_arguments.replace("[]", "['A']")
                 columns = ", ".join(procedure.column_names)
                 suffix = f" YIELD {columns} RETURN {columns}" if columns else ""
-                result = db.execute(f"MATCH (a:A)-[r:T]->() CALL {procedure.name}({given}){suffix}")
+                result = db.execute(
+                    f"MATCH (a:A)-[r:T]->() CALL {procedure.name}({call_arguments}){suffix}"
+                )
             else:
-                result = db.execute(f"CALL {procedure.name}({given})")
+                result = db.execute(f"CALL {procedure.name}({call_arguments})")
             assert result.keys() == procedure.column_names, procedure.name
             result.consume()
 
@@ -182,7 +184,7 @@ def test_a_function_sees_what_all_rows_have_written() -> None:
             ):
                 continue
             others = [
-                NEEDED.get(argument.name, "'x'")
+                REQUIRED_ARGUMENTS.get(argument.name, "'x'")
                 for argument in function.arguments[1 : function.min_arity]
             ]
             call = f"{function.name}({', '.join(['a', *others])})"

@@ -17,14 +17,14 @@ DEADLINE_S = 20.0
 
 
 def _id_of(db: samyama.Database, start: str) -> str:
-    until = time.monotonic() + DEADLINE_S
-    while time.monotonic() < until:
-        shown = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS text"
-        query = f"{shown} WHERE text STARTS WITH $start RETURN id"
-        found = [row[0] for row in db.execute(query, start=start)]
-        if found:
-            assert len(found) == 1, "one such statement runs"
-            return str(found[0])
+    deadline = time.monotonic() + DEADLINE_S
+    while time.monotonic() < deadline:
+        show_query = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS text"
+        query = f"{show_query} WHERE text STARTS WITH $start RETURN id"
+        result = [row[0] for row in db.execute(query, start=start)]
+        if result:
+            assert len(result) == 1, "one such statement runs"
+            return str(result[0])
         time.sleep(0.01)
     raise AssertionError("the statement was not shown among the transactions")
 
@@ -59,7 +59,7 @@ def test_a_session_is_usable_after_its_idle_transaction_is_terminated() -> None:
         with pytest.raises(SamyamaError, match="was terminated: the client"):
             transaction.run("CREATE (:Doomed)").consume()
         assert db.execute("MATCH (n:Doomed) RETURN count(n)").value() == [0], (
-            "nothing of it was committed"
+            "nothing was committed"
         )
         assert session.run("RETURN 1 AS one").value() == [1], "the session is usable again"
 

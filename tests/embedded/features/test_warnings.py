@@ -46,9 +46,9 @@ def test_warnings_are_gql_status_and_notifications(cluster: Cluster, role: str) 
             assert "`Persn`" in unknown.status_description
             assert "Did you mean `Person`?" in unknown.status_description
             assert (unknown.raw_severity, unknown.raw_classification) == ("WARNING", "UNRECOGNIZED")
-            place = unknown.position
-            assert place is not None
-            assert SUSPICIOUS[place.offset :].startswith("Persn")
+            position = unknown.position
+            assert position is not None
+            assert SUSPICIOUS[position.offset :].startswith("Persn")
             raw_statuses = summary.metadata["statuses"]
             assert {entry["neo4j_code"] for entry in raw_statuses if "neo4j_code" in entry} == {
                 "Neo.ClientNotification.Statement.CartesianProduct",

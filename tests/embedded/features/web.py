@@ -26,7 +26,7 @@ class Web:
         #: Set by the test: the responses for additional paths.
         self.pages: dict[str, bytes] = {}
         #: Set by the test: /slow waits for it half way.
-        self.go_on = threading.Event()
+        self.resume = threading.Event()
 
     def url(self, path: str, host: str = "127.0.0.1") -> str:
         return f"{self.scheme}://{host}:{self.port}{path}"
@@ -45,10 +45,10 @@ class _Handler(BaseHTTPRequestHandler):
         elif path.endswith("people.csv"):
             self._respond(PEOPLE)
         elif path == "/data/chunked.csv":
-            self._chunked(b"%d\n" % number for number in range(50_000))
+            self._send_chunked(b"%d\n" % number for number in range(50_000))
         elif path == "/data/endless.csv":
             with contextlib.suppress(OSError):
-                self._chunked(b"x" * 1_000 + b"\n" for _ in range(10_000_000))
+                self._send_chunked(b"x" * 1_000 + b"\n" for _ in range(10_000_000))
         elif path == "/data/large.csv":
             self.send_response(200)
             self.send_header("content-length", str(1 << 40))
@@ -61,7 +61,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.wfile.write(b"1\n2\n")
             self.close_connection = True
         elif path == "/data/slow.csv":
-            self._chunked(self._slow())
+            self._send_chunked(self._slow())
         elif path == "/data/packed.csv":
             self._respond(gzip.compress(PEOPLE), **{"content-encoding": "gzip"})
         elif path == "/data/moved":
@@ -77,7 +77,7 @@ class _Handler(BaseHTTPRequestHandler):
 
     def _slow(self) -> Iterator[bytes]:
         yield b"1\n2\n"
-        self.web.go_on.wait(60)
+        self.web.resume.wait(60)
         yield b"3\n"
 
     def _respond(self, body: bytes, **headers: str) -> None:
@@ -87,13 +87,13 @@ class _Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    def _chunked(self, pieces: Iterator[bytes]) -> None:
+    def _send_chunked(self, chunks: Iterator[bytes]) -> None:
         self.send_response(200)
         self.send_header("transfer-encoding", "chunked")
         self.end_headers()
         with contextlib.suppress(OSError):
-            for piece in pieces:
-                self.wfile.write(b"%x\r\n%b\r\n" % (len(piece), piece))
+            for chunk in chunks:
+                self.wfile.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
                 self.wfile.flush()
             self.wfile.write(b"0\r\n\r\n")
 
@@ -136,7 +136,7 @@ def web(tls: ssl.SSLContext | None = None) -> Iterator[Web]:
     try:
         yield handler.web
     finally:
-        handler.web.go_on.set()
+        handler.web.resume.set()
         server.shutdown()
         thread.join()
         server.server_close()

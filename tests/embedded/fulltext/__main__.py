@@ -18,7 +18,7 @@ from tests.embedded.fulltext.searches import RECORDED, SEARCH, digest, is_fuzzy,
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-SEARCHES, KEPT = 1_000, 300
+SEARCHES, RECORDED_SEARCHES = 1_000, 300
 
 
 def _results(address: str, seed: int) -> dict[str, list[Any] | None]:
@@ -38,11 +38,13 @@ def _agreement(ours: list[Any] | None, theirs: list[Any] | None) -> dict[str, bo
     """Neo4j does not order equal scores, so any of its best hits counts as the first."""
     if not ours or not theirs:
         return dict.fromkeys(("nodes", "first hit", "scores"), ours == theirs)
-    own, other = dict(ours), dict(theirs)
+    our_scores, other = dict(ours), dict(theirs)
     return {
-        "nodes": own.keys() == other.keys(),
+        "nodes": our_scores.keys() == other.keys(),
         "first hit": math.isclose(other.get(ours[0][0], -1), theirs[0][1], rel_tol=1e-6),
-        "scores": all(math.isclose(own.get(id_, -1), score, rel_tol=1e-4) for id_, score in theirs),
+        "scores": all(
+            math.isclose(our_scores.get(id_, -1), score, rel_tol=1e-4) for id_, score in theirs
+        ),
     }
 
 
@@ -54,25 +56,25 @@ def main() -> int:
         ours, theirs = (
             _results(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
         )
-    wrong = 0
+    mismatches = 0
     for text, rows in theirs.items():
         agreement = _agreement(ours[text], rows)
         same.update(name for name, agrees in agreement.items() if agrees)
         if not (agreement["nodes"] if is_fuzzy(text) else all(agreement.values())):
-            wrong += 1
+            mismatches += 1
             print(f"{text}\n  here {digest(ours[text])}, in Neo4j {digest(rows)}")
     if seed == 0:
         lines = [
             json.dumps([text, digest(rows)], ensure_ascii=False) + "\n"
             for text, rows in theirs.items()
         ]
-        RECORDED.write_text("".join(lines[:KEPT]), "utf-8")
+        RECORDED.write_text("".join(lines[:RECORDED_SEARCHES]), "utf-8")
     results = [*theirs.values()]
     print(
         f"{len(results)} searches; Neo4j rejects {results.count(None)}, and finds nothing for {results.count([])}"
     )
     print(f"The same: {dict(same)}")
-    return int(wrong > 0 or same["first hit"] < 0.95 * len(results))
+    return int(mismatches > 0 or same["first hit"] < 0.95 * len(results))
 
 
 if __name__ == "__main__":

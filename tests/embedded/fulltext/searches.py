@@ -18,40 +18,40 @@ _WORDS = Path(__file__).with_name("words.txt").read_text("utf-8").split()
 _WEIGHTS = [1 / (4 + rank) for rank in range(len(_WORDS))]
 
 
-def _texts(seed: int) -> list[dict[str, Any]]:
+def _documents(seed: int) -> list[dict[str, Any]]:
     draw = Random(seed)
 
     def word() -> str:
-        invented = "".join(draw.choices("abcemst", k=draw.randint(2, 6)))
-        return invented if draw.random() < 0.15 else draw.choices(_WORDS, _WEIGHTS)[0]
+        random_word = "".join(draw.choices("abcemst", k=draw.randint(2, 6)))
+        return random_word if draw.random() < 0.15 else draw.choices(_WORDS, _WEIGHTS)[0]
 
-    def text(most: int) -> str:
+    def text(maximum: int) -> str:
         return "".join(
             word() + draw.choice((*" " * 12, ", ", ". ", "-", "/", ""))
-            for _ in range(draw.randint(1, most))
+            for _ in range(draw.randint(1, maximum))
         )
 
     return [
         {
-            "id": at,
+            "id": offset,
             "title": text(6),
             "body": draw.choice((text(150), text(30), [text(5), text(5)], None, 7)),
         }
-        for at in range(400)
+        for offset in range(400)
     ]
 
 
 def setup(seed: int) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the statements that create the documents: half of them before the index, and half afterwards."""
-    create, texts = "UNWIND $texts AS text CREATE (n:Text) SET n = text", _texts(seed)
-    yield create, {"texts": texts[:200]}
+    create, documents = "UNWIND $texts AS text CREATE (n:Text) SET n = text", _documents(seed)
+    yield create, {"texts": documents[:200]}
     yield "CREATE FULLTEXT INDEX texts FOR (n:Text) ON EACH [n.title, n.body]", {}
     yield "CALL db.awaitIndexes()", {}
-    yield create, {"texts": texts[200:]}
+    yield create, {"texts": documents[200:]}
 
 
 def queries(seed: int, count: int) -> list[str]:
-    draw, titles = Random(seed), [text["title"].split() for text in _texts(seed)]
+    draw, titles = Random(seed), [text["title"].split() for text in _documents(seed)]
 
     def word() -> str:
         chosen = draw.choice(draw.choice((_WORDS, draw.choice(titles))))
@@ -59,10 +59,10 @@ def queries(seed: int, count: int) -> list[str]:
             "\\" * (sign in "+-:/()[]?" and draw.random() < 0.9) + sign for sign in chosen
         )
 
-    def changed(middle: Callable[[str], str]) -> str:
-        whole = word().replace("\\", "")
-        at = draw.randrange(len(whole))
-        return whole[:at] + middle(whole[at : at + 2]) + whole[at + 2 :]
+    def mutate_word(middle: Callable[[str], str]) -> str:
+        original = word().replace("\\", "")
+        offset = draw.randrange(len(original))
+        return original[:offset] + middle(original[offset : offset + 2]) + original[offset + 2 :]
 
     def phrase() -> str:
         words = draw.choice(
@@ -73,10 +73,10 @@ def queries(seed: int, count: int) -> list[str]:
     forms: list[Callable[[], str]] = [
         *(word, word, word, phrase, phrase),
         lambda: (
-            changed(lambda two: draw.choice((two[::-1], two[1:], two + "e")))
+            mutate_word(lambda two: draw.choice((two[::-1], two[1:], two + "e")))
             + draw.choice(("~", "~1", "~2", "~0.7"))
         ),
-        lambda: changed(lambda two: draw.choice(("*", "?" + two[1:]))),
+        lambda: mutate_word(lambda two: draw.choice(("*", "?" + two[1:]))),
         lambda: word()[: draw.randint(1, 8)] + "*",
         lambda: draw.choice(
             (

@@ -16,7 +16,7 @@ from typing import Any
 import click
 from tests.embedded.metamorphic.campaign import LARGE_ROUND, Campaign, Finding, Tally
 from tests.embedded.metamorphic.catalogue import CHECKS
-from tests.embedded.metamorphic.findings import describe, keep
+from tests.embedded.metamorphic.findings import describe, save_regression
 from tests.embedded.metamorphic.worker import work
 from tests.embedded.regressions.cases import HERE as CORPUS
 from tests.support.paths import ROOT
@@ -65,7 +65,7 @@ def main(
         click.echo(f"unknown check {', '.join(sorted(unknown))}; expected one of {known}", err=True)
         sys.exit(2)
     if case is not None:
-        sys.exit(_one(seed, names, case))
+        sys.exit(_run_case(seed, names, case))
     # Cases of one round stay together.
     first -= first % LARGE_ROUND.cases
     run = _Run(seed, names, checks, seconds, jobs, corpus, first)
@@ -76,18 +76,18 @@ def main(
     sys.exit(1 if run.tally.differences else 0)
 
 
-def _one(seed: int, names: list[str], number: int) -> int:
-    found: list[Finding] = []
-    campaign = Campaign(seed, names, on_finding=found.append)
+def _run_case(seed: int, names: list[str], number: int) -> int:
+    findings: list[Finding] = []
+    campaign = Campaign(seed, names, on_finding=findings.append)
     try:
         campaign.run_one(number)
     finally:
         campaign.close()
-    for finding in found:
+    for finding in findings:
         click.echo(describe(finding, seed))
-    if not found:
+    if not findings:
         click.echo("no difference")
-    return 1 if found else 0
+    return 1 if findings else 0
 
 
 class _Run:
@@ -106,16 +106,16 @@ class _Run:
         self.seconds = float("inf") if seconds is None else seconds
         self.jobs, self.corpus = jobs, corpus
         self.tally = Tally()
-        self.began = time.monotonic()
+        self.started = time.monotonic()
         self.signatures: dict[tuple[str, str, str], int] = {}
 
     def execute(self) -> None:
         context = multiprocessing.get_context("spawn")
         reports: Queue[Any] = context.Queue()
-        following = context.Value("q", self.first)
+        next_case = context.Value("q", self.first)
         stop = context.Event()
         workers = [
-            context.Process(target=work, args=(self.seed, self.names, following, stop, reports))
+            context.Process(target=work, args=(self.seed, self.names, next_case, stop, reports))
             for _ in range(self.jobs)
         ]
         for worker in workers:
@@ -127,7 +127,7 @@ class _Run:
             self._drain(workers, reports)
 
     def _listen(self, workers: list[Any], stop: Any, reports: Queue[Any]) -> None:
-        shown = self.began
+        last_report = self.started
         while not self._is_done():
             if all(not worker.is_alive() for worker in workers):
                 raise RuntimeError("all workers exited prematurely")
@@ -135,8 +135,8 @@ class _Run:
                 self._take(reports.get(timeout=1.0))
             except queue.Empty:
                 continue
-            if time.monotonic() - shown >= PROGRESS_S:
-                shown = time.monotonic()
+            if time.monotonic() - last_report >= PROGRESS_S:
+                last_report = time.monotonic()
                 click.echo(self._line())
         stop.set()
 
@@ -149,7 +149,7 @@ class _Run:
         click.echo(self._line())
 
     def _is_done(self) -> bool:
-        elapsed = time.monotonic() - self.began
+        elapsed = time.monotonic() - self.started
         return self.tally.checks.total() >= self.checks or elapsed >= self.seconds
 
     def _take(self, message: Tally | Finding) -> None:
@@ -160,20 +160,20 @@ class _Run:
         self.signatures[message.signature] = count + 1
         if count < 3:
             click.echo(describe(message, self.seed))
-            path = keep(message, self.seed, self.corpus)
+            path = save_regression(message, self.seed, self.corpus)
             if path is not None:
                 click.echo(f"kept: {path}")
 
     def _line(self) -> str:
-        seconds = max(0.001, time.monotonic() - self.began)
+        seconds = max(0.001, time.monotonic() - self.started)
         count = self.tally.checks.total()
         return (
             f"{count:,} checks, {count / seconds:,.0f}/s, {self.tally.differences.total():,} differences, "
-            f"{self.tally.without_verdict.total():,} without verdict, {seconds:,.0f} s"
+            f"{self.tally.inconclusive.total():,} without verdict, {seconds:,.0f} s"
         )
 
     def summary(self) -> dict[str, Any]:
-        seconds = time.monotonic() - self.began
+        seconds = time.monotonic() - self.started
         count = self.tally.checks.total()
         return {
             "seed": self.seed,
@@ -184,7 +184,7 @@ class _Run:
             "checks_per_second": round(count / seconds, 1),
             "differences": dict(self.tally.differences),
             "by_check": dict(sorted(self.tally.checks.items())),
-            "without_verdict": dict(sorted(self.tally.without_verdict.items())),
+            "without_verdict": dict(sorted(self.tally.inconclusive.items())),
             "results": self.tally.results,
             "nonempty_results": self.tally.nonempty_results,
         }

@@ -88,10 +88,10 @@ class Bench:
     def take_counts(self) -> tuple[int, int]:
         """Return the number of results since the last call, and of non-empty ones."""
         engines = self._engines.values()
-        found = sum(e.result_count for e in engines), sum(e.with_rows for e in engines)
+        result = sum(e.result_count for e in engines), sum(e.nonempty_count for e in engines)
         for engine in engines:
-            engine.result_count = engine.with_rows = 0
-        return found
+            engine.result_count = engine.nonempty_count = 0
+        return result
 
     def close(self) -> None:
         for engine in self._engines.values():

@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from tests.embedded.differential.results import LIMIT_ERRORS, StepLimitExceeded
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.catalogue import CHECKS
-from tests.embedded.metamorphic.check import Check, Fault, NoVerdict
+from tests.embedded.metamorphic.check import Check, Inconclusive, Violation
 from tests.embedded.metamorphic.other_plans import small_chunks
 from tests.support.generators.choices import Choices, Recorded, Seeded
 from tests.support.generators.graphs import GraphSpec, generate_graph
@@ -40,7 +40,7 @@ class Round:
     def cases(self) -> int:
         return self.queries * self.graphs
 
-    def first_alike(self, number: int) -> int:
+    def first_with_same_query(self, number: int) -> int:
         """Return the first case with the query of this one."""
         return number - number % self.cases + number % self.queries
 
@@ -58,26 +58,26 @@ class Finding:
     check: str
     graph: GraphSpec
     query: Query
-    fault: Fault
+    fault: Violation
 
     @property
     def signature(self) -> tuple[str, str, str]:
         """The key for deduplicating findings."""
         first = self.fault.executed[0][1] if self.fault.executed else None
-        return self.check, self.fault.what, "" if first is None else first.message[:30]
+        return self.check, self.fault.kind, "" if first is None else first.message[:30]
 
 
 @dataclass
 class Tally:
     checks: Counter[str] = field(default_factory=Counter)
-    without_verdict: Counter[str] = field(default_factory=Counter)
+    inconclusive: Counter[str] = field(default_factory=Counter)
     results: int = 0
     nonempty_results: int = 0
     differences: Counter[str] = field(default_factory=Counter)
 
     def add(self, other: Tally) -> None:
         self.checks += other.checks
-        self.without_verdict += other.without_verdict
+        self.inconclusive += other.inconclusive
         self.results += other.results
         self.nonempty_results += other.nonempty_results
         self.differences += other.differences
@@ -104,7 +104,7 @@ class Campaign:
     ) -> None:
         self.round = round
         #: The checks and queries of the current round, by their first case.
-        self._made: dict[int, tuple[Check, Query]] = {}
+        self._generated: dict[int, tuple[Check, Query]] = {}
         #: Queries of the current round that have reached a limit. They are skipped on its other graphs.
         self._too_slow: set[str] = set()
         self.seed, self.on_finding, self.reduces = seed, on_finding, reduces
@@ -123,13 +123,13 @@ class Campaign:
     def close(self) -> None:
         self.bench.close()
 
-    def run(self, first: int, last: int, until: float = float("inf")) -> int:
+    def run(self, first: int, last: int, deadline: float = float("inf")) -> int:
         """Run cases ``first`` to ``last``, or until the monotonic deadline. Return the next case number."""
         assert first % self.round.queries == 0, "cases on one graph stay together"
         number = first
-        while number < last and time.monotonic() < until:
+        while number < last and time.monotonic() < deadline:
             if number % self.round.cases == 0:
-                self._made.clear()
+                self._generated.clear()
                 self._too_slow.clear()
             self.bench.load(generate_graph(_choices(self.seed, number, GRAPH_SALT)))
             for _ in range(min(self.round.queries, last - number)):
@@ -141,88 +141,91 @@ class Campaign:
         return number
 
     def run_one(self, number: int) -> None:
-        """One case by its number."""
+        """Run one case by number."""
         first = number - number % self.round.queries
         self.bench.load(generate_graph(_choices(self.seed, first, GRAPH_SALT)))
         self.case(number)
 
-    def case(self, number: int) -> Fault | None:
-        """One check on the graph that is loaded."""
-        alike = self.round.first_alike(number)
-        if alike not in self._made:
-            check = _choices(self.seed, alike, CHECK_SALT).weighted(*self.checks)
-            self._made[alike] = check, check.make(_choices(self.seed, alike, QUERY_SALT))
-        check, query = self._made[alike]
-        choices = _choices(self.seed, alike, RUN_SALT)
+    def case(self, number: int) -> Violation | None:
+        """Run one check on the loaded graph."""
+        equivalent = self.round.first_with_same_query(number)
+        if equivalent not in self._generated:
+            check = _choices(self.seed, equivalent, CHECK_SALT).weighted(*self.checks)
+            self._generated[equivalent] = (
+                check,
+                check.make(_choices(self.seed, equivalent, QUERY_SALT)),
+            )
+        check, query = self._generated[equivalent]
+        choices = _choices(self.seed, equivalent, RUN_SALT)
         try:
             if query.text in self._too_slow:
-                raise NoVerdict
+                raise Inconclusive
             fault = self._attempt(check, query, choices)
-        except NoVerdict:
-            self.tally.without_verdict[check.name] += 1
+        except Inconclusive:
+            self.tally.inconclusive[check.name] += 1
             return None
         self.tally.checks[check.name] += 1
         if fault is not None:
             self.tally.differences[check.name] += 1
-            self._report(number, check, query, choices.made, fault)
+            self._report(number, check, query, choices.decisions, fault)
         return fault
 
-    def _attempt(self, check: Check, query: Query, choices: Choices) -> Fault | None:
+    def _attempt(self, check: Check, query: Query, choices: Choices) -> Violation | None:
         try:
             with small_chunks():
                 return check.run(self.bench, query, choices)
-        except NoVerdict:
+        except Inconclusive:
             raise
         except StepLimitExceeded:
             self._too_slow.add(query.text)
-            raise NoVerdict from None
+            raise Inconclusive from None
         except Exception as error:
             # The limits also apply to loading and inspecting a graph.
             if getattr(error, "code", None) in LIMIT_ERRORS:
-                raise NoVerdict from None
-            return Fault("exception: " + traceback.format_exc(limit=-2))
+                raise Inconclusive from None
+            return Violation("exception: " + traceback.format_exc(limit=-2))
 
     def _report(
-        self, number: int, check: Check, query: Query, made: list[int], fault: Fault
+        self, number: int, check: Check, query: Query, decisions: list[int], fault: Violation
     ) -> None:
         finding = Finding(number, check.name, self.bench.spec, query, fault)
         self._seen[finding.signature] += 1
         if self._seen[finding.signature] <= 3 and self.reduces > 0:
             self.reduces -= 1
             graph = self.bench.spec
-            finding = self._reduced(finding, check, made)
+            finding = self._reduce(finding, check, decisions)
             self.bench.load(graph)
         self.on_finding(finding)
 
-    def _reduced(self, finding: Finding, check: Check, made: list[int]) -> Finding:
+    def _reduce(self, finding: Finding, check: Check, decisions: list[int]) -> Finding:
         signature = finding.signature
 
-        def again(graph: GraphSpec, query: Query) -> Fault | None:
+        def recheck(graph: GraphSpec, query: Query) -> Violation | None:
             self.bench.load(graph)
             try:
-                fault = self._attempt(check, query, Choices(Recorded(made)))
-            except NoVerdict:
+                fault = self._attempt(check, query, Choices(Recorded(decisions)))
+            except Inconclusive:
                 return None
             if fault is None:
                 return None
-            alike = dataclasses.replace(finding, fault=fault).signature == signature
-            return fault if alike else None
+            equivalent = dataclasses.replace(finding, fault=fault).signature == signature
+            return fault if equivalent else None
 
         graph, query = finding.graph, finding.query
-        if again(graph, query) is None:
+        if recheck(graph, query) is None:
             return finding
         # Shrink the graph first, which speeds up the rest.
-        graph = reduce_graph(graph, lambda candidate: again(candidate, query) is not None)
-        if not (query.writes and len(query.clauses) == 2 and check.name == "write_twins"):
+        graph = reduce_graph(graph, lambda candidate: recheck(candidate, query) is not None)
+        if not (query.writes and len(query.clauses) == 2 and check.name == "equivalent_writes"):
             text = reduce_query(
                 query.text,
                 lambda candidate: (
-                    again(graph, dataclasses.replace(query, clauses=[candidate])) is not None
+                    recheck(graph, dataclasses.replace(query, clauses=[candidate])) is not None
                 ),
             )
             smaller = dataclasses.replace(query, clauses=[text])
-            query = smaller if again(graph, smaller) is not None else query
-        graph = reduce_graph(graph, lambda candidate: again(candidate, query) is not None)
-        fault = again(graph, query)
+            query = smaller if recheck(graph, smaller) is not None else query
+        graph = reduce_graph(graph, lambda candidate: recheck(candidate, query) is not None)
+        fault = recheck(graph, query)
         assert fault is not None, "the reduced case still fails"
         return Finding(finding.number, finding.check, graph, query, fault)

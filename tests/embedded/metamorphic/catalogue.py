@@ -8,6 +8,7 @@ from tests.embedded.metamorphic.relations.components import Components
 from tests.embedded.metamorphic.relations.comprehension import Comprehension
 from tests.embedded.metamorphic.relations.directions import Directions
 from tests.embedded.metamorphic.relations.distinct import Distinct
+from tests.embedded.metamorphic.relations.equivalent_writes import EquivalentWrites
 from tests.embedded.metamorphic.relations.expressions import Expressions
 from tests.embedded.metamorphic.relations.indexed import Indexed
 from tests.embedded.metamorphic.relations.inserted_clauses import InsertedClauses
@@ -29,7 +30,6 @@ from tests.embedded.metamorphic.relations.split_match import SplitMatch
 from tests.embedded.metamorphic.relations.subqueries import Subqueries
 from tests.embedded.metamorphic.relations.windows import Windows
 from tests.embedded.metamorphic.relations.wrapped_query import WrappedQuery
-from tests.embedded.metamorphic.relations.write_twins import WriteTwins
 
 __all__ = ["CHECKS"]
 
@@ -59,6 +59,6 @@ RELATIONS: tuple[Check, ...] = (
     Subqueries(),
     Windows(),
     WrappedQuery(),
-    WriteTwins(),
+    EquivalentWrites(),
 )
 CHECKS: dict[str, Check] = {check.name: check for check in (*DIFFERENTIAL, *RELATIONS)}

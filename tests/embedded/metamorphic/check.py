@@ -13,18 +13,18 @@ from tests.embedded.metamorphic.bench import Bench
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
 
-__all__ = ["Check", "Fault", "NoVerdict"]
+__all__ = ["Check", "Violation", "Inconclusive"]
 
 
-class NoVerdict(Exception):
+class Inconclusive(Exception):
     """The check is inconclusive: it does not apply, or the result is unspecified."""
 
 
 @dataclass
-class Fault:
-    """A violation. ``what`` is its kind; ``executed`` lists the queries and results, the primary one first."""
+class Violation:
+    """A violation. ``kind`` is its kind; ``executed`` lists the queries and results, the primary one first."""
 
-    what: str
+    kind: str
     executed: list[tuple[str, QueryResult]] = field(default_factory=list)
 
 
@@ -38,6 +38,6 @@ class Check(Protocol):
         """Generate a query to check."""
         ...
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        """Raises: NoVerdict."""
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+        """Raises: Inconclusive."""
         ...

@@ -14,17 +14,17 @@ from tests.embedded.metamorphic.campaign import Finding
 from tests.embedded.regressions.cases import page
 from tests.support.generators.queries import Query
 
-__all__ = ["describe", "keep"]
+__all__ = ["describe", "save_regression"]
 
 ROWS_SHOWN = 20
 
 
-def _shown(result: QueryResult) -> str:
+def _format_result(result: QueryResult) -> str:
     lines = table(result).splitlines()
-    more = [f"... {len(lines) - ROWS_SHOWN} more"] if len(lines) > ROWS_SHOWN else []
+    extra = [f"... {len(lines) - ROWS_SHOWN} more"] if len(lines) > ROWS_SHOWN else []
     if result.message:
-        more += result.message.splitlines()
-    return "\n".join(f"    {line}" for line in [*lines[:ROWS_SHOWN], *more])
+        extra += result.message.splitlines()
+    return "\n".join(f"    {line}" for line in [*lines[:ROWS_SHOWN], *extra])
 
 
 def _wrong_query(finding: Finding) -> tuple[str, QueryResult] | None:
@@ -41,38 +41,38 @@ def _wrong_query(finding: Finding) -> tuple[str, QueryResult] | None:
     return None
 
 
-def _again(finding: Finding, seed: int) -> str:
+def _replay_command(finding: Finding, seed: int) -> str:
     return f"python -m tests.embedded.metamorphic --seed {seed} --only {finding.check} --case {finding.number}"
 
 
 def describe(finding: Finding, seed: int) -> str:
     lines = [
-        f"== {finding.check}: {finding.fault.what}",
-        f"   again: {_again(finding, seed)}",
+        f"== {finding.check}: {finding.fault.kind}",
+        f"   again: {_replay_command(finding, seed)}",
         f"graph: {finding.graph.create()}",
     ]
     for text, result in finding.fault.executed:
-        lines += [*(f"  {line}" for line in text.splitlines()), _shown(result)]
-    found = _wrong_query(finding)
-    if found is not None:
-        lines += ["the reference gives:", _shown(found[1])]
+        lines += [*(f"  {line}" for line in text.splitlines()), _format_result(result)]
+    actual = _wrong_query(finding)
+    if actual is not None:
+        lines += ["the reference gives:", _format_result(actual[1])]
     return "\n".join(lines)
 
 
-def keep(finding: Finding, seed: int, directory: Path) -> Path | None:
+def save_regression(finding: Finding, seed: int, directory: Path) -> Path | None:
     """Write the page of a regression case; None if no single query can be blamed."""
-    found = _wrong_query(finding)
-    if found is None:
+    result = _wrong_query(finding)
+    if result is None:
         return None
-    text, right = found
+    text, right = result
     setup = [] if not finding.graph.nodes else [finding.graph.create()]
     if finding.check == "indexed":
         setup = [*INDEXES, *setup]
-    title = f"{finding.check.replace('_', ' ').capitalize()}: {finding.fault.what}"
-    note = f"Found by `{_again(finding, seed)}`."
+    title = f"{finding.check.replace('_', ' ').capitalize()}: {finding.fault.kind}"
+    description = f"Found by `{_replay_command(finding, seed)}`."
     query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)
     digest = hashlib.sha256(re.sub(r"\d+", "0", text).encode()).hexdigest()[:8]
     path = directory / f"found_{finding.check}_{digest}.md"
     directory.mkdir(parents=True, exist_ok=True)
-    path.write_text(page(title, note, setup, query, right), "utf-8")
+    path.write_text(page(title, description, setup, query, right), "utf-8")
     return path

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from tests.embedded.differential.canonical import as_bag, rows_differ
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -40,13 +40,13 @@ __all__ = [
 def linear_query(choices: Choices, clauses: int = 3) -> Query:
     """A query without DISTINCT, grouping, order and windows."""
     queries = Queries(choices)
-    texts: list[str] = []
+    statements: list[str] = []
     scope = Scope()
     forms = ((50, queries.match), (20, queries.optional_match), (15, queries.unwind))
     for _ in range(choices.between(1, clauses)):
         text, scope = choices.weighted(*forms)(scope)
-        texts.append(text)
-    return finished(queries, texts, scope)
+        statements.append(text)
+    return append_return(queries, statements, scope)
 
 
 def linear_query_with(marks: tuple[str, ...], choices: Choices) -> Query:
@@ -74,7 +74,7 @@ def first_step(
     return None
 
 
-def finished(queries: Queries, clauses: list[str], scope: Scope) -> Query:
+def append_return(queries: Queries, clauses: list[str], scope: Scope) -> Query:
     """Append a plain RETURN to the clauses."""
     names = queries.choices.subset(list(scope.kinds), 3)
     columns = {name: scope.kinds[name] for name in names}
@@ -104,12 +104,12 @@ def clauses_of(query: Query) -> list[ast.Clause]:
     """The clauses of a query without UNION."""
     tree = tree_of(query)
     if len(tree.parts) != 1:
-        raise NoVerdict
+        raise Inconclusive
     return tree.parts[0].clauses
 
 
 def require_linear(clauses: list[ast.Clause]) -> None:
-    """Raise NoVerdict if a clause depends on more than one row, or on the row count."""
+    """Raise Inconclusive if a clause depends on more than one row, or on the row count."""
     for clause in clauses:
         match clause:
             case ast.Match() | ast.Unwind():
@@ -118,14 +118,14 @@ def require_linear(clauses: list[ast.Clause]) -> None:
                 grouped = any(aggregates_in(item.expression) for item in clause.items)
                 if not (grouped or clause.distinct or clause.order or clause.skip or clause.limit):
                     continue
-        raise NoVerdict
+        raise Inconclusive
 
 
 def replace_node(tree: ast.Node, old: ast.Node, new: ast.Node) -> ast.Node:
     """Return a copy with ``old``, matched by identity, replaced by ``new``."""
-    found = replace(tree, lambda node: new if node is old else None)
-    assert isinstance(found, ast.Node), "a copy of a tree is a tree"
-    return found
+    result = replace(tree, lambda node: new if node is old else None)
+    assert isinstance(result, ast.Node), "a copy of a tree is a tree"
+    return result
 
 
 def fresh_name(tree: ast.Node, prefix: str) -> str:
@@ -148,49 +148,53 @@ def differ(query: Query, left: QueryResult, right: QueryResult, *, ordered: bool
     return rows_differ(rows(left), rows(right), ordered=ordered, mixed=True)
 
 
-def run_all(bench: Bench, texts: list[str]) -> list[QueryResult]:
-    """Run all queries. Raise NoVerdict if they all fail."""
-    results = [bench.engine.run_query(text) for text in texts]
+def run_all(bench: Bench, queries: list[str]) -> list[QueryResult]:
+    """Run all queries. Raise Inconclusive if they all fail."""
+    results = [bench.engine.run_query(text) for text in queries]
     if all(result.error for result in results):
-        raise NoVerdict
+        raise Inconclusive
     return results
 
 
-def same(bench: Bench, query: Query, others: list[str]) -> Fault | None:
+def check_equivalent(bench: Bench, query: Query, others: list[str]) -> Violation | None:
     """Check that every variant returns the same result as the query."""
-    texts = [query.text, *others]
-    results = run_all(bench, texts)
-    executed = list(zip(texts, results, strict=True))
+    queries = [query.text, *others]
+    results = run_all(bench, queries)
+    executed = list(zip(queries, results, strict=True))
     for text, result in executed[1:]:
         if result.error or results[0].error:
             if result.error != results[0].error:
-                return Fault("error", [executed[0], (text, result)])
+                return Violation("error", [executed[0], (text, result)])
         elif result.columns != results[0].columns:
-            return Fault("columns", [executed[0], (text, result)])
+            return Violation("columns", [executed[0], (text, result)])
         elif differ(query, results[0], result, ordered=query.ordered):
-            return Fault("rows", [executed[0], (text, result)])
+            return Violation("rows", [executed[0], (text, result)])
     return None
 
 
-def same_from_both(query: Query, first: QueryResult, second: QueryResult) -> Fault | None:
+def compare_engines(query: Query, first: QueryResult, second: QueryResult) -> Violation | None:
     """Check that two databases return the same result.
 
-    Raises: NoVerdict: both fail.
+    Raises: Inconclusive: both fail.
     """
     executed = [(query.text, first), (query.text, second)]
     if first.error and second.error:
-        raise NoVerdict
+        raise Inconclusive
     if first.error != second.error:
-        return Fault("error", executed)
-    return Fault("rows", executed) if differ(query, first, second, ordered=query.ordered) else None
+        return Violation("error", executed)
+    return (
+        Violation("rows", executed) if differ(query, first, second, ordered=query.ordered) else None
+    )
 
 
-def sums_up(bench: Bench, query: Query, parts: list[str]) -> Fault | None:
+def check_partition(bench: Bench, query: Query, parts: list[str]) -> Violation | None:
     """Check that the rows of the parts add up to the rows of the query."""
-    texts = [query.text, *parts]
-    results = run_all(bench, texts)
-    executed = list(zip(texts, results, strict=True))
+    queries = [query.text, *parts]
+    results = run_all(bench, queries)
+    executed = list(zip(queries, results, strict=True))
     if any(result.error for result in results):
-        return Fault("error", executed)
-    whole = QueryResult(results[0].columns, [row for result in results[1:] for row in result.rows])
-    return Fault("rows", executed) if differ(query, results[0], whole) else None
+        return Violation("error", executed)
+    combined = QueryResult(
+        results[0].columns, [row for result in results[1:] for row in result.rows]
+    )
+    return Violation("rows", executed) if differ(query, results[0], combined) else None

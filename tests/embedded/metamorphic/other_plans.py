@@ -55,14 +55,14 @@ def with_distorted_counts(catalog: Catalog, seed: int) -> Catalog:
 
 
 @contextmanager
-def other_plans(without: frozenset[str], seed: int) -> Iterator[None]:
+def other_plans(disabled_rules: frozenset[str], seed: int) -> Iterator[None]:
     real = _COMPILE.compile_plan
 
     def compile_plan(
-        text: str, literals: Sequence[Any], catalog: Catalog, *others: Any, **named: Any
+        text: str, literals: Sequence[Any], catalog: Catalog, *others: Any, **kwargs: Any
     ) -> Plan:
-        lying = with_distorted_counts(catalog, seed)
-        plan: Plan = real(text, literals, lying, *others, **named, without=without)
+        distorted = with_distorted_counts(catalog, seed)
+        plan: Plan = real(text, literals, distorted, *others, **kwargs, without=disabled_rules)
         return plan
 
     _COMPILE.compile_plan = compile_plan  # type: ignore[attr-defined]

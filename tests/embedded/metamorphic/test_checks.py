@@ -10,7 +10,7 @@ import pytest
 from tests.embedded.differential.results import Engine, QueryResult
 from tests.embedded.metamorphic.campaign import SMALL_ROUND, Campaign, Finding, Round
 from tests.embedded.metamorphic.catalogue import CHECKS
-from tests.embedded.metamorphic.findings import describe, keep
+from tests.embedded.metamorphic.findings import describe, save_regression
 from tests.embedded.regressions.cases import Regression
 
 SEED = 20_261_126
@@ -40,7 +40,7 @@ FAULTS = {
     "permuted_parts": "drops a row",
     "shuffled_graph": "drops a row",
     "comprehension": "drops a row",
-    "write_twins": "writes too much",
+    "equivalent_writes": "writes too much",
     "differential_risky": "drops a row",
     "restricted": "drops a row",
     "restricted_calls": "drops a row",
@@ -54,27 +54,27 @@ def _run(
     reduces: int = 3,
     round: Round = SMALL_ROUND,
 ) -> tuple[Campaign, list[Finding]]:
-    found: list[Finding] = []
-    campaign = Campaign(seed, only, on_finding=found.append, reduces=reduces, round=round)
+    findings: list[Finding] = []
+    campaign = Campaign(seed, only, on_finding=findings.append, reduces=reduces, round=round)
     try:
         campaign.run(0, cases - cases % round.queries)
     finally:
         campaign.close()
-    return campaign, found
+    return campaign, findings
 
 
 @pytest.mark.parametrize("name", [name for name, check in CHECKS.items() if check.weight])
 def test_a_short_campaign_finds_no_difference(name: str) -> None:
     round = Round(queries=max(10, CHECKS[name].weight), graphs=4)
-    campaign, found = _run(round.cases, (name,), round=round)
-    assert not found, "\n\n".join(describe(finding, SEED) for finding in found[:5])
-    assert campaign.tally.checks[name], "the check came to no verdict"
+    campaign, findings = _run(round.cases, (name,), round=round)
+    assert not findings, "\n\n".join(describe(finding, SEED) for finding in findings[:5])
+    assert campaign.tally.checks[name], "the check was always inconclusive"
 
 
 @pytest.mark.cluster
 def test_a_cluster_matches_a_single_node() -> None:
-    campaign, found = _run(96, ("nodes", "restricted_nodes"))
-    assert not found, "\n\n".join(describe(finding, SEED) for finding in found[:5])
+    campaign, findings = _run(96, ("nodes", "restricted_nodes"))
+    assert not findings, "\n\n".join(describe(finding, SEED) for finding in findings[:5])
     assert min(campaign.tally.checks[name] for name in ("nodes", "restricted_nodes")) > 20
 
 
@@ -84,15 +84,15 @@ def test_most_queries_return_rows() -> None:
 
 
 def test_every_check_has_an_injected_fault() -> None:
-    on_nodes = {"nodes", "restricted_nodes"}
-    assert set(FAULTS) == set(CHECKS) - on_nodes, "their faults are injected elsewhere"
+    cluster_checks = {"nodes", "restricted_nodes"}
+    assert set(FAULTS) == set(CHECKS) - cluster_checks, "their faults are injected elsewhere"
 
 
 class FaultyEngine:
     """An engine that returns wrong results for a deterministic subset of calls."""
 
-    def __init__(self, how: str, monkeypatch: pytest.MonkeyPatch) -> None:
-        self.how = how
+    def __init__(self, fault: str, monkeypatch: pytest.MonkeyPatch) -> None:
+        self.fault = fault
         self.real = Engine._result
         self.calls = 0
         monkeypatch.setattr(Engine, "_result", self._method())
@@ -101,44 +101,44 @@ class FaultyEngine:
         faulty = self
 
         def outcome(engine: Engine, result: Any) -> QueryResult:
-            found = faulty.real(engine, result)
+            findings = faulty.real(engine, result)
             faulty.calls += 1
             # Two calls in five, scattered so as not to align with a check's call pattern.
-            is_wrong = (faulty.calls * 2_654_435_761 >> 16) % 5 < 2
-            return faulty.corrupt(found) if is_wrong else found
+            is_faulty = (faulty.calls * 2_654_435_761 >> 16) % 5 < 2
+            return faulty.corrupt(findings) if is_faulty else findings
 
         return outcome
 
     def corrupt(self, outcome: QueryResult) -> QueryResult:
-        if self.how == "drops a row":
+        if self.fault == "drops a row":
             return dataclasses.replace(outcome, rows=outcome.rows[:-1])
-        if self.how == "counts wrong":
-            rows = [tuple(_more(value) for value in row) for row in outcome.rows]
+        if self.fault == "counts wrong":
+            rows = [tuple(_increment(value) for value in row) for row in outcome.rows]
             counters = {name: count + 1 for name, count in outcome.counters.items()}
             return dataclasses.replace(outcome, rows=rows, counters=counters)
         return outcome
 
 
-def _more(value: Any) -> Any:
+def _increment(value: Any) -> Any:
     return ("integer", value[1] + 1) if value[0] == "integer" else value
 
 
-@pytest.mark.parametrize("name", [n for n, how in FAULTS.items() if how != "writes too much"])
+@pytest.mark.parametrize("name", [n for n, fault in FAULTS.items() if fault != "writes too much"])
 def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     FaultyEngine(FAULTS[name], monkeypatch)
-    found = any(_run(48, (name,), seed, reduces=0)[1] for seed in range(10))
-    assert found
+    findings = any(_run(48, (name,), seed, reduces=0)[1] for seed in range(10))
+    assert findings
 
 
 def test_an_injected_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
     real = Engine.try_write
 
-    def too_much(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
+    def write_extra(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
         return real(engine, text.replace("MERGE (b:", "CREATE (b:"), parameters)
 
-    monkeypatch.setattr(Engine, "try_write", too_much)
-    _, found = _run(384, ("write_twins",), reduces=0)
-    assert found
+    monkeypatch.setattr(Engine, "try_write", write_extra)
+    _, findings = _run(384, ("equivalent_writes",), reduces=0)
+    assert findings
 
 
 def test_a_finding_is_reduced_and_becomes_a_case(
@@ -152,11 +152,11 @@ def test_a_finding_is_reduced_and_becomes_a_case(
         return dataclasses.replace(outcome, rows=[]) if "UNWIND" in text else outcome
 
     monkeypatch.setattr(Engine, "run_query", run_query)
-    _, found = _run(60, ("differential_reads",), reduces=1)
-    finding = found[0]
+    _, findings = _run(60, ("differential_reads",), reduces=1)
+    finding = findings[0]
     assert len(finding.query.text) < 60, finding.query.text
     assert finding.graph.nodes == []
-    path = keep(finding, SEED, tmp_path)
+    path = save_regression(finding, SEED, tmp_path)
     assert path is not None
     case = Regression.read(path)
     assert case.query.text == finding.query.text
@@ -166,7 +166,7 @@ def test_a_finding_is_reduced_and_becomes_a_case(
 
 
 def test_a_campaign_is_deterministic(monkeypatch: pytest.MonkeyPatch) -> None:
-    # On a busy machine, queries would reach the usual time limit, which leaves them without a verdict.
+    # On a busy machine, queries would reach the usual time limit, which makes them inconclusive.
     monkeypatch.setattr("tests.embedded.differential.results.TIMEOUT_MS", 600_000)
     first, second = (_run(60)[0].tally for _ in range(2))
     assert first == second

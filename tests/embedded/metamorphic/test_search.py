@@ -1,7 +1,7 @@
 """SEARCH matches both a scan sorted by similarity and the reference interpreter.
 
 The index is exact, because the graph is small. The random graphs of the other checks have no vectors, so this check
-has a graph of its own.
+has its own graph.
 """
 
 from __future__ import annotations
@@ -51,12 +51,14 @@ def generate_search(random: Random) -> tuple[str, str]:
             ("of_relationships", "()-[x:R]->()", "()-[x:R]-()"),
         ]
     )
-    inside = [_condition(random, key) for key in random.sample("ktb", random.randrange(3))]
+    inner_conditions = [
+        _condition(random, key) for key in random.sample("ktb", random.randrange(3))
+    ]
     outside = random.choice(["true", "true", "x.i % 2 = 0", "x.i > 8 * q"])
     vector = f"[q + {random.randrange(6)}.1, {random.randrange(5)}.3]"
     limit, match = random.choice([1, 2, 5, 30]), random.choice(["MATCH", "OPTIONAL MATCH"])
     start, score = "UNWIND [0, 1, 2] AS q", f"vector.similarity.euclidean(x.e, {vector})"
-    where = f"WHERE {' AND '.join(inside)}" if inside else ""
+    where = f"WHERE {' AND '.join(inner_conditions)}" if inner_conditions else ""
     search = f"SEARCH x IN (VECTOR INDEX {index} FOR {vector} {where} LIMIT {limit})"
     nearest = f"MATCH {covered} {where} FILTER x.e IS NOT NULL RETURN x ORDER BY {score} DESC LIMIT {limit}"
     return (
@@ -71,7 +73,7 @@ def test_search_matches_a_sorted_scan_and_the_reference() -> None:
         "of_nodes": VectorIndex("D", "e", "euclidean"),
         "of_relationships": VectorIndex("R", "e", "euclidean"),
     }
-    found, graph = 0, run(Graph(vector_indexes=indexes), GRAPH[-1]).graph
+    nonempty, graph = 0, run(Graph(vector_indexes=indexes), GRAPH[-1]).graph
     with samyama.open() as db:
         for statement in GRAPH:
             db.execute(statement).consume()
@@ -84,5 +86,5 @@ def test_search_matches_a_sorted_scan_and_the_reference() -> None:
                 assert [row[2] for row in searched] == pytest.approx([row[2] for row in other]), (
                     search
                 )
-            found += any(row[1] for row in searched)
-    assert found > STATEMENTS / 3
+            nonempty += any(row[1] for row in searched)
+    assert nonempty > STATEMENTS / 3

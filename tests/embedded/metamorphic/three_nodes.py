@@ -46,13 +46,13 @@ class ThreeNodes:
         with driver.session(bookmarks=self._bookmarks) as session:
             session.run("MATCH (n) DETACH DELETE n").consume()
             created = session.run(spec.create(ids=True)).single(strict=True)
-            places = {}
+            positions = {}
             for kind, ids in zip(("n", "r"), created.values(), strict=True):
                 pattern = "(n)" if kind == "n" else "()-[r]->()"
                 query = f"MATCH {pattern} RETURN id({kind}) AS i, elementId({kind}) AS e"
                 known = {record["i"]: record["e"] for record in session.run(query)}
-                places |= {known[id]: at for at, id in enumerate(ids)}
-            self._numbers = places
+                positions |= {known[id]: i for i, id in enumerate(ids)}
+            self._numbers = positions
             self._bookmarks = session.last_bookmarks()
 
     def set_role(self, name: str, privileges: Sequence[str]) -> None:
@@ -93,10 +93,10 @@ class ThreeNodes:
         return QueryResult(columns, rows)
 
     def _canonical(self, value: Any) -> Canonical:
-        of = self._canonical
+        convert = self._canonical
         match value:
             case list():
-                return ("list", *map(of, value))
+                return ("list", *map(convert, value))
             case graph.Node():
                 number, labels = self._numbers.get(value.element_id), tuple(sorted(value.labels))
                 return "node", number, labels, self._map(value)
@@ -104,10 +104,10 @@ class ThreeNodes:
                 number = self._numbers.get(value.element_id)
                 return "relationship", number, value.type, self._map(value)
             case graph.Path():
-                turns = [of(value.nodes[0])]
+                elements = [convert(value.nodes[0])]
                 for relationship, node in zip(value.relationships, value.nodes[1:], strict=True):
-                    turns += [of(relationship), of(node)]
-                return ("path", *turns)
+                    elements += [convert(relationship), convert(node)]
+                return ("path", *elements)
             case dict():
                 return "map", self._map(value)
             case spatial.Point():

@@ -15,8 +15,8 @@ from tests.embedded.metamorphic.campaign import LARGE_ROUND, Campaign, Tally
 __all__ = ["work"]
 
 
-def _end_with_parent() -> None:
-    """A campaign that was killed cannot tell its workers to stop."""
+def _exit_with_parent() -> None:
+    """A campaign that was killed cannot stop its workers."""
     parent = multiprocessing.parent_process()
     assert parent is not None, "a worker is started by multiprocessing"
     parent.join()
@@ -24,18 +24,18 @@ def _end_with_parent() -> None:
 
 
 def work(
-    seed: int, names: list[str], following: Synchronized[int], stop: Any, reports: Queue[Any]
+    seed: int, names: list[str], next_case: Synchronized[int], stop: Any, reports: Queue[Any]
 ) -> None:
     """Run rounds of cases until stopped."""
-    threading.Thread(target=_end_with_parent, daemon=True).start()
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
     # Syntax trees and results rarely have cycles, and cycle collection costs a fifth of the time.
     gc.set_threshold(100_000, 50, 1_000)
     campaign = Campaign(seed, names, on_finding=reports.put)
     try:
         while not stop.is_set():
-            with following.get_lock():
-                first = following.value
-                following.value = first + LARGE_ROUND.cases
+            with next_case.get_lock():
+                first = next_case.value
+                next_case.value = first + LARGE_ROUND.cases
             for number in range(first, first + LARGE_ROUND.cases, LARGE_ROUND.queries):
                 if stop.is_set():
                     return

@@ -80,13 +80,17 @@ def catalog_of(text: str) -> Catalog:
 @cache
 def registry() -> Registry:
     """Returns the built-in procedures, and the function ``own.f`` of a user."""
-    own = Procedure("own.f", (Field("x", "ANY"),), (Field("return", "ANY"),), "", is_function=True)
-    return Registry([*built_in().all(), *built_in().internal.values(), own])
+    function = Procedure(
+        "own.f", (Field("x", "ANY"),), (Field("return", "ANY"),), "", is_function=True
+    )
+    return Registry([*built_in().all(), *built_in().internal.values(), function])
 
 
-def plan_text(query: str, catalog: Catalog, *without: str) -> str:
+def plan_text(query: str, catalog: Catalog, *disabled_rules: str) -> str:
     return render(
-        compile_plan(query, catalog=catalog, registry=registry(), without=frozenset(without)).root
+        compile_plan(
+            query, catalog=catalog, registry=registry(), without=frozenset(disabled_rules)
+        ).root
     )
 
 

@@ -29,11 +29,11 @@ def db() -> Iterator[samyama.Database]:
 def test_a_range_scan_matches_a_filter(db: samyama.Database, runtime: str) -> None:
     for pattern, first, end in itertools.product(PATTERNS, BOUNDS, BOUNDS):
         query = f"CYPHER runtime={runtime} MATCH {pattern} WHERE $first < ID AND $end >= ID RETURN count(*), sum(id(x))"
-        sought, filtered = (
+        seek_rows, filtered = (
             db.execute(query.replace("ID", id), first=first, end=end).values()
             for id in ("id(x)", "id(x) + 0")
         )
-        assert sought == filtered, (pattern, first, end)
+        assert seek_rows == filtered, (pattern, first, end)
 
 
 @pytest.mark.parametrize("runtime", ["slotted", "pipelined"])

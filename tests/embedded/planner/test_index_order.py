@@ -18,14 +18,14 @@ def test_rows_match_the_unindexed_query() -> None:
         database.execute(NODES).consume()
         database.execute("CREATE INDEX FOR (n:A) ON (n.x)").consume()
         for bounds, order, limit in product(RANGES, ("ASC", "DESC"), (3, 700)):
-            rest = f"WHERE {bounds} AND n.i % 5 > 0 RETURN n.i ORDER BY n.x {order}, -n.i LIMIT {limit}"
-            result = database.execute(f"PROFILE MATCH (n:A) {rest}")
-            assert result.fetch_all() == database.execute(f"MATCH (n:B) {rest}").fetch_all(), rest
+            tail = f"WHERE {bounds} AND n.i % 5 > 0 RETURN n.i ORDER BY n.x {order}, -n.i LIMIT {limit}"
+            result = database.execute(f"PROFILE MATCH (n:A) {tail}")
+            assert result.fetch_all() == database.execute(f"MATCH (n:B) {tail}").fetch_all(), tail
             operator = result.consume().profile
             assert operator is not None
             while operator["operatorType"] != "NodeIndexSeek":
                 operator = operator["children"][0]
-            assert operator["rows"] < 2 * limit + 20, rest
+            assert operator["rows"] < 2 * limit + 20, tail
 
 
 def test_a_seek_sees_the_index_as_of_its_start() -> None:

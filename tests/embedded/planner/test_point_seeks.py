@@ -16,16 +16,16 @@ CONDITIONS = (
 def test_a_seek_matches_a_scan() -> None:
     draw = Random(1)
 
-    def place(srid: int) -> dict[str, float]:
+    def random_point(srid: int) -> dict[str, float]:
         x, y = (
-            draw.choice((-1, 1)) * most * (1 - draw.choice((0, 0.05, 1, 1)) * draw.random())
-            for most in (180, 90)
+            draw.choice((-1, 1)) * maximum * (1 - draw.choice((0, 0.05, 1, 1)) * draw.random())
+            for maximum in (180, 90)
         )
         return {"srid": srid, "x": x, "y": y} | (
             {"z": draw.uniform(-1e5, 1e5)} if srid in (4979, 9157) else {}
         )
 
-    systems = [[place(srid) for _ in range(200)] for srid in (4326, 4979, 7203, 9157)]
+    systems = [[random_point(srid) for _ in range(200)] for srid in (4326, 4979, 7203, 9157)]
     with samyama.open() as database:
         database.execute(
             "UNWIND $all AS one UNWIND one AS p CREATE (:P {p: point(p)})", all=systems
@@ -39,11 +39,12 @@ def test_a_seek_matches_a_scan() -> None:
             assert "may lie in" in str(database.execute(f"EXPLAIN {seek}").consume().plan)
             for _ in range(200):
                 a, b = draw.sample(draw.choice(systems), 2)
-                given = {
+                parameters = {
                     "a": a,
                     "b": b,
                     "radius": draw.choice((None, -1, "far", 50, 3e5, 4e6, 1e9, float("inf"))),
                 }
                 assert (
-                    database.execute(seek, given).value() == database.execute(scan, given).value()
-                ), given
+                    database.execute(seek, parameters).value()
+                    == database.execute(scan, parameters).value()
+                ), parameters

@@ -68,8 +68,8 @@ def test_shortest_paths_are_the_shortest_of_all_trails(
         best[a, b] = min(best.get((a, b), LENGTH), len(trail))
     shortest = sorted(row for row in trails if len(row[2]) == best[row[0], row[1]])  # type: ignore[arg-type]
     result = "RETURN a.i, b.i, [x IN relationships(p) | id(x)]"
-    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) {result}")
-    assert sorted(every) == shortest
+    all_paths = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) {result}")
+    assert sorted(all_paths) == shortest
     single = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) {result}")
     assert sorted(row[:2] for row in single) == sorted(best)
     assert all(row in shortest for row in single)
@@ -102,14 +102,18 @@ def test_shortest_path_with_a_predicate(
     pattern = f"(a){before}[r:T*..{LENGTH}]{after}(b)"
     ends = "MATCH (a:N), (b:N) WHERE a.i <> b.i"
     result = "RETURN a.i, b.i, [x IN r | id(x)], [x IN r | x.w], [n IN nodes(p) | n.i]"
-    holds = PREDICATES[predicate]
-    trails = [row for row in rows(graph, f"{ends} MATCH p = {pattern} {result}") if holds(*row[3:])]  # type: ignore[arg-type]
+    matches = PREDICATES[predicate]
+    trails = [
+        row for row in rows(graph, f"{ends} MATCH p = {pattern} {result}") if matches(*row[3:])
+    ]  # type: ignore[arg-type]
     best: dict[tuple[object, object], int] = {}
     for row in trails:
         best[row[:2]] = min(best.get(row[:2], LENGTH), len(row[2]))  # type: ignore[arg-type, index]
     shortest = sorted(row for row in trails if len(row[2]) == best[row[:2]])  # type: ignore[arg-type, index]
-    every = rows(graph, f"{ends} MATCH p = allShortestPaths({pattern}) WHERE {predicate} {result}")
-    assert sorted(every) == shortest
+    all_paths = rows(
+        graph, f"{ends} MATCH p = allShortestPaths({pattern}) WHERE {predicate} {result}"
+    )
+    assert sorted(all_paths) == shortest
     single = rows(graph, f"{ends} MATCH p = shortestPath({pattern}) WHERE {predicate} {result}")
     assert sorted(row[:2] for row in single) == sorted(best)
     assert all(row in shortest for row in single)
@@ -122,8 +126,8 @@ def test_shortest_cycle(graph: samyama.Database, arrow: str) -> None:
     best: dict[object, object] = {}
     for a, size in sorted(trails, key=lambda row: row[1], reverse=True):  # type: ignore[arg-type, return-value]
         best[a] = size
-    found = rows(
+    actual = rows(
         graph,
         f"MATCH p = ANY SHORTEST (a:N){before}[:T*1..{LENGTH}]{after}(a) RETURN a.i, length(p)",
     )
-    assert sorted(found) == sorted(best.items())  # type: ignore[type-var]
+    assert sorted(actual) == sorted(best.items())  # type: ignore[type-var]

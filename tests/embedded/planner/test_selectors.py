@@ -35,7 +35,7 @@ CONDITIONS = (
 
 
 def _pattern(draw: Random) -> tuple[str, str]:
-    text, shown = "", []
+    text, columns = "", []
     for number in range(draw.choice((1, 1, 2, 3))):
         segment, value = (part.replace("@", str(number)) for part in draw.choice(SEGMENTS))
         while "~" in segment:
@@ -45,15 +45,15 @@ def _pattern(draw: Random) -> tuple[str, str]:
             draw.choice(("()", "()", "(m)", "(m WHERE m.i > 1)", "(a)", "(b)")) if number else "(a)"
         )
         text += segment.replace("%", draw.choice(QUANTIFIERS))
-        shown.append(value)
-    return f"(p = {text}(b) WHERE {draw.choice(CONDITIONS)})", ", ".join(shown)
+        columns.append(value)
+    return f"(p = {text}(b) WHERE {draw.choice(CONDITIONS)})", ", ".join(columns)
 
 
-def _by_ends(database: samyama.Database, text: str) -> dict[Any, list[tuple[int, str]]]:
+def _paths_by_endpoints(database: samyama.Database, text: str) -> dict[Any, list[tuple[int, str]]]:
     paths = defaultdict(list)
     for a, b, length, *rest in database.execute(text):
         paths[a, b].append((length, repr(rest)))
-    return {ends: sorted(found) for ends, found in paths.items()}
+    return {ends: sorted(result) for ends, result in paths.items()}
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -70,7 +70,7 @@ def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
             pairs=pairs,
         ).consume()
         for _ in range(25):
-            (pattern, shown), count, groups = (
+            (pattern, columns), count, groups = (
                 _pattern(draw),
                 draw.randint(1, 4),
                 draw.choice(("", "GROUPS")),
@@ -78,19 +78,22 @@ def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
             bound = draw.choice(
                 ("", "MATCH (a)", "MATCH (b)", "MATCH (a WHERE a.i < 6), (b WHERE b.i < 6)")
             )
-            ending = (
-                f"{pattern} RETURN a.i, b.i, length(p), [r IN relationships(p) | id(r)], {shown}"
+            tail = (
+                f"{pattern} RETURN a.i, b.i, length(p), [r IN relationships(p) | id(r)], {columns}"
             )
             runtime = draw.choice(("slotted", "pipelined"))
-            text = f"CYPHER runtime={runtime} {bound} MATCH SHORTEST {count} {groups} {ending}"
-            every, chosen = _by_ends(database, f"{bound} MATCH {ending}"), _by_ends(database, text)
-            assert chosen.keys() == every.keys(), text
-            for ends, paths in every.items():
+            text = f"CYPHER runtime={runtime} {bound} MATCH SHORTEST {count} {groups} {tail}"
+            all_paths, chosen = (
+                _paths_by_endpoints(database, f"{bound} MATCH {tail}"),
+                _paths_by_endpoints(database, text),
+            )
+            assert chosen.keys() == all_paths.keys(), text
+            for ends, paths in all_paths.items():
                 lengths = [length for length, _ in paths]
-                wanted = (
+                expected = (
                     [hops for hops in lengths if hops <= sorted({*lengths})[:count][-1]]
                     if groups
                     else lengths[:count]
                 )
-                assert [length for length, _ in chosen[ends]] == wanted, text
+                assert [length for length, _ in chosen[ends]] == expected, text
                 assert Counter(chosen[ends]) <= Counter(paths), text

@@ -43,9 +43,9 @@ class Regression:
 
     @classmethod
     def read(cls, path: Path) -> Regression:
-        pieces = read(path)
-        blocks = {piece.language: piece.text for piece in pieces if isinstance(piece, Block)}
-        lines = dict(_LINE.findall("".join(piece for piece in pieces if isinstance(piece, str))))
+        parts = read(path)
+        blocks = {part.language: part.text for part in parts if isinstance(part, Block)}
+        lines = dict(_LINE.findall("".join(part for part in parts if isinstance(part, str))))
         bags = {name.strip(): "bag of any" for name in lines.get("Bags", "").split(",")}
         query = Query(
             [blocks["query"].strip()],
@@ -80,11 +80,11 @@ class Regression:
     def difference(self) -> str | None:
         """Return how the engine differs from the reference, or None."""
         engine, reference = self.engine(), self.reference()
-        found = compare(self.query, engine, reference)
-        if found is None:
+        result = compare(self.query, engine, reference)
+        if result is None:
             return None
         ours, theirs = table(engine, ordered=self.query.ordered), self.result
-        return f"{found.what}\nengine: {engine.message}\n{ours}\nright:\n{theirs}"
+        return f"{result.kind}\nengine: {engine.message}\n{ours}\nright:\n{theirs}"
 
 
 def _writes(text: str) -> bool:
@@ -95,9 +95,11 @@ def load_all() -> list[Regression]:
     return [Regression.read(path) for path in sorted(HERE.glob("*.md"))]
 
 
-def page(title: str, note: str, setup: list[str], query: Query, reference: QueryResult) -> str:
+def page(
+    title: str, description: str, setup: list[str], query: Query, reference: QueryResult
+) -> str:
     """The text of a new case."""
-    lines = [f"# {title}", note, ""]
+    lines = [f"# {title}", description, ""]
     if query.ordered:
         lines.append("Ordered: yes")
     if query.bags:

@@ -9,12 +9,12 @@ from tests.embedded.regressions.cases import Regression, load_all
 CASES = load_all()
 
 
-def _marked(case: Regression) -> object:
+def _to_param(case: Regression) -> object:
     marks = [pytest.mark.xfail(reason=case.open, strict=True)] if case.open else []
     return pytest.param(case, id=case.path.stem, marks=marks)
 
 
-@pytest.mark.parametrize("case", [_marked(case) for case in CASES])
+@pytest.mark.parametrize("case", [_to_param(case) for case in CASES])
 def test_the_engine_returns_the_expected_result(case: Regression) -> None:
     difference = case.difference()
     assert difference is None, difference

@@ -63,5 +63,5 @@ def test_a_seek_scans_once_in_a_transaction_that_is_older_than_its_index() -> No
 def test_literals_that_name_the_entity_of_a_set_are_part_of_the_plan_key() -> None:
     query = "CREATE (a) WITH [a, a, a] AS l SET (l[1]).x = 7, (l[{}]).y = l[0].x RETURN l[0].y AS y"
     with samyama.open() as database:
-        found = [database.execute(query.format(index)).value() for index in (2, 1, 2)]
-    assert found == [[7], [None], [7]]
+        actual = [database.execute(query.format(index)).value() for index in (2, 1, 2)]
+    assert actual == [[7], [None], [7]]

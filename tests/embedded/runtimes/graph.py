@@ -6,7 +6,7 @@ from typing import Any
 
 import samyama
 
-__all__ = ["fill", "profiled"]
+__all__ = ["fill", "run_profiled"]
 
 STATEMENTS = (
     "CREATE INDEX FOR (n:A) ON (n.i)",
@@ -26,7 +26,7 @@ def fill(database: samyama.Database) -> None:
         database.execute(statement).consume()
 
 
-def profiled(run: Any, text: str) -> tuple[list[str], Any]:
+def run_profiled(run: Any, text: str) -> tuple[list[str], Any]:
     """Returns the rows as strings, in which 1 differs from 1.0, and the profile."""
     result = run(f"PROFILE {text}")
     return [repr(tuple(row)) for row in result], result.consume().profile

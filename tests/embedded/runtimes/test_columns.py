@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
-from tests.embedded.runtimes.graph import fill, profiled
+from tests.embedded.runtimes.graph import fill, run_profiled
 
 import samyama
 from samyama.errors import SamyamaError
@@ -49,47 +49,49 @@ QUERIES = (
 
 @pytest.fixture(scope="module")
 def database() -> Iterator[samyama.Database]:
-    with samyama.open() as opened:
-        fill(opened)
-        yield opened
+    with samyama.open() as instance:
+        fill(instance)
+        yield instance
 
 
 def _rows_of_operators(profile: Any) -> list[tuple[str, int]]:
-    below = [pair for child in profile["children"] for pair in _rows_of_operators(child)]
-    return [(profile["operatorType"], profile["rows"]), *below]
+    descendants = [pair for child in profile["children"] for pair in _rows_of_operators(child)]
+    return [(profile["operatorType"], profile["rows"]), *descendants]
 
 
 @pytest.mark.parametrize("query", QUERIES)
 def test_all_runtimes_give_the_same_rows(database: samyama.Database, query: str) -> None:
-    expected, by_rows = profiled(database.execute, f"CYPHER runtime=slotted {query}")
+    expected, by_rows = run_profiled(database.execute, f"CYPHER runtime=slotted {query}")
     assert expected
     assert by_rows["args"]["runtime"] == "SLOTTED"
     for prefix in ("", "CYPHER runtime=pipelined ", "CYPHER runtime=parallel "):
-        rows, profile = profiled(database.execute, prefix + query)
+        rows, profile = run_profiled(database.execute, prefix + query)
         assert profile["args"]["runtime"] == "PIPELINED"
         assert rows == expected
         assert _rows_of_operators(profile) == _rows_of_operators(by_rows)
 
 
 def test_a_point_read_runs_row_by_row(database: samyama.Database) -> None:
-    _, profile = profiled(database.execute, "MATCH (a:A {i: 5})-[:R]->(b) RETURN b.s")
+    _, profile = run_profiled(database.execute, "MATCH (a:A {i: 5})-[:R]->(b) RETURN b.s")
     assert profile["args"]["runtime"] == "SLOTTED"
 
 
 @pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
 def test_the_profile_counts_threads(database: samyama.Database) -> None:
-    single, several = (
-        profiled(database.execute, f"CYPHER runtime={name} {QUERIES[0]}")[1]["args"]["Threads"]
+    single, parallel = (
+        run_profiled(database.execute, f"CYPHER runtime={name} {QUERIES[0]}")[1]["args"]["Threads"]
         for name in ("pipelined", "parallel")
     )
-    assert single == 1 < several
+    assert single == 1 < parallel
 
 
 def test_all_rows_before_an_error_arrive_once(database: samyama.Database) -> None:
-    found: list[int] = []
+    actual: list[int] = []
     with pytest.raises(SamyamaError, match="by zero"):
-        found.extend(row[0] for row in database.execute("MATCH (a:A) RETURN a.i, 1 / (a.i - 2000)"))
-    assert found == list(range(2000))
+        actual.extend(
+            row[0] for row in database.execute("MATCH (a:A) RETURN a.i, 1 / (a.i - 2000)")
+        )
+    assert actual == list(range(2000))
 
 
 def test_an_error_beyond_the_limit_is_not_reported(database: samyama.Database) -> None:
@@ -111,7 +113,7 @@ def test_an_error_of_a_helper_thread_is_reported(database: samyama.Database) -> 
 
 def test_large_values_are_computed_one_at_a_time(database: samyama.Database) -> None:
     query = "CYPHER runtime=pipelined MATCH (b:B) WITH range(b.i, b.i + 999) AS list RETURN sum(size(list))"
-    rows, profile = profiled(database.execute, query)
+    rows, profile = run_profiled(database.execute, query)
     assert (rows, profile["args"]["runtime"]) == (["(750000,)"], "SLOTTED")
 
 
@@ -129,7 +131,9 @@ def test_a_large_read_uses_columns_and_stays_serializable() -> None:
         database.execute("UNWIND range(1, 70000) AS i CREATE (:A {i: i})").consume()
         transaction = database.begin()
         transaction.run("CREATE (:A {i: 0})").consume()
-        rows, profile = profiled(transaction.run, "MATCH (a:A) WHERE a.i % 35000 = 0 RETURN a.i")
+        rows, profile = run_profiled(
+            transaction.run, "MATCH (a:A) WHERE a.i % 35000 = 0 RETURN a.i"
+        )
         assert (rows, profile["args"]["runtime"]) == (["(35000,)", "(70000,)", "(0,)"], "PIPELINED")
         database.execute("MATCH (a) WHERE id(a) = 69999 SET a.i = 1").consume()
         with pytest.raises(SamyamaError) as raised:
@@ -151,7 +155,7 @@ def test_an_invalid_split_argument_fails_identically_in_all_runtimes(
 
 
 @pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
-def test_a_forked_process_gets_helper_threads_of_its_own() -> None:
+def test_a_forked_process_gets_its_own_helper_threads() -> None:
     program = """
 import os, samyama, signal
 def read():
@@ -166,7 +170,7 @@ if os.fork() == 0:
     os._exit(0)
 os.wait()
 """
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, check=True
     )
-    assert done.stdout.split() == ["True", "True"], done.stderr
+    assert result.stdout.split() == ["True", "True"], result.stderr

@@ -31,7 +31,7 @@ TOO_LARGE = {
 }
 _ROWS = "UNWIND range(1, 30000) AS i WITH i, left($s, 100) + i AS s"
 #: Each of these allocates or references more than the limit in total.
-SMALL_ENOUGH = {
+WITHIN_LIMIT = {
     "computed rows": f"{_ROWS} RETURN s, [{{k: s}}], point({{x: i, y: 1}})",
     "a list in each row": "WITH range(1, 3000) AS l UNWIND l AS i WITH i, l ORDER BY -i RETURN size(l)",
     "a string in each element": "RETURN size([i IN range(1, 40) | $s])",
@@ -48,12 +48,12 @@ SMALL_ENOUGH = {
 @pytest.fixture(scope="module")
 def database() -> Iterator[samyama.Database]:
     limits = Limits(query_memory_bytes_max=LIMIT_BYTES, spill_bytes_max=0)
-    with samyama.open(settings=Settings(limits=limits)) as opened:
-        opened.execute("CREATE (:Large {s: $s})", s=LARGE).consume()
-        opened.execute("CREATE (n:$([i IN range(1, 400) | 'L' + i]))-[:R]->(n)").consume()
-        opened.execute("CREATE (:Words {s: replace($s, 'x', 'a ')})", s=LARGE).consume()
-        opened.execute("CREATE FULLTEXT INDEX words FOR (n:Words) ON EACH [n.s]").consume()
-        yield opened
+    with samyama.open(settings=Settings(limits=limits)) as instance:
+        instance.execute("CREATE (:Large {s: $s})", s=LARGE).consume()
+        instance.execute("CREATE (n:$([i IN range(1, 400) | 'L' + i]))-[:R]->(n)").consume()
+        instance.execute("CREATE (:Words {s: replace($s, 'x', 'a ')})", s=LARGE).consume()
+        instance.execute("CREATE FULLTEXT INDEX words FOR (n:Words) ON EACH [n.s]").consume()
+        yield instance
 
 
 @pytest.mark.parametrize("runtime", RUNTIMES)
@@ -64,9 +64,9 @@ def test_all_allocations_are_charged(database: samyama.Database, name: str, runt
     assert raised.value.code == "Neo.ClientError.General.TransactionOutOfMemoryError"
 
 
-@pytest.mark.parametrize("name", SMALL_ENOUGH)
+@pytest.mark.parametrize("name", WITHIN_LIMIT)
 def test_shared_and_streamed_values_are_not_charged(database: samyama.Database, name: str) -> None:
-    database.execute(SMALL_ENOUGH[name], s=LARGE).fetch_all()
+    database.execute(WITHIN_LIMIT[name], s=LARGE).fetch_all()
 
 
 def test_the_filters_of_a_subgraph_have_a_limit(database: samyama.Database) -> None:
@@ -77,10 +77,10 @@ def test_the_filters_of_a_subgraph_have_a_limit(database: samyama.Database) -> N
 
 def test_only_the_last_version_of_a_growing_list_is_logged(tmp_path: Path) -> None:
     """At the second start, the log must free the unique list of one node before the other one takes it."""
-    with samyama.open(tmp_path) as opened:
-        opened.execute("CREATE CONSTRAINT FOR (n:A) REQUIRE n.l IS UNIQUE").consume()
-        opened.execute("CREATE (:A {i: 0, l: range(0, 99)}), (:A {i: 1})").consume()
-        opened.execute(
+    with samyama.open(tmp_path) as instance:
+        instance.execute("CREATE CONSTRAINT FOR (n:A) REQUIRE n.l IS UNIQUE").consume()
+        instance.execute("CREATE (:A {i: 0, l: range(0, 99)}), (:A {i: 1})").consume()
+        instance.execute(
             "MATCH (a:A {i: 0}), (b:A {i: 1}) SET a.l = a.l + 100 SET b.l = range(0, 99) "
             "FOREACH (i IN range(101, 999) | SET a.l = a.l + i)"
         ).consume()
@@ -88,6 +88,6 @@ def test_only_the_last_version_of_a_growing_list_is_logged(tmp_path: Path) -> No
         len(b"".join(file.read_bytes() for file in tmp_path.rglob("*.wal")).replace(b"\0", b""))
         < 50_000
     )
-    with samyama.open(tmp_path) as opened:
-        lists = opened.execute("MATCH (n:A) RETURN n.l ORDER BY n.i").fetch_all()
+    with samyama.open(tmp_path) as instance:
+        lists = instance.execute("MATCH (n:A) RETURN n.l ORDER BY n.i").fetch_all()
     assert [row[0] for row in lists] == [[*range(1_000)], [*range(100)]]

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from tests.embedded.runtimes.graph import fill, profiled
+from tests.embedded.runtimes.graph import fill, run_profiled
 
 import samyama
 from samyama._engine.config.schema import Limits, Settings
@@ -36,8 +36,8 @@ def test_spilled_rows_match_in_memory_rows(small: samyama.Database) -> None:
     with samyama.open() as large:
         fill(large)
         for query in QUERIES:
-            rows, profile = profiled(small.execute, query)
-            assert rows == profiled(large.execute, query)[0], query
+            rows, profile = run_profiled(small.execute, query)
+            assert rows == run_profiled(large.execute, query)[0], query
             assert profile["args"]["SpilledBytes"] > 0, query
 
 

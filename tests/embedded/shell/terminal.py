@@ -34,11 +34,11 @@ class Terminal:
             stderr=slave,
             env=dict(environment),
             start_new_session=True,
-            preexec_fn=lambda: _own_terminal(),
+            preexec_fn=lambda: _set_controlling_terminal(),
         )
         os.close(slave)
         self._seen = ""
-        self._at = 0
+        self._position = 0
 
     def __enter__(self) -> Terminal:
         return self
@@ -57,23 +57,26 @@ class Terminal:
         deadline = time.monotonic() + timeout_s
         while not self._is_printed(text):
             assert self._read(deadline), (
-                f"`{text}` was not printed after:\n{self._plain()[self._at :]}"
+                f"`{text}` was not printed after:\n{self._plain()[self._position :]}"
             )
-        before, self._at = self._at, self._plain().find(text, self._at) + len(text)
-        return self._plain()[before : self._at]
+        before, self._position = (
+            self._position,
+            self._plain().find(text, self._position) + len(text),
+        )
+        return self._plain()[before : self._position]
 
     def interrupt(self, until: str, timeout_s: float = 20.0) -> str:
         """Press Ctrl-C until the text appears. Readline misses a signal that arrives just as it starts waiting."""
         deadline = time.monotonic() + timeout_s
         while not self._is_printed(until) and time.monotonic() < deadline:
             self.type("\x03")
-            again = time.monotonic() + 1.0
-            while not self._is_printed(until) and self._read(again):
+            retry_at = time.monotonic() + 1.0
+            while not self._is_printed(until) and self._read(retry_at):
                 pass
         return self.expect(until, 0)
 
     def _is_printed(self, text: str) -> bool:
-        return text in self._plain()[self._at :]
+        return text in self._plain()[self._position :]
 
     def _read(self, deadline: float) -> bool:
         """Read more output. Return False on timeout or EOF."""
@@ -95,7 +98,7 @@ class Terminal:
         return _CONTROL.sub("", self._seen)
 
 
-def _own_terminal() -> None:
+def _set_controlling_terminal() -> None:
     """Make standard input the controlling terminal, so that Ctrl-C reaches the program as a signal."""
     import fcntl
     import signal

@@ -23,11 +23,11 @@ MEMORY = ("--path", "MEMORY")
 
 
 def test_statements_are_read_from_stdin() -> None:
-    done = shell(
+    result = shell(
         *MEMORY,
         stdin="CREATE (:A {x: 1});\n// a comment; with a semicolon\nMATCH (a:A) RETURN a.x AS x",
     )
-    assert (done.returncode, done.stdout, done.stderr) == (0, "x\n1\n", "")
+    assert (result.returncode, result.stdout, result.stderr) == (0, "x\n1\n", "")
 
 
 def test_a_new_database_is_announced_and_never_created_among_other_files(tmp_path: Path) -> None:
@@ -37,17 +37,17 @@ def test_a_new_database_is_announced_and_never_created_among_other_files(tmp_pat
 
 
 def test_diagnostics_go_to_stderr() -> None:
-    done = shell(*MEMORY, "--summary", "-c", "CREATE (:A) RETURN 1 AS one")
-    assert done.stdout == "one\n1\n"
-    assert "Created 1 node, added 1 label, 1 row" in done.stderr
+    result = shell(*MEMORY, "--summary", "-c", "CREATE (:A) RETURN 1 AS one")
+    assert result.stdout == "one\n1\n"
+    assert "Created 1 node, added 1 label, 1 row" in result.stderr
 
 
 def test_the_first_failure_stops_the_script_and_is_located() -> None:
-    done = shell(*MEMORY, stdin="RETURN 1 AS x;\n\nRETURN\n  y;\nRETURN 2 AS x;")
-    assert done.returncode == 4
-    assert done.stdout == "x\n1\n"
-    assert "Variable `y` not defined" in done.stderr
-    assert "standard input, line 3: stopped here" in done.stderr
+    result = shell(*MEMORY, stdin="RETURN 1 AS x;\n\nRETURN\n  y;\nRETURN 2 AS x;")
+    assert result.returncode == 4
+    assert result.stdout == "x\n1\n"
+    assert "Variable `y` not defined" in result.stderr
+    assert "standard input, line 3: stopped here" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -74,10 +74,10 @@ def test_the_first_failure_stops_the_script_and_is_located() -> None:
 def test_exit_codes_identify_the_failure(
     arguments: tuple[str, ...], code: int, message: str
 ) -> None:
-    done = shell(*arguments)
-    assert done.returncode == code, done.stderr
-    assert message in done.stderr
-    assert "Traceback" not in done.stderr
+    result = shell(*arguments)
+    assert result.returncode == code, result.stderr
+    assert message in result.stderr
+    assert "Traceback" not in result.stderr
 
 
 def test_secrets_in_a_uri_are_not_echoed() -> None:
@@ -91,9 +91,9 @@ QUERY = (
 
 
 def test_csv_is_read_back_by_a_csv_reader() -> None:
-    done = shell(*MEMORY, "--format", "csv", "-c", QUERY)
-    head, row = csv.reader(io.StringIO(done.stdout))
-    assert head == ["i", "f", "s", "n", "l", "m", "t", "d"]
+    result = shell(*MEMORY, "--format", "csv", "-c", QUERY)
+    header, row = csv.reader(io.StringIO(result.stdout))
+    assert header == ["i", "f", "s", "n", "l", "m", "t", "d"]
     assert row == [
         "1",
         "1.5",
@@ -107,8 +107,8 @@ def test_csv_is_read_back_by_a_csv_reader() -> None:
 
 
 def test_json_is_one_object_per_row() -> None:
-    done = shell(*MEMORY, "--format", "json", "-c", f"UNWIND [1, 2] AS row {QUERY}")
-    rows = [json.loads(line) for line in done.stdout.splitlines()]
+    result = shell(*MEMORY, "--format", "json", "-c", f"UNWIND [1, 2] AS row {QUERY}")
+    rows = [json.loads(line) for line in result.stdout.splitlines()]
     assert len(rows) == 2
     assert rows[0]["l"] == [1, "x"]
     assert rows[0]["n"] is None
@@ -117,10 +117,10 @@ def test_json_is_one_object_per_row() -> None:
 
 
 def test_json_of_entities_names_their_ends() -> None:
-    done = shell(
+    result = shell(
         *MEMORY, "--format", "json", "-c", "CREATE p = (a:A {x: 1})-[:R]->(b:B) RETURN p, a"
     )
-    row = json.loads(done.stdout)
+    row = json.loads(result.stdout)
     relationship = row["p"]["relationships"][0]
     assert row["a"]["labels"] == ["A"]
     assert row["a"]["properties"] == {"x": 1}
@@ -130,40 +130,40 @@ def test_json_of_entities_names_their_ends() -> None:
 
 def test_comments_are_accepted() -> None:
     script = "// the lowest\n:param low => 1 + 1 // two\n/* and\nnow */ RETURN $low AS low;\nexit\nRETURN 2;"
-    done = shell(*MEMORY, stdin=script)
-    assert (done.returncode, done.stdout) == (0, "low\n2\n")
+    result = shell(*MEMORY, stdin=script)
+    assert (result.returncode, result.stdout) == (0, "low\n2\n")
 
 
 def test_a_large_result_streams() -> None:
-    done = shell(*MEMORY, "-c", "UNWIND range(1, 20000) AS x RETURN x")
-    assert done.stdout.splitlines() == ["x", *map(str, range(1, 20_001))]
+    result = shell(*MEMORY, "-c", "UNWIND range(1, 20000) AS x RETURN x")
+    assert result.stdout.splitlines() == ["x", *map(str, range(1, 20_001))]
 
 
 @pytest.mark.parametrize("end", ["", ":exit\n"])
 def test_an_uncommitted_script_is_reported(tmp_path: Path, end: str) -> None:
-    here = ("--path", str(tmp_path / "graph"))
-    done = shell(*here, stdin=f":begin\nCREATE (:A);\n{end}")
-    assert done.returncode == 1
-    assert "rolled back: the script ended without :commit" in done.stderr
-    assert shell(*here, "-c", "MATCH (a:A) RETURN a").stdout == "a\n"
-    done = shell(*here, stdin=f":begin\nCREATE (:A);\n:commit\n{end}")
-    assert done.returncode == 0
-    assert "rolled back" not in done.stderr
-    assert shell(*here, "-c", "MATCH (a:A) RETURN 1 AS one").stdout == "one\n1\n"
+    local = ("--path", str(tmp_path / "graph"))
+    result = shell(*local, stdin=f":begin\nCREATE (:A);\n{end}")
+    assert result.returncode == 1
+    assert "rolled back: the script ended without :commit" in result.stderr
+    assert shell(*local, "-c", "MATCH (a:A) RETURN a").stdout == "a\n"
+    result = shell(*local, stdin=f":begin\nCREATE (:A);\n:commit\n{end}")
+    assert result.returncode == 0
+    assert "rolled back" not in result.stderr
+    assert shell(*local, "-c", "MATCH (a:A) RETURN 1 AS one").stdout == "one\n1\n"
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="not run: there is no /dev/full here")
 def test_a_full_output_device_is_not_reported_as_a_bug() -> None:
     command = [sys.executable, "-m", "samyama", "shell", *MEMORY, "-c", "RETURN 1"]
     with open("/dev/full", "w") as full:
-        done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
-    assert (done.returncode, done.stderr) == (4, "samyama shell: No space left on device\n")
+        result = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
+    assert (result.returncode, result.stderr) == (4, "samyama shell: No space left on device\n")
 
 
 def test_a_closed_pipe_exits_silently() -> None:
     line = f"{sys.executable} -m samyama shell --path MEMORY -c 'UNWIND range(1, 100000) AS x RETURN x' | head -2"
-    done = subprocess.run(["bash", "-c", line], capture_output=True, text=True, timeout=60)
-    assert (done.stdout, done.stderr) == ("x\n1\n", "")
+    result = subprocess.run(["bash", "-c", line], capture_output=True, text=True, timeout=60)
+    assert (result.stdout, result.stderr) == ("x\n1\n", "")
 
 
 def test_files_run_against_a_persistent_directory(tmp_path: Path) -> None:
@@ -171,8 +171,8 @@ def test_files_run_against_a_persistent_directory(tmp_path: Path) -> None:
     script.write_text(":param n => 3\nUNWIND range(1, $n) AS i\nCREATE (:N {i: i});\n")
     graph = str(tmp_path / "graph")
     assert shell("--path", graph, "-f", str(script)).returncode == 0
-    done = shell("--path", graph, "-c", "MATCH (n:N) RETURN sum(n.i) AS sum", "-c", ":schema\n")
-    assert done.stdout.startswith("sum\n6\n")
+    result = shell("--path", graph, "-c", "MATCH (n:N) RETURN sum(n.i) AS sum", "-c", ":schema\n")
+    assert result.stdout.startswith("sum\n6\n")
     outer = tmp_path / "outer.cypher"
     outer.write_text(f":source '{script}'\nMATCH (n:N) RETURN count(n) AS c;\n")
     assert shell("--path", graph, "-f", str(outer)).stdout == "c\n6\n"
@@ -189,9 +189,9 @@ def test_all_value_types_print_the_same_over_bolt_and_embedded() -> None:
     with Cluster(1) as cluster:
         uri = cluster.nodes[0].bolt_uri
         for text in (query, graph):
-            here, there = shell(*MEMORY, "-c", text), shell(uri, "-c", text)
-            assert here.returncode == there.returncode == 0, here.stderr + there.stderr
-            assert here.stdout == there.stdout
+            local, remote = shell(*MEMORY, "-c", text), shell(uri, "-c", text)
+            assert local.returncode == remote.returncode == 0, local.stderr + remote.stderr
+            assert local.stdout == remote.stdout
         # A named zone as a parameter: the server has to know it.
         zoned = shell(
             uri,
@@ -207,11 +207,13 @@ def test_all_value_types_print_the_same_over_bolt_and_embedded() -> None:
 def test_the_last_query_opens_in_the_console_unless_it_has_a_secret() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
-        done = shell(
+        result = shell(
             node.bolt_uri,
             "--param",
             "secret => 'hunter2'",
             stdin="MATCH (n) WHERE n.x <> $secret RETURN n;\nCREATE (:N {x: 'hunter2'});\n:schema\n:graph\n",
         )
-    place = "query=MATCH+%28n%29+WHERE+n.x+%3C%3E+%24secret+RETURN+n&database=neo4j"
-    assert done.stdout.splitlines()[-1] == f"http://{node.http}/console/#{place}", done.stderr
+    fragment = "query=MATCH+%28n%29+WHERE+n.x+%3C%3E+%24secret+RETURN+n&database=neo4j"
+    assert result.stdout.splitlines()[-1] == f"http://{node.http}/console/#{fragment}", (
+        result.stderr
+    )

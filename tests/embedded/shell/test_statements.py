@@ -10,12 +10,12 @@ from samyama._cli.shell.completion import Names, complete
 from samyama._cypher.statements import Splitter
 
 
-def split(*pieces: str) -> list[tuple[str, int]]:
+def split(*chunks: str) -> list[tuple[str, int]]:
     splitter = Splitter()
-    found = [s for piece in pieces for s in splitter.feed(piece)]
+    result = [s for chunk in chunks for s in splitter.feed(chunk)]
     if (last := splitter.finish()) is not None:
-        found.append(last)
-    return [(s.text, s.line) for s in found]
+        result.append(last)
+    return [(s.text, s.line) for s in result]
 
 
 @pytest.mark.parametrize(
@@ -56,9 +56,9 @@ def test_statement_boundaries(text: str, statements: list[tuple[str, int]]) -> N
     ),
     st.integers(0, 40),
 )
-def test_splitting_is_independent_of_chunking(text: str, cut: int) -> None:
+def test_splitting_is_independent_of_chunking(text: str, split_at: int) -> None:
     text += "\n"
-    assert split(text) == split(text[:cut], text[cut:])
+    assert split(text) == split(text[:split_at], text[split_at:])
 
 
 NAMES = Names(

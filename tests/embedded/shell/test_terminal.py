@@ -19,7 +19,7 @@ LONG = (
 )
 
 #: Precedes a slow statement on the same line. Its row shows that the line was read.
-BEGUN = "RETURN 'begun' AS now; "
+START_MARKER = "RETURN 'begun' AS now; "
 
 
 def open_shell(home: Path, *arguments: str, pager: str = "") -> Terminal:
@@ -49,16 +49,16 @@ def test_a_statement_over_several_lines_gives_a_table_and_a_summary(terminal: Te
     terminal.expect("log index 2, term 1")
     terminal.expect("neo4j> ")
     terminal.type("MATCH (p:Person) RETURN p.name AS name ORDER BY name;\n")
-    shown = terminal.expect("2 rows")
-    assert "│ 'Ada; Lovelace' │" in shown
-    assert "━" in shown
+    output = terminal.expect("2 rows")
+    assert "│ 'Ada; Lovelace' │" in output
+    assert "━" in output
 
 
 def test_an_error_shows_its_position_and_the_shell_continues(terminal: Terminal) -> None:
     terminal.type("MATCH (n) RETURN m;\n")
-    shown = terminal.expect("Neo.ClientError.Statement.SyntaxError")
-    assert "Variable `m` not defined" in shown
-    lines = shown.splitlines()
+    output = terminal.expect("Neo.ClientError.Statement.SyntaxError")
+    assert "Variable `m` not defined" in output
+    lines = output.splitlines()
     caret = next(i for i, line in enumerate(lines) if line.strip() == "^")
     assert lines[caret - 1][lines[caret].index("^")] == "m", "the caret points at the variable"
     terminal.expect("neo4j> ")
@@ -84,7 +84,7 @@ def test_transactions_are_shown_in_the_prompt(terminal: Terminal) -> None:
 
 
 def test_ctrl_c_cancels_a_statement_and_clears_the_input(terminal: Terminal) -> None:
-    terminal.type(BEGUN + LONG + "\n")
+    terminal.type(START_MARKER + LONG + "\n")
     terminal.expect("│ 'begun' │")
     terminal.interrupt("cancelled")
     terminal.expect("neo4j> ")
@@ -219,7 +219,7 @@ def test_the_shell_follows_a_leader_change(tmp_path: Path) -> None:
         terminal.type("CREATE (:Here);\n")
         terminal.expect("Created 1 node")
         terminal.expect("neo4j> ")
-        terminal.type(BEGUN + LONG + "\n")
+        terminal.type(START_MARKER + LONG + "\n")
         terminal.expect("│ 'begun' │")
         terminal.interrupt("cancelled")
         terminal.expect("neo4j> ")

@@ -57,11 +57,11 @@ def main(
     if not scenarios:
         click.echo("tests.embedded.tck: no scenario matches", err=True)
         sys.exit(EXIT_WRONG_USE)
-    began = time.monotonic()
+    started = time.monotonic()
     outcomes = _run(suite, scenarios, adapter_name, verbose=verbose, stop=stop)
     click.echo(summary(outcomes))
     if not (folder or name or failed or stop):
-        write_json(path, adapter_name, outcomes, time.monotonic() - began)
+        write_json(path, adapter_name, outcomes, time.monotonic() - started)
         click.echo(f"Report: {path}")
     sys.exit(0 if all(verdict.passed for _, verdict in outcomes) else EXIT_FAILED)
 

@@ -11,10 +11,10 @@ from tests.embedded.tck.steps import TableProcedure
 from tests.embedded.tck.suite import Scenario
 from tests.embedded.tck.values import key
 
-__all__ = ["EVERYTHING", "Adapter", "Graph", "QueryFailure", "State", "Table"]
+__all__ = ["ALL_ENTITIES", "Adapter", "Graph", "QueryFailure", "State", "Table"]
 
 #: Returns all entities of a graph.
-EVERYTHING = "MATCH (n) RETURN n AS it UNION ALL MATCH ()-[r]->() RETURN r AS it"
+ALL_ENTITIES = "MATCH (n) RETURN n AS it UNION ALL MATCH ()-[r]->() RETURN r AS it"
 
 
 @dataclass(frozen=True, slots=True)

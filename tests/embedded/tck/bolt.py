@@ -17,7 +17,7 @@ import neo4j
 from neo4j import graph, time
 from neo4j.exceptions import Neo4jError
 from tests.embedded.tck import temporal
-from tests.embedded.tck.adapter import EVERYTHING, QueryFailure, State, Table
+from tests.embedded.tck.adapter import ALL_ENTITIES, QueryFailure, State, Table
 from tests.embedded.tck.steps import TableProcedure
 from tests.embedded.tck.suite import Scenario
 from tests.embedded.tck.values import Node, Path, Relationship, convert
@@ -54,11 +54,13 @@ class Bolt:
             self.close()
             self._start(document)
         self._turn += 1
-        asked, watching = (self._drivers[(self._turn + i) % len(self._drivers)] for i in range(2))
+        executor, observer = (
+            self._drivers[(self._turn + i) % len(self._drivers)] for i in range(2)
+        )
         bookmarks = neo4j.GraphDatabase.bookmark_manager()
         with (
-            asked.session(bookmark_manager=bookmarks) as session,
-            watching.session(bookmark_manager=bookmarks) as watcher,
+            executor.session(bookmark_manager=bookmarks) as session,
+            observer.session(bookmark_manager=bookmarks) as watcher,
         ):
             session.run("MATCH (n) DETACH DELETE n").consume()
             yield BoltGraph(session, watcher, as_text=scenario.id in OFFSETS_WITH_SECONDS)
@@ -124,7 +126,7 @@ class BoltGraph:
             return QueryFailure(*words, message=error.message or "")
 
     def state(self) -> State:
-        return State.of([record[0] for record in self._watcher.run(EVERYTHING)], _value)
+        return State.of([record[0] for record in self._watcher.run(ALL_ENTITIES)], _value)
 
 
 def _value(value: Any) -> Any:

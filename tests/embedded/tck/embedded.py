@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from tests.embedded.tck import temporal
-from tests.embedded.tck.adapter import EVERYTHING, QueryFailure, State, Table
+from tests.embedded.tck.adapter import ALL_ENTITIES, QueryFailure, State, Table
 from tests.embedded.tck.steps import TableProcedure
 from tests.embedded.tck.suite import Scenario
 from tests.embedded.tck.values import Node, Path, Relationship, convert
@@ -51,7 +51,7 @@ class EmbeddedGraph:
             return QueryFailure(error.error_type, error.phase, error.detail, error.message)
 
     def state(self) -> State:
-        return State.of([record[0] for record in self._database.execute(EVERYTHING)], _value)
+        return State.of([record[0] for record in self._database.execute(ALL_ENTITIES)], _value)
 
 
 def _value(value: Any) -> Any:

@@ -34,44 +34,44 @@ def parse(text: str) -> Any:
     reader = _LiteralReader(text)
     value = reader.value()
     reader.skip_whitespace()
-    if reader.at < len(text):
+    if reader.position < len(text):
         raise reader.error("the end")
     return value
 
 
 class _LiteralReader:
     def __init__(self, text: str) -> None:
-        self.text, self.at = text, 0
+        self.text, self.position = text, 0
 
-    def error(self, wanted: str) -> LiteralError:
-        return LiteralError(f"`{self.text}`: expected {wanted} at character {self.at}")
+    def error(self, expected: str) -> LiteralError:
+        return LiteralError(f"`{self.text}`: expected {expected} at character {self.position}")
 
     def skip_whitespace(self) -> None:
-        while self.at < len(self.text) and self.text[self.at].isspace():
-            self.at += 1
+        while self.position < len(self.text) and self.text[self.position].isspace():
+            self.position += 1
 
-    def accept(self, piece: str) -> bool:
+    def accept(self, token: str) -> bool:
         self.skip_whitespace()
-        if self.text.startswith(piece, self.at):
-            self.at += len(piece)
+        if self.text.startswith(token, self.position):
+            self.position += len(token)
             return True
         return False
 
-    def expect(self, piece: str) -> None:
-        if not self.accept(piece):
-            raise self.error(f"`{piece}`")
+    def expect(self, token: str) -> None:
+        if not self.accept(token):
+            raise self.error(f"`{token}`")
 
-    def take(self, pattern: re.Pattern[str], what: str) -> re.Match[str]:
+    def take(self, pattern: re.Pattern[str], description: str) -> re.Match[str]:
         self.skip_whitespace()
-        found = pattern.match(self.text, self.at)
-        if found is None:
-            raise self.error(what)
-        self.at = found.end()
-        return found
+        match = pattern.match(self.text, self.position)
+        if match is None:
+            raise self.error(description)
+        self.position = match.end()
+        return match
 
     def value(self) -> Any:
         self.skip_whitespace()
-        rest = self.text[self.at :]
+        rest = self.text[self.position :]
         if rest.startswith("("):
             return self.node()
         if rest.startswith("<"):
@@ -86,15 +86,15 @@ class _LiteralReader:
             return self.string()
         for word, constant in _CONSTANTS.items():
             if re.match(rf"{re.escape(word)}(?!\w)", rest):
-                self.at += len(word)
+                self.position += len(word)
                 return constant
         number = self.take(_NUMBER, "a literal")[0]
         return int(number) if re.fullmatch(r"[+-]?\d+", number) else float(number)
 
     def string(self) -> str:
-        inside = self.take(_STRING, "a string")[1]
+        body = self.take(_STRING, "a string")[1]
         return re.sub(
-            r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1]), inside, flags=re.DOTALL
+            r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1]), body, flags=re.DOTALL
         )
 
     def name(self) -> str:
@@ -127,7 +127,7 @@ class _LiteralReader:
 
     def properties(self) -> dict[str, Any]:
         self.skip_whitespace()
-        return self.map() if self.text.startswith("{", self.at) else {}
+        return self.map() if self.text.startswith("{", self.position) else {}
 
     def node(self) -> Node:
         self.expect("(")
@@ -141,19 +141,19 @@ class _LiteralReader:
     def relationship(self) -> Relationship:
         self.expect("[")
         self.expect(":")
-        found = Relationship(self.name(), self.properties())
+        result = Relationship(self.name(), self.properties())
         self.expect("]")
-        return found
+        return result
 
     def path(self) -> Path:
         self.expect("<")
         start = self.node()
         steps = []
         while not self.accept(">"):
-            along = not self.accept("<-")
-            if along:
+            forward = not self.accept("<-")
+            if forward:
                 self.expect("-")
             relationship = self.relationship()
-            self.expect("->" if along else "-")
-            steps.append((relationship, along, self.node()))
+            self.expect("->" if forward else "-")
+            steps.append((relationship, forward, self.node()))
         return Path(start, tuple(steps))

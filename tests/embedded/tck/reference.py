@@ -82,11 +82,11 @@ def _fields(text: str) -> list[tuple[str, str]]:
     return [(name.strip(), kind.strip()) for name, kind in pairs]
 
 
-def _procedure(given: steps.TableProcedure) -> Procedure:
-    found = _SIGNATURE.match(given.signature)
-    assert found is not None, f"not a signature: {given.signature}"
-    rows = [list(row) for row in given.rows]
-    return Procedure(found["name"], _fields(found["inputs"]), _fields(found["outputs"]), rows)
+def _procedure(definition: steps.TableProcedure) -> Procedure:
+    match = _SIGNATURE.match(definition.signature)
+    assert match is not None, f"not a signature: {definition.signature}"
+    rows = [list(row) for row in definition.rows]
+    return Procedure(match["name"], _fields(match["inputs"]), _fields(match["outputs"]), rows)
 
 
 def _value(value: Any) -> Any:
@@ -123,5 +123,5 @@ def _temporal(value: Any) -> str:
 
 def _path(path: Path) -> suite_values.Path:
     walk = zip(path.nodes, path.relationships, path.nodes[1:], strict=False)
-    taken = tuple((_value(r), r.start is before, _value(after)) for before, r, after in walk)
-    return suite_values.Path(_value(path.nodes[0]), taken)
+    hops = tuple((_value(r), r.start is before, _value(after)) for before, r, after in walk)
+    return suite_values.Path(_value(path.nodes[0]), hops)

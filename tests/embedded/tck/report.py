@@ -28,7 +28,7 @@ def summary(outcomes: Outcomes) -> str:
     failed = [(scenario, verdict) for scenario, verdict in outcomes if not verdict.passed]
     if failed:
         lines += ["", "Failed:"]
-        lines += [f"  {scenario}  ({verdict.wrong})" for scenario, verdict in failed]
+        lines += [f"  {scenario}  ({verdict.mismatch})" for scenario, verdict in failed]
     passed = len(outcomes) - len(failed)
     lines += [
         "",
@@ -44,7 +44,7 @@ def side_by_side(scenario: Scenario, verdict: ScenarioVerdict) -> str:
     query = verdict.query.splitlines()
     if len(query) > QUERY_LINES_MAX:
         query = [*query[:QUERY_LINES_MAX], f"... ({len(query)} lines)"]
-    lines = [f"--- {scenario}", f"    wrong: {verdict.wrong}", *_indent(query)]
+    lines = [f"--- {scenario}", f"    wrong: {verdict.mismatch}", *_indent(query)]
     left, right = verdict.expected.splitlines(), verdict.actual.splitlines()
     if max(map(len, left + right), default=0) >= half:
         return "\n".join(
@@ -67,7 +67,7 @@ def write_json(path: Path, adapter: str, outcomes: Outcomes, seconds: float) -> 
         {
             "id": scenario.id,
             "name": scenario.name,
-            "wrong": verdict.wrong,
+            "wrong": verdict.mismatch,
             "query": verdict.query,
             "expected": verdict.expected,
             "actual": verdict.actual,

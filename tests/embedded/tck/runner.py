@@ -28,22 +28,22 @@ __all__ = ["ScenarioVerdict", "run_scenario"]
 
 @dataclass(frozen=True, slots=True)
 class ScenarioVerdict:
-    """``wrong`` is the kind of mismatch (values, order, columns, side effects, ...), or empty on success."""
+    """``mismatch`` is the kind of mismatch (values, order, columns, side effects, ...), or empty on success."""
 
-    wrong: str = ""
+    mismatch: str = ""
     query: str = ""
     expected: str = ""
     actual: str = ""
 
     @property
     def passed(self) -> bool:
-        return not self.wrong
+        return not self.mismatch
 
 
 class _Mismatch(Exception):
-    def __init__(self, wrong: str, expected: str, actual: str) -> None:
-        super().__init__(wrong)
-        self.wrong, self.expected, self.actual = wrong, expected, actual
+    def __init__(self, mismatch: str, expected: str, actual: str) -> None:
+        super().__init__(mismatch)
+        self.mismatch, self.expected, self.actual = mismatch, expected, actual
 
 
 def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
@@ -57,14 +57,14 @@ def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> Scenario
             for action in actions:
                 trial.do(action)
             trial.end()
-    except _Mismatch as found:
+    except _Mismatch as result:
         return ScenarioVerdict(
-            found.wrong, trial.query if trial else "", found.expected, found.actual
+            result.mismatch, trial.query if trial else "", result.expected, result.actual
         )
     except Exception:
         query = trial.query if trial else ""
         return ScenarioVerdict(
-            "the runner or the engine broke", query, "", traceback.format_exc(limit=6)
+            "the runner or the engine crashed", query, "", traceback.format_exc(limit=6)
         )
     return ScenarioVerdict()
 
@@ -124,47 +124,49 @@ class _ScenarioRun:
             raise _Mismatch("unexpected error", "no error", show_fault(self.result))
         return self.result
 
-    def _expect_table(self, wanted: ExpectTable) -> None:
+    def _expect_table(self, expected: ExpectTable) -> None:
         if isinstance(self.result, QueryFailure):
-            raise _Mismatch("unexpected error", show_table(wanted), show_fault(self.result))
-        found = self._expect_success()
-        wrong = compare(wanted, found)
-        if wrong:
-            raise _Mismatch(wrong, show_table(wanted), show_table(found))
+            raise _Mismatch("unexpected error", show_table(expected), show_fault(self.result))
+        result = self._expect_success()
+        mismatch = compare(expected, result)
+        if mismatch:
+            raise _Mismatch(mismatch, show_table(expected), show_table(result))
 
-    def _expect_effects(self, wanted: dict[str, int]) -> None:
+    def _expect_effects(self, expected: dict[str, int]) -> None:
         self.effects_checked = True
-        found = self.before.effects_until(self.graph.state())
-        wanted = {name: count for name, count in wanted.items() if count}
-        if found != wanted:
-            raise _Mismatch("side effects", show_effects(wanted), show_effects(found))
+        result = self.before.effects_until(self.graph.state())
+        expected = {name: count for name, count in expected.items() if count}
+        if result != expected:
+            raise _Mismatch("side effects", show_effects(expected), show_effects(result))
 
-    def _expect_error(self, wanted: ExpectError) -> None:
+    def _expect_error(self, expectation: ExpectError) -> None:
         self.result_checked = True
-        expected = f"{wanted.type} at {wanted.phase}: {wanted.detail}"
+        expected = f"{expectation.type} at {expectation.phase}: {expectation.detail}"
         if isinstance(self.result, Table):
             raise _Mismatch("no error", expected, show_table(self.result))
         assert self.result is not None, "an expectation follows a query"
         for name, left, right in (
-            ("error type", wanted.type, self.result.type),
-            ("error phase", wanted.phase, self.result.phase),
-            ("error detail", wanted.detail, self.result.detail),
+            ("error type", expectation.type, self.result.type),
+            ("error phase", expectation.phase, self.result.phase),
+            ("error detail", expectation.detail, self.result.detail),
         ):
             if left not in (right, "any time", "*"):
                 raise _Mismatch(name, expected, show_fault(self.result))
 
 
-def compare(wanted: ExpectTable, found: Table) -> str:
+def compare(expected: ExpectTable, result: Table) -> str:
     """Return the kind of mismatch, or an empty string."""
-    if wanted.columns != found.columns:
+    if expected.columns != result.columns:
         return "columns"
-    want = [tuple(key(v, ordered=wanted.list_order) for v in row) for row in wanted.rows]
-    have = [tuple(key(v, ordered=wanted.list_order) for v in row) for row in found.rows]
-    if want == have:
+    expected_keys = [
+        tuple(key(v, ordered=expected.list_order) for v in row) for row in expected.rows
+    ]
+    actual_keys = [tuple(key(v, ordered=expected.list_order) for v in row) for row in result.rows]
+    if expected_keys == actual_keys:
         return ""
-    if Counter(want) == Counter(have):
-        return "order" if wanted.in_order else ""
-    return "values" if len(want) == len(have) else "rows"
+    if Counter(expected_keys) == Counter(actual_keys):
+        return "order" if expected.in_order else ""
+    return "values" if len(expected_keys) == len(actual_keys) else "rows"
 
 
 def show_table(table: Table | ExpectTable) -> str:

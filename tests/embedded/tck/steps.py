@@ -115,30 +115,30 @@ def read(step: Step) -> Action:
     sentence = step.sentence
     if sentence in ("any graph", "an empty graph"):
         return Given(None)
-    if found := re.fullmatch(r"the ([\w-]+) graph", sentence):
-        return Given(found[1])
+    if match := re.fullmatch(r"the ([\w-]+) graph", sentence):
+        return Given(match[1])
     if sentence == "having executed:":
         return SetUp(_text(step))
     if sentence == "parameters are:":
         return Parameters({name: literals.parse(value) for name, value in step.rows})
-    if found := re.fullmatch(r"there exists a procedure (.+?)\s*:", sentence):
-        return DefineProcedure(_procedure(found[1], step))
+    if match := re.fullmatch(r"there exists a procedure (.+?)\s*:", sentence):
+        return DefineProcedure(_procedure(match[1], step))
     if sentence in ("executing query:", "executing control query:"):
         return Execute(_text(step), "control" in sentence)
     if sentence == "the result should be empty":
         return ExpectTable((), (), in_order=True, list_order=True)
-    if found := _RESULT.fullmatch(sentence):
-        return _table(step, found["how"] == ", in order", found["lists"] is None)
+    if match := _RESULT.fullmatch(sentence):
+        return _table(step, match["how"] == ", in order", match["lists"] is None)
     if sentence == "no side effects":
         return ExpectEffects({})
     if sentence == "the side effects should be:":
         counts = {name: int(count) for name, count in step.rows}
-        wrong = set(counts) - {f"{sign}{kind}" for sign in "+-" for kind in EFFECTS}
-        if wrong:
-            raise ValueError(f"there is no side effect {', '.join(sorted(wrong))}")
+        mismatch = set(counts) - {f"{sign}{kind}" for sign in "+-" for kind in EFFECTS}
+        if mismatch:
+            raise ValueError(f"there is no side effect {', '.join(sorted(mismatch))}")
         return ExpectEffects(counts)
-    if found := _ERROR.fullmatch(sentence):
-        return ExpectError(found[1], found[2], found[3])
+    if match := _ERROR.fullmatch(sentence):
+        return ExpectError(match[1], match[2], match[3])
     raise ValueError(f"no step reads `{sentence}`")
 
 

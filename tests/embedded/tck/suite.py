@@ -83,10 +83,10 @@ def find_suite() -> Suite:
 
     Raises: SuiteMissing: neither is available.
     """
-    if named := os.environ.get("SAMYAMA_TCK"):
-        if not Path(named, "features").is_dir():
-            raise SuiteMissing(f"SAMYAMA_TCK: {named} has no `features` directory")
-        return Suite(Path(named))
+    if configured := os.environ.get("SAMYAMA_TCK"):
+        if not Path(configured, "features").is_dir():
+            raise SuiteMissing(f"SAMYAMA_TCK: {configured} has no `features` directory")
+        return Suite(Path(configured))
     try:
         return Suite(_download())
     except OSError as error:

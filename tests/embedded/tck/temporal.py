@@ -23,8 +23,8 @@ def text(kind: str, parts: tuple[Any, ...]) -> str:
             return _local_datetime(*parts)
         case "datetime":
             seconds, nanoseconds, offset, zone = parts
-            named = f"[{zone}]" if zone else ""
-            return _local_datetime(seconds + offset, nanoseconds) + _offset(offset) + named
+            suffix = f"[{zone}]" if zone else ""
+            return _local_datetime(seconds + offset, nanoseconds) + _offset(offset) + suffix
         case "duration":
             return _duration(*parts)
         case _:
@@ -52,15 +52,15 @@ def _fraction(nanoseconds: int) -> str:
 
 
 def _clock(nanoseconds: int) -> str:
-    seconds, rest = divmod(nanoseconds, _SECOND_NS)
+    seconds, remainder = divmod(nanoseconds, _SECOND_NS)
     hours, minutes, seconds = seconds // 3600, seconds // 60 % 60, seconds % 60
-    tail = f":{seconds:02}{_fraction(rest)}" if seconds or rest else ""
+    tail = f":{seconds:02}{_fraction(remainder)}" if seconds or remainder else ""
     return f"{hours:02}:{minutes:02}{tail}"
 
 
 def _local_datetime(seconds: int, nanoseconds: int) -> str:
-    days, rest = divmod(seconds, _DAY_S)
-    return f"{_date(days)}T{_clock(rest * _SECOND_NS + nanoseconds)}"
+    days, remainder = divmod(seconds, _DAY_S)
+    return f"{_date(days)}T{_clock(remainder * _SECOND_NS + nanoseconds)}"
 
 
 def _offset(seconds: int) -> str:
@@ -82,13 +82,13 @@ def _duration(months: int, days: int, seconds: int, nanoseconds: int) -> str:
         return sign * high, sign * low
 
     years, months = split(months, 12)
-    hours, rest = split(seconds * _SECOND_NS + nanoseconds, 3600 * _SECOND_NS)
-    minutes, rest = split(rest, 60 * _SECOND_NS)
-    whole, fraction = split(rest, _SECOND_NS)
+    hours, remainder = split(seconds * _SECOND_NS + nanoseconds, 3600 * _SECOND_NS)
+    minutes, remainder = split(remainder, 60 * _SECOND_NS)
+    whole, fraction = split(remainder, _SECOND_NS)
     clock = part(hours, "H") + part(minutes, "M")
-    if rest:
+    if remainder:
         digits = f"{abs(fraction):09}".rstrip("0")
-        sign = "-" if rest < 0 else ""
+        sign = "-" if remainder < 0 else ""
         clock += f"{sign}{abs(whole)}{'.' + digits if digits else ''}S"
     date = part(years, "Y") + part(months, "M") + part(days, "D")
     return f"P{date}{'T' + clock if clock else ''}" if date or clock else "PT0S"

@@ -19,14 +19,14 @@ from tests.embedded.tck.suite import Scenario, Step, Suite
 from tests.embedded.tck.values import Node, Relationship, key, render
 from tests.embedded.tck.values import Path as GraphPath
 
-RIGHT_ANSWERS = Path(__file__).with_name("right_answers.feature")
+CORRECT_RESULTS = Path(__file__).with_name("correct_results.feature")
 
 
 @pytest.fixture(scope="module")
 def suite(tmp_path_factory: pytest.TempPathFactory) -> Suite:
     directory = tmp_path_factory.mktemp("tck")
     (directory / "features" / "basics").mkdir(parents=True)
-    shutil.copy(RIGHT_ANSWERS, directory / "features" / "basics")
+    shutil.copy(CORRECT_RESULTS, directory / "features" / "basics")
     (directory / "graphs" / "binary-tree-1").mkdir(parents=True)
     graph = directory / "graphs" / "binary-tree-1" / "binary-tree-1.cypher"
     graph.write_text("CREATE (:X)", "utf-8")
@@ -34,8 +34,8 @@ def suite(tmp_path_factory: pytest.TempPathFactory) -> Suite:
 
 
 def scenario_named(suite: Suite, name: str) -> Scenario:
-    (found,) = suite.scenarios(name=name)
-    return found
+    (result,) = suite.scenarios(name=name)
+    return result
 
 
 Outcome = Table | QueryFailure
@@ -50,9 +50,9 @@ class FaultyAdapter:
         self,
         result: Callable[[Outcome], Outcome] = lambda result: result,
         state: Callable[[State], State] = lambda state: state,
-        at: str = "",
+        trigger: str = "",
     ) -> None:
-        self.result, self.corrupt_state, self.at = result, state, at
+        self.result, self.corrupt_state, self.trigger = result, state, trigger
 
     @contextmanager
     def open(self, scenario: Scenario, procedures: Sequence[TableProcedure]) -> Iterator[Graph]:
@@ -70,7 +70,7 @@ class _FaultyGraph:
 
     def execute(self, query: str, parameters: dict[str, Any]) -> Outcome:
         result = self.graph.execute(query, parameters)
-        if self.adapter.at in query and not query.startswith("CREATE (:"):
+        if self.adapter.trigger in query and not query.startswith("CREATE (:"):
             self.has_run = True
             return self.adapter.result(result)
         return result
@@ -128,9 +128,9 @@ FAULTS: list[tuple[str, str, Callable[[Outcome], Outcome]]] = [
     ("scalars", "values", cell(4, 0, 1)),
     ("scalars", "values", cell(0, 1, [1, 1.0])),
     ("scalars", "values", cell(0, 1, [1])),
-    ("scalars", "order", rows(lambda found: found[::-1])),
-    ("scalars", "rows", rows(lambda found: found[1:])),
-    ("scalars", "rows", rows(lambda found: (*found, found[0]))),
+    ("scalars", "order", rows(lambda result: result[::-1])),
+    ("scalars", "rows", rows(lambda result: result[1:])),
+    ("scalars", "rows", rows(lambda result: (*result, result[0]))),
     ("scalars", "columns", columns("a", "c")),
     ("scalars", "columns", columns("b", "a")),
     ("scalars", "unexpected error", lambda _: FAULT),
@@ -168,18 +168,21 @@ FAULTS: list[tuple[str, str, Callable[[Outcome], Outcome]]] = [
 ]
 
 
-@pytest.mark.parametrize(("name", "wrong", "corrupt"), FAULTS)
+@pytest.mark.parametrize(("name", "mismatch", "corrupt"), FAULTS)
 def test_an_injected_wrong_result_is_caught(
-    suite: Suite, name: str, wrong: str, corrupt: Callable[[Outcome], Outcome]
+    suite: Suite, name: str, mismatch: str, corrupt: Callable[[Outcome], Outcome]
 ) -> None:
-    assert run_scenario(suite, scenario_named(suite, name), FaultyAdapter(corrupt)).wrong == wrong
+    assert (
+        run_scenario(suite, scenario_named(suite, name), FaultyAdapter(corrupt)).mismatch
+        == mismatch
+    )
 
 
 @pytest.mark.parametrize(
     ("name", "corrupt"),
     [
         ("scalars", cell(0, 0, 1)),
-        ("entities", rows(lambda found: found[::-1])),
+        ("entities", rows(lambda actual: actual[::-1])),
         ("lists", cell(0, 0, [1, 2, 3])),
     ],
 )
@@ -194,32 +197,32 @@ def test_permitted_differences_pass(
 @pytest.mark.parametrize("more", [True, False])
 def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
     def corrupt(state: State) -> State:
-        found = sorted(getattr(state, kind), key=repr)
-        return replace(state, **{kind: frozenset([*found, "planted"] if more else found[1:])})
+        actual = sorted(getattr(state, kind), key=repr)
+        return replace(state, **{kind: frozenset([*actual, "planted"] if more else actual[1:])})
 
     # An error implies that nothing was changed, although no step says so.
     assert (
-        run_scenario(suite, scenario_named(suite, name), FaultyAdapter(state=corrupt)).wrong
+        run_scenario(suite, scenario_named(suite, name), FaultyAdapter(state=corrupt)).mismatch
         == "side effects"
     )
 
 
 def test_a_wrong_control_query_result_is_caught(suite: Suite) -> None:
-    adapter = FaultyAdapter(cell(0, 0, 2), at="(c:C)")
-    assert run_scenario(suite, scenario_named(suite, "writes"), adapter).wrong == "values"
+    adapter = FaultyAdapter(cell(0, 0, 2), trigger="(c:C)")
+    assert run_scenario(suite, scenario_named(suite, "writes"), adapter).mismatch == "values"
 
 
 def test_an_unexpected_error_is_caught(suite: Suite) -> None:
     scenario = scenario_named(suite, "an error")
     unchecked = replace(scenario, steps=scenario.steps[:-1])
-    assert run_scenario(suite, unchecked, Embedded()).wrong == "unexpected error"
+    assert run_scenario(suite, unchecked, Embedded()).mismatch == "unexpected error"
 
 
 def test_a_failed_setup_is_reported(suite: Suite) -> None:
     broken = Step("having executed:", "CREATE (:A", ())
     scenario = scenario_named(suite, "scalars")
     assert (
-        run_scenario(suite, replace(scenario, steps=(broken, *scenario.steps)), Embedded()).wrong
+        run_scenario(suite, replace(scenario, steps=(broken, *scenario.steps)), Embedded()).mismatch
         == "set-up"
     )
 

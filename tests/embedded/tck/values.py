@@ -40,8 +40,8 @@ class Path:
         for before, relationship, after in zip(
             path.nodes, path.relationships, path.nodes[1:], strict=False
         ):
-            along = relationship.start_node == before
-            steps.append((value_of(relationship), along, value_of(after)))
+            forward = relationship.start_node == before
+            steps.append((value_of(relationship), forward, value_of(after)))
         return cls(value_of(path.start_node), tuple(steps))
 
 
@@ -61,11 +61,11 @@ def convert(value: Any, special: Callable[[Any], Any]) -> Any:
 def key(value: Any, *, ordered: bool = True) -> Hashable:
     """Return a comparison key. Unless ``ordered``, list order is ignored at every depth."""
 
-    def of(item: Any) -> Hashable:
+    def item_key(item: Any) -> Hashable:
         return key(item, ordered=ordered)
 
     def pairs(properties: dict[str, Any]) -> Hashable:
-        return frozenset((name, of(item)) for name, item in properties.items())
+        return frozenset((name, item_key(item)) for name, item in properties.items())
 
     match value:
         case None | bool() | int() | str():
@@ -73,7 +73,7 @@ def key(value: Any, *, ordered: bool = True) -> Hashable:
         case float():
             return "float", "NaN" if math.isnan(value) else value
         case list():
-            items = [of(item) for item in value]
+            items = [item_key(item) for item in value]
             return "list", tuple(items if ordered else sorted(items, key=repr))
         case dict():
             return "map", pairs(value)
@@ -82,8 +82,8 @@ def key(value: Any, *, ordered: bool = True) -> Hashable:
         case Relationship():
             return "relationship", value.type, pairs(value.properties)
         case Path():
-            steps = tuple((of(r), along, of(n)) for r, along, n in value.steps)
-            return "path", of(value.start), steps
+            steps = tuple((item_key(r), forward, item_key(n)) for r, forward, n in value.steps)
+            return "path", item_key(value.start), steps
         case _:
             raise TypeError(f"the suite has no value of the type {type(value).__name__}: {value!r}")
 
@@ -109,17 +109,17 @@ def render(value: Any) -> str:
         case dict():
             return f"{{{_pairs(value)}}}"
         case Node():
-            return f"({_inside(''.join(f':{label}' for label in sorted(value.labels)), value.properties)})"
+            return f"({_element_body(''.join(f':{label}' for label in sorted(value.labels)), value.properties)})"
         case Relationship():
-            return f"[{_inside(f':{value.type}', value.properties)}]"
+            return f"[{_element_body(f':{value.type}', value.properties)}]"
         case Path():
-            pieces = [render(value.start)]
-            for relationship, along, node in value.steps:
-                pieces.append("-" if along else "<-")
-                pieces.append(render(relationship))
-                pieces.append("->" if along else "-")
-                pieces.append(render(node))
-            return f"<{''.join(pieces)}>"
+            parts = [render(value.start)]
+            for relationship, forward, node in value.steps:
+                parts.append("-" if forward else "<-")
+                parts.append(render(relationship))
+                parts.append("->" if forward else "-")
+                parts.append(render(node))
+            return f"<{''.join(parts)}>"
         case _:
             return repr(value)
 
@@ -128,5 +128,5 @@ def _pairs(properties: dict[str, Any]) -> str:
     return ", ".join(f"{name}: {render(properties[name])}" for name in sorted(properties))
 
 
-def _inside(names: str, properties: dict[str, Any]) -> str:
+def _element_body(names: str, properties: dict[str, Any]) -> str:
     return " ".join(filter(None, [names, f"{{{_pairs(properties)}}}" if properties else ""]))

@@ -62,14 +62,14 @@ def _replay(options: argparse.Namespace) -> Result:
     return play(plan, directory, options.timeout_s, is_verbose=True)
 
 
-def _explain(found: Result, options: argparse.Namespace, budget_s: float) -> None:
+def _explain(failure: Result, options: argparse.Namespace, budget_s: float) -> None:
     """Shrink and save a failing plan, and print how to reproduce it."""
-    directory = options.directory / f"seed-{found.plan.seed}"
+    directory = options.directory / f"seed-{failure.plan.seed}"
     scratch = directory.with_name(f"{directory.name}-shrinking")
-    small = shrink(found, lambda plan: play(plan, scratch, options.timeout_s), budget_s)
+    small = shrink(failure, lambda plan: play(plan, scratch, options.timeout_s), budget_s)
     file = directory.with_suffix(".json")
     write_report(file, small.plan)
-    print(f"\nSeed {found.plan.seed}: {small.finding}")
+    print(f"\nSeed {failure.plan.seed}: {small.finding}")
     print(f"  {small.plan.nodes} nodes, {small.plan.settings}")
     print(f"  {', '.join(name for name, _ in small.plan.steps)}")
     print(f"  The trace and the files of the nodes are in {directory}.")
@@ -88,12 +88,12 @@ def main() -> int:
     if not options.replay:
         pairs = count_pairs(result.done for result in results)
         print(render_pairs(pairs))
-        met = {f"{a} {b}": count for (a, b), count in sorted(pairs.items()) if a < b}
-        write_report(options.directory / "report.json", {"runs": results, "pairs": met})
+        covered = {f"{a} {b}": count for (a, b), count in sorted(pairs.items()) if a < b}
+        write_report(options.directory / "report.json", {"runs": results, "pairs": covered})
     findings, kinds = [result for result in results if result.kind], set()
-    for found in findings:
-        _explain(found, options, 0 if found.kind in kinds else 60 * options.shrink_minutes)
-        kinds.add(found.kind)
+    for failure in findings:
+        _explain(failure, options, 0 if failure.kind in kinds else 60 * options.shrink_minutes)
+        kinds.add(failure.kind)
     print(f"\nRuns: {len(results)}, findings: {len(findings)}")
     return int(bool(findings))
 

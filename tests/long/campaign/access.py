@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from tests.long.campaign.drawing import draw_batch, new_batch
+from tests.long.campaign.generators import draw_batch, new_batch
 from tests.long.campaign.model import Database, User, Write
 from tests.long.campaign.run import LINEARIZABLE, Finding, Outcome, Run
 
@@ -21,7 +21,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
 from samyama.testing.outcomes import ErrorOutcome
 
-__all__ = ["attempt", "check_access", "expect_rejection", "held_open", "pull"]
+__all__ = ["attempt", "check_access", "expect_rejection", "keep_connections_open", "pull"]
 
 COUNT = "MATCH (n:Item {batch: $batch}) RETURN count(n)"
 
@@ -41,12 +41,12 @@ def pull(connection: BoltConnection) -> None:
     connection.summary([])
 
 
-def _confirmed(run: Run) -> list[Node]:
+def _confirmed_nodes(run: Run) -> list[Node]:
     return [node for node in run.cluster if node.id not in run.unconfirmed]
 
 
 def expect_rejection(
-    run: Run, user: User, what: str, action: Callable[[BoltConnection], Any]
+    run: Run, user: User, subject: str, action: Callable[[BoltConnection], Any]
 ) -> ErrorOutcome:
     """Try a forbidden request. Without a response it is ``unknown``: it may arrive after a later GRANT."""
 
@@ -54,11 +54,11 @@ def expect_rejection(
         with run.connect(node, user) as connection:
             action(connection)
 
-    run.trace(f"{user.name} must not {what}")
-    for node in _confirmed(run):
+    run.trace(f"{user.name} must not {subject}")
+    for node in _confirmed_nodes(run):
         outcome = attempt(run, node, partial(request, node))
         if outcome.status == "acknowledged":
-            raise Finding("not rejected", f"{user.name} could {what} on node {node.id}")
+            raise Finding("not rejected", f"{user.name} could {subject} on node {node.id}")
         if outcome.status == "unknown":
             return "unknown"
     return "rejected"
@@ -70,26 +70,26 @@ def check_access(run: Run, user: User, database: Database, actor: User | None = 
     aliases = [a for a, name in model.aliases.items() if name == database.name and "." not in a]
     name = run.pick([database.name, *aliases])
     use, extra = run.pick([("", {"db": name}), (f"USE {name} ", {"db": "system"})])
-    has_access = model.may(user, "access", database) and not client.is_suspended
+    has_access = model.is_allowed(user, "access", database) and not client.is_suspended
     if actor:
         extra["imp_user"] = user.name
-        has_access &= model.may(actor, "impersonate", user.name)
+        has_access &= model.is_allowed(actor, "impersonate", user.name)
 
     write = new_batch(run, database, draw_batch(run, database), (use, extra))
-    if has_access and model.may_write(user, database):
+    if has_access and model.can_write(user, database):
         run.write(write, user=client)
     else:
         action = run.statement(write.query, write.parameters, **extra)
         write.record(expect_rejection(run, client, f"write to {name}", action))
 
     # No batch has the number 0.
-    sizes = {number: batch.nodes for number, batch in database.certain().items()} or {0: 0}
+    sizes = {number: batch.nodes for number, batch in database.known_batches().items()} or {0: 0}
     number = run.pick(sizes)
     action = run.statement(use + COUNT, {"batch": number}, **extra, **LINEARIZABLE)
     if not has_access:
         expect_rejection(run, client, f"read {name}", action)
-    elif nodes := _confirmed(run):
-        visible = sizes[number] if model.may(user, "match", database) else 0
+    elif nodes := _confirmed_nodes(run):
+        visible = sizes[number] if model.is_allowed(user, "match", database) else 0
         outcome = run.send(action, user=client, nodes=nodes)
         if outcome.status == "acknowledged" and outcome.value != [[visible]]:
             details = f"{user.name} counts {outcome.value} nodes of batch {number}, not {visible}"
@@ -97,7 +97,7 @@ def check_access(run: Run, user: User, database: Database, actor: User | None = 
 
 
 @dataclass
-class _Held:
+class _OpenConnection:
     """A connection that stays open during a change, and the request that is made on it afterwards."""
 
     node: Node
@@ -107,37 +107,39 @@ class _Held:
 
 
 @contextmanager
-def held_open(run: Run, user: User, database: Database, *, expects_fault: bool) -> Iterator[None]:
+def keep_connections_open(
+    run: Run, user: User, database: Database, *, expects_fault: bool
+) -> Iterator[None]:
     """Keep a connection of the user to each member, and one unfinished write, open during the block. Then use them."""
     generation, before = user.generation, run.model.privileges(user.roles)
-    is_disturbed = run.has_fault or expects_fault
+    under_fault = run.has_fault or expects_fault
     with ExitStack() as stack:
-        held = _hold(replace(run, has_fault=is_disturbed), stack, user, database)
+        connections = _hold(replace(run, has_fault=under_fault), stack, user, database)
         # `Run.recover` waits until the nodes are idle, so it must be able to close the connections.
-        stack.callback(held.clear)
+        stack.callback(connections.clear)
         run.ongoing.append((0, stack.close))
         yield
         has_ended = user.generation != generation
         is_unchanged = not has_ended and run.model.privileges(user.roles) == before
-        for holder in held:
-            what = f"the open {'write' if holder.write else 'connection'} of {user.name} on node {holder.node.id}"
+        for holder in connections:
+            subject = f"the open {'write' if holder.write else 'connection'} of {user.name} on node {holder.node.id}"
             outcome = attempt(run, holder.node, holder.request)
-            run.trace(f"{what} is {outcome.status}")
+            run.trace(f"{subject} is {outcome.status}")
             is_confirmed = holder.node.id not in run.unconfirmed
-            is_forbidden = has_ended or (holder.write and not run.model.may_write(user, database))
+            is_forbidden = has_ended or (holder.write and not run.model.can_write(user, database))
             if holder.write:
                 holder.write.record("rejected" if has_ended and is_confirmed else outcome.status)
             if is_forbidden and is_confirmed and outcome.status == "acknowledged":
-                raise Finding("not ended", f"{what} survived the change")
+                raise Finding("not ended", f"{subject} survived the change")
             is_closed = not holder.write and outcome.error == "ConnectionLost"
             is_locked_out = is_closed or ".Security." in outcome.error
-            if is_locked_out and is_unchanged and not is_forbidden and not is_disturbed:
-                raise Finding("ended without a reason", f"{what}: {outcome.error}")
+            if is_locked_out and is_unchanged and not is_forbidden and not under_fault:
+                raise Finding("ended without a reason", f"{subject}: {outcome.error}")
 
 
-def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_Held]:
+def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_OpenConnection]:
     """There is only one write, because a second one might wait for the first."""
-    held: list[_Held] = []
+    connections: list[_OpenConnection] = []
     write = new_batch(run, database, draw_batch(run, database), ("", {"db": database.name}))
     write.record("rejected")
     state = run.pick(["idle", "begun", "written", "written", "not pulled", "not pulled"])
@@ -145,18 +147,22 @@ def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_H
 
     def connect(node: Node) -> None:
         idle = stack.enter_context(run.connect(node, user))
-        held.append(_Held(node, lambda: idle.run("SHOW CURRENT USER", db="system")))
-        if not held[0].write:
-            writing = stack.enter_context(run.connect(node, user))
-            held.insert(0, _Held(node, _begin(writing, write, state), write))
+        connections.append(
+            _OpenConnection(node, lambda: idle.run("SHOW CURRENT USER", db="system"))
+        )
+        if not connections[0].write:
+            write_connection = stack.enter_context(run.connect(node, user))
+            connections.insert(
+                0, _OpenConnection(node, _begin(write_connection, write, state), write)
+            )
 
     for node in run.random.sample(run.cluster.nodes, len(run.cluster.nodes)):
         attempt(run, node, partial(connect, node))
-    return held
+    return connections
 
 
 def _begin(connection: BoltConnection, write: Write, state: str) -> Callable[[], Any]:
-    """Take a write as far as ``state``, and return the function that completes it."""
+    """Advance a write to ``state``, and return the function that completes it."""
     statement = partial(connection.run, write.query, write.parameters)
     if state == "idle":
         return partial(statement, **write.extra)

@@ -9,7 +9,7 @@ from tests.long.campaign.run import LINEARIZABLE, Finding, Run
 
 from samyama.testing import Node
 
-__all__ = ["check_everything", "check_rows"]
+__all__ = ["check_all", "check_rows"]
 
 #: Reads from the local replica of the node.
 LOCAL = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
@@ -19,7 +19,7 @@ SCHEMA = (
 )
 
 
-def check_everything(run: Run) -> None:
+def check_all(run: Run) -> None:
     """End all faults, let the cluster settle, and compare it with the model. Raises: Finding."""
     run.recover()
     _check_lists(run)
@@ -55,49 +55,49 @@ def _check_system(run: Run) -> None:
     """Every member is a voter of ``system``, and all its replicas are equal."""
 
     def find_problem() -> str | None:
-        found = {status.id: status.system for status in run.statuses()}
-        return _unsettled(Database("system"), found, len(found))
+        result = {status.id: status.system for status in run.statuses()}
+        return _convergence_problem(Database("system"), result, len(result))
 
     run.wait("database does not converge", find_problem)
 
 
 def _leftovers(run: Run) -> str | None:
     started = {database.name for database in run.model.started()} | {*run.model.composites}
-    found = [(s.id, replica.name) for s in run.statuses() for replica in s.databases]
-    left = [(id, name) for id, name in found if name not in started]
+    result = [(s.id, replica.name) for s in run.statuses() for replica in s.databases]
+    left = [(id, name) for id, name in result if name not in started]
     return f"stopped or dropped, and still open: {left}" if left else None
 
 
 def _wait_until_settled(run: Run, database: Database) -> list[Node]:
     """Wait for the expected number of replicas to converge and elect a leader. Return their nodes."""
-    found: dict[int, Any] = {}
+    result: dict[int, Any] = {}
 
     def find_problem() -> str | None:
-        nonlocal found
-        found = _replica_statuses(run, database)
-        return _unsettled(database, found, len(run.cluster.nodes))
+        nonlocal result
+        result = _replica_statuses(run, database)
+        return _convergence_problem(database, result, len(run.cluster.nodes))
 
     run.wait("database does not converge", find_problem)
-    return [run.cluster.node(id) for id in found]
+    return [run.cluster.node(id) for id in result]
 
 
-def _unsettled(database: Database, found: dict[int, Any], members: int) -> str | None:
+def _convergence_problem(database: Database, result: dict[int, Any], members: int) -> str | None:
     primaries, secondaries = database.topology or (members, 0)
-    roles = [copy.role for copy in found.values()]
-    indexes = {i for copy in found.values() for i in (copy.applied_index, copy.last_log_index)}
+    roles = [copy.role for copy in result.values()]
+    indexes = {i for copy in result.values() for i in (copy.applied_index, copy.last_log_index)}
     if (
-        len(found) != min(members, primaries + secondaries)
-        or len(found) - roles.count("learner") != min(members, primaries)
+        len(result) != min(members, primaries + secondaries)
+        or len(result) - roles.count("learner") != min(members, primaries)
         or roles.count("leader") != 1
         or len(indexes) != 1
     ):
-        shown = {
+        summary = {
             id: (c.role, f"term {c.term}", f"index {c.applied_index}", f"{c.nodes} nodes")
-            for id, c in found.items()
+            for id, c in result.items()
         }
-        return f"{database.name} should have {primaries} primaries and {secondaries} secondaries, and has {shown}"
-    if len({copy.fingerprint for copy in found.values()}) != 1:
-        raise Finding("wrong content", f"{database.name} differs at the same index: {found}")
+        return f"{database.name} should have {primaries} primaries and {secondaries} secondaries, and has {summary}"
+    if len({copy.fingerprint for copy in result.values()}) != 1:
+        raise Finding("wrong content", f"{database.name} differs at the same index: {result}")
     return None
 
 
@@ -143,9 +143,9 @@ def _check_lists(run: Run) -> None:
             _compare(f"`{query}` on node {node.id}", {*map(tuple, rows)}, expected)
 
 
-def _compare(what: str, found: set[Any], expected: set[Any]) -> None:
-    if found != expected:
-        details = f"{what} lacks {sorted(expected - found)}, and has {sorted(found - expected)} too"
+def _compare(description: str, actual: set[Any], expected: set[Any]) -> None:
+    if actual != expected:
+        details = f"{description} lacks {sorted(expected - actual)}, and has {sorted(actual - expected)} too"
         raise Finding("wrong list", details)
 
 

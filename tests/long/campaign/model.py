@@ -1,6 +1,6 @@
 """The expected state of the cluster, based on the responses that clients received.
 
-All data are *batches*. A batch is a number of nodes with the same values, each with a relationship to itself. Every
+Data is in *batches*. A batch is a number of nodes with the same values, each with a relationship to itself. Every
 write creates, changes or deletes one whole batch, and no two writes create batches with the same number. So a write
 that is lost, duplicated, partially applied or applied to the wrong database leaves a state that the model does not
 allow.
@@ -59,7 +59,7 @@ class Database:
     #: ``index`` or ``constraint``, by name.
     schema: dict[str, str] = field(default_factory=dict)
 
-    def certain(self) -> dict[int, Batch]:
+    def known_batches(self) -> dict[int, Batch]:
         """Return the batches that certainly exist. No others are changed, because an unknown write may still arrive."""
         single = {number: [*states] for number, states in self.batches.copy().items()}
         return {n: states[0] for n, states in single.items() if len(states) == 1 and states[0]}
@@ -71,14 +71,14 @@ class Database:
 
     def differences(self, rows: list[list[Any]]) -> Iterator[str]:
         """Yield a message for each batch whose state in the rows of ``CONTENT`` is not allowed."""
-        found: dict[int, list[Batch | None]] = defaultdict(list)
+        result: dict[int, list[Batch | None]] = defaultdict(list)
         for number, nodes, characters, version, relationships in rows:
-            found[number].append(Batch(nodes, characters, version))
+            result[number].append(Batch(nodes, characters, version))
             if relationships != nodes:
                 yield f"batch {number} has {nodes} nodes and {relationships} relationships"
         batches = self.batches.copy()
-        for number in sorted({*found, *batches}, key=str):
-            states, allowed = found.get(number, [None]), batches.get(number, {None})
+        for number in sorted({*result, *batches}, key=str):
+            states, allowed = result.get(number, [None]), batches.get(number, {None})
             if len(states) > 1 or states[0] not in allowed:
                 yield f"batch {number} is {_describe(states, 'and')}, and must be {_describe(allowed, 'or')}"
 
@@ -188,27 +188,31 @@ class Model:
 
     def rename(self, user: User, name: str | None) -> None:
         """Record that a user was renamed, or dropped if the name is None. Privileges on the user follow."""
-        for held in self.roles.values():
+        for assigned in self.roles.values():
             moved = [
                 replace(privilege, target=name)
-                for privilege in held
+                for privilege in assigned
                 if name and privilege.target == user.name
             ]
-            held[:] = [privilege for privilege in held if privilege.target != user.name] + moved
+            assigned[:] = [
+                privilege for privilege in assigned if privilege.target != user.name
+            ] + moved
         user.generation += 1
         if name:
             user.name = name
         else:
             self.users.remove(user)
 
-    def may(self, user: User, action: str, target: Database | str = "*") -> bool:
+    def is_allowed(self, user: User, action: str, target: Database | str = "*") -> bool:
         """Return whether a role of the user is granted the action, and none is denied it."""
-        held = [
+        assigned = [
             privilege for privilege in self.privileges(user.roles) if privilege.action == action
         ]
-        return {privilege.is_denied for privilege in held if privilege.target in ("*", target)} == {
-            False
-        }
+        return {
+            privilege.is_denied for privilege in assigned if privilege.target in ("*", target)
+        } == {False}
 
-    def may_write(self, user: User, database: Database) -> bool:
-        return self.may(user, "access", database) and self.may(user, "write", database)
+    def can_write(self, user: User, database: Database) -> bool:
+        return self.is_allowed(user, "access", database) and self.is_allowed(
+            user, "write", database
+        )

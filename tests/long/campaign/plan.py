@@ -20,8 +20,8 @@ __all__ = ["STEPS", "Plan", "draw_plan"]
 STEPS = 40
 SIZES = (1, 1, 1, 3, 3, 3, 3, 3, 3, 5)
 #: The probability that a run includes each kind. Writes provide data to lose, and moving data is risky.
-CHANCE = 0.25
-CHANCES = {"writes": 1.0, "databases": 0.6}
+DEFAULT_PROBABILITY = 0.25
+PROBABILITIES = {"writes": 1.0, "databases": 0.6}
 #: The fraction of a kind's operations that a run uses.
 SHARE = 0.8
 
@@ -46,15 +46,17 @@ def draw_plan(seed: int, steps: int = STEPS, always: Collection[str] = ()) -> Pl
     kinds: dict[str, list[Operation]] = defaultdict(list)
     for operation in operations().values():
         kinds[operation.kind].append(operation)
-    drawn = [
-        kind for kind in kinds if random.random() < CHANCES.get(kind, CHANCE) or kind in always
+    sampled = [
+        kind
+        for kind in kinds
+        if random.random() < PROBABILITIES.get(kind, DEFAULT_PROBABILITY) or kind in always
     ]
     used = [
         [operation for operation in kinds[kind] if random.random() < SHARE] or kinds[kind]
-        for kind in drawn
+        for kind in sampled
     ]
     # Some runs consist mostly of one kind.
-    shares = [random.choice([1, 1, 5]) for _ in drawn]
+    shares = [random.choice([1, 1, 5]) for _ in sampled]
     # The first steps make some databases with data, so that the others have something to work with.
     names = ["create_database"] * random.randint(1, 3) + ["fill_every_database"]
     while len(names) < steps:

@@ -14,7 +14,7 @@ from random import Random
 from unittest.mock import patch
 
 from tests.cluster.security.certificates import CertificateFiles
-from tests.long.campaign.check import check_everything
+from tests.long.campaign.check import check_all
 from tests.long.campaign.model import ADMIN
 from tests.long.campaign.plan import Plan
 from tests.long.campaign.registry import operations
@@ -41,7 +41,7 @@ class Result:
     #: The operations that ran and were not skipped, in order.
     done: list[str] = field(default_factory=list)
     #: The number of steps started.
-    begun: int = 0
+    steps_started: int = 0
     #: Both are empty if nothing was found.
     kind: str = ""
     finding: str = ""
@@ -54,17 +54,17 @@ def play(
     """Run a plan. ``directory`` is emptied first; it is kept, with a trace and all files, after a finding."""
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
-    result, began = Result(plan), time.monotonic()
+    result, started = Result(plan), time.monotonic()
     with (directory / "trace.txt").open("w", buffering=1) as file:
 
         def trace(line: str) -> None:
-            line = f"{time.monotonic() - began:6.1f} {line}"
+            line = f"{time.monotonic() - started:6.1f} {line}"
             print(line, file=file)
             if is_verbose:
                 print(line)
 
         try:
-            with _started(plan, directory.resolve(), timeout_s) as run:
+            with _start(plan, directory.resolve(), timeout_s) as run:
                 run.trace = lambda line: trace(f"    {line}")
                 _run_steps(run, result, trace)
         except Finding as finding:
@@ -76,15 +76,15 @@ def play(
         trace(result.finding)
     if not result.kind:
         shutil.rmtree(directory)
-    result.elapsed_s = time.monotonic() - began
+    result.elapsed_s = time.monotonic() - started
     return result
 
 
 def _run_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
     known = operations()
     for name, seed in result.plan.steps:
-        result.begun += 1
-        trace(f"step {result.begun}: {name}")
+        result.steps_started += 1
+        trace(f"step {result.steps_started}: {name}")
         run.random = Random(seed)
         try:
             known[name].function(run)
@@ -93,18 +93,18 @@ def _run_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
             run.trace("skipped")
         run.end_step()
     trace("the last check")
-    check_everything(run)
+    check_all(run)
     for database in run.model.stopped():
         run.administer("START DATABASE $name", name=database.name)
         database.is_stopped = False
-        check_everything(run)
+        check_all(run)
     for check in run.last_checks:
         with suppress(Skip):
             check()
 
 
 @contextmanager
-def _started(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
+def _start(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
     kinds = {operations()[name].kind for name, _ in plan.steps}
     settings = plan.settings | {"tls.clients": "off"}
     if "accounts" in kinds:
@@ -142,29 +142,31 @@ def _write_files(directory: Path) -> dict[str, object]:
     return {name: str(path) for name, path in paths.items()} | {"procedures.modules": [str(module)]}
 
 
-def shrink(found: Result, attempt: Callable[[Plan], Result], budget_s: float) -> Result:
+def shrink(failure: Result, attempt: Callable[[Plan], Result], budget_s: float) -> Result:
     """Return the result of the smallest plan that reproduced the same kind of finding within the time budget.
 
-    Removes ever shorter runs of steps, then settings, then nodes. Timing is not reproducible, so a finding that
+    Removes ever shorter sequences of steps, then settings, then nodes. Timing is not reproducible, so a finding that
     depends on it may not shrink.
     """
     deadline = time.monotonic() + budget_s
-    best = replace(found, plan=replace(found.plan, steps=found.plan.steps[: found.begun]))
+    best = replace(
+        failure, plan=replace(failure.plan, steps=failure.plan.steps[: failure.steps_started])
+    )
 
     def reproduces(**changes: object) -> bool:
         nonlocal best
         if time.monotonic() > deadline:
             raise TimeoutError
         result = attempt(replace(best.plan, **changes))
-        best = result if result.kind == found.kind else best
+        best = result if result.kind == failure.kind else best
         return best is result
 
     with suppress(TimeoutError):
         length = len(best.plan.steps)
         while (length := (length + 1) // 2 if length > 1 else 0) > 0:
-            at = 0
-            while at < len(steps := best.plan.steps):
-                at += 0 if reproduces(steps=steps[:at] + steps[at + length :]) else length
+            i = 0
+            while i < len(steps := best.plan.steps):
+                i += 0 if reproduces(steps=steps[:i] + steps[i + length :]) else length
         if best.plan.settings and not reproduces(settings={}):
             for name in list(best.plan.settings):
                 reproduces(settings={k: v for k, v in best.plan.settings.items() if k != name})

@@ -76,7 +76,7 @@ class Run:
     may_be_down: set[int] = field(default_factory=set)
     #: The ids of members that may not have applied an acknowledged command yet.
     unconfirmed: set[int] = field(default_factory=set)
-    #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
+    #: Releases the run's resources, such as threads and mounts, even after a finding.
     cleanup: ExitStack = field(default_factory=ExitStack)
     #: State that operations keep between steps, by kind.
     state: dict[str, Any] = field(default_factory=dict)
@@ -130,7 +130,7 @@ class Run:
         Random(hash(self.random.getstate()[1])).shuffle(nodes)
         deadline = time.monotonic() + self.timeout_s
         while True:
-            is_disturbed, errors = self.has_fault, {}
+            under_fault, errors = self.has_fault, {}
             for node in nodes:
                 try:
                     with self.connect(node, user, kind) as connection:
@@ -138,16 +138,16 @@ class Run:
                 except (BoltFailure, ConnectionLost) as error:
                     self.trace(f"node {node.id}: {str(error)[:200]}")
                     errors[node.id] = str(error)
-                    if outcome := self._classify(error, expected, is_disturbed or self.has_fault):
+                    if outcome := self._classify(error, expected, under_fault or self.has_fault):
                         return outcome
-            if is_disturbed:
+            if under_fault:
                 return Outcome("rejected", error="fault")
             if time.monotonic() > deadline:
                 raise Finding("unavailable", f"for {self.timeout_s:g} s: {errors}")
             time.sleep(0.2)
 
     def _classify(
-        self, error: BoltFailure | ConnectionLost, expected: str | None, is_disturbed: bool
+        self, error: BoltFailure | ConnectionLost, expected: str | None, under_fault: bool
     ) -> Outcome | None:
         """Return the outcome that an error implies, or None to retry."""
         self.check_processes()
@@ -155,12 +155,14 @@ class Run:
         word = code.rpartition(".")[2]
         if word == expected or word in self.allowed_rejections():
             return Outcome(status, error=word)
-        if is_disturbed:
+        if under_fault:
             return Outcome(status, error=word) if status == "unknown" else None
         if isinstance(error, ConnectionLost) and "timed out" in str(error):
             raise Finding("no response", f"within {self.timeout_s:g} s: {error}")
-        is_cut_short = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(str(error))
-        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_cut_short:
+        is_interrupted = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(
+            str(error)
+        )
+        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_interrupted:
             return Outcome(status, error=word) if status == "unknown" else None
         if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
             return None
@@ -232,10 +234,10 @@ class Run:
         for _ in range(10):
             outcome = self.send(lambda connection: connection.run(query, parameters, db=db).summary)
             if outcome.status == "acknowledged":
-                if late := _not_reached(outcome.value):
-                    self.trace(f"not confirmed by nodes {late}")
-                    self.unconfirmed |= late
-                if not self.has_fault and (waits or late or may_be_done):
+                if lagging := _not_reached(outcome.value):
+                    self.trace(f"not confirmed by nodes {lagging}")
+                    self.unconfirmed |= lagging
+                if not self.has_fault and (waits or lagging or may_be_done):
                     self.wait_caught_up()
                 return
             may_be_done |= outcome.status == "unknown"
@@ -253,7 +255,7 @@ class Run:
         """
         words = [*name.split(), *map(str, arguments)]
         try:
-            done = samyama_command(
+            result = samyama_command(
                 *words,
                 cwd=self.directory,
                 timeout_s=4 * self.timeout_s,
@@ -262,19 +264,19 @@ class Run:
             )
         except subprocess.TimeoutExpired as error:
             raise Finding("no response", str(error)) from None
-        output = f"samyama {' '.join(words)}: exit code {done.returncode}"
-        output += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
+        output = f"samyama {' '.join(words)}: exit code {result.returncode}"
+        output += f"\n{result.stdout[-1_500:]}{result.stderr[-1_500:]}" if result.returncode else ""
         self.trace(output)
         self.check_processes()
         is_transient = any(
             w in output for w in ("TransientError", "NotALeader", *self.allowed_rejections())
         )
         is_transient |= bool(unless) and unless in output
-        is_unknown = done.returncode == Exit.UNKNOWN
+        is_unknown = result.returncode == Exit.UNKNOWN
         is_allowed = may_reject or is_transient or self.has_fault or is_unknown
-        if done.returncode in (Exit.BUG, Exit.USAGE) or (done.returncode and not is_allowed):
+        if result.returncode in (Exit.BUG, Exit.USAGE) or (result.returncode and not is_allowed):
             raise Finding(f"{name} failed", output)
-        return done.returncode == 0
+        return result.returncode == 0
 
     # ---------------------------------------------------------------------------------------------- waiting
 
@@ -284,13 +286,13 @@ class Run:
         while True:
             self.check_processes()
             try:
-                wrong = find_problem()
+                problem = find_problem()
             except SamyamaError as error:
-                wrong = str(error)
-            if not wrong:
+                problem = str(error)
+            if not problem:
                 return
             if time.monotonic() > deadline:
-                raise Finding(kind, f"after {self.timeout_s:g} s: {wrong}")
+                raise Finding(kind, f"after {self.timeout_s:g} s: {problem}")
             time.sleep(0.1)
 
     def statuses(self) -> list[NodeStatus]:
@@ -306,8 +308,8 @@ class Run:
             if any(status.leader is None for status in statuses):
                 return f"a member knows no leader: {statuses}"
             newest[:] = newest or [max(status.committed_index for status in statuses)]
-            late = [status.id for status in statuses if status.applied_index < newest[0]]
-            return f"nodes {late} have not applied index {newest[0]}" if late else None
+            lagging = [status.id for status in statuses if status.applied_index < newest[0]]
+            return f"nodes {lagging} have not applied index {newest[0]}" if lagging else None
 
         self.wait("unavailable", find_lag)
         self.unconfirmed.clear()

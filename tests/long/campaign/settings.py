@@ -112,30 +112,30 @@ def draw_settings(random: Random) -> dict[str, Any]:
     types, files = schema(), FILES | {"procedures.modules": []}
     while True:
         names = [name for name in RANDOMIZED if random.random() < SHARE]
-        drawn = {name: _draw(random, RANDOMIZED[name], *types[name]) for name in names}
-        if not any(find_violations(msgspec.convert(by_section(files | drawn), Settings))):
-            return drawn
+        sampled = {name: _draw(random, RANDOMIZED[name], *types[name]) for name in names}
+        if not any(find_violations(msgspec.convert(by_section(files | sampled), Settings))):
+            return sampled
 
 
-def _draw(random: Random, given: Any, kind: inspect.Type, default: Any) -> Any:
-    if isinstance(given, list):
-        return random.choice(given)
+def _draw(random: Random, domain: Any, kind: inspect.Type, default: Any) -> Any:
+    if isinstance(domain, list):
+        return random.choice(domain)
     if isinstance(kind, inspect.BoolType):
         return not default
     if isinstance(kind, inspect.StrType):
         return random.choice(choices(kind.pattern))
-    low, high = given or (kind.ge, kind.le or NUMBER_MAX)
+    low, high = domain or (kind.ge, kind.le or NUMBER_MAX)
     # Bugs appear at the bounds, and when a limit is low enough to be reached.
     near = min(high, 4 * max(default, low, 256))
     return random.choice(
-        [low, high, _between(random, low, high), *[_between(random, low, near)] * 4]
+        [low, high, _log_uniform(random, low, high), *[_log_uniform(random, low, near)] * 4]
     )
 
 
-def _between(random: Random, low: int, high: int) -> int:
+def _log_uniform(random: Random, low: int, high: int) -> int:
     """Return a log-uniform number in the range."""
-    drawn = round(math.exp(random.uniform(math.log(low + 1), math.log(high + 1)))) - 1
-    return max(low, min(high, drawn))
+    sampled = round(math.exp(random.uniform(math.log(low + 1), math.log(high + 1)))) - 1
+    return max(low, min(high, sampled))
 
 
 def by_section(settings: dict[str, Any]) -> dict[str, dict[str, Any]]:

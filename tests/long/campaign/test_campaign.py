@@ -12,7 +12,7 @@ from tests.long.campaign.play import Result, play, shrink
 from tests.long.campaign.registry import operations
 
 #: These take seconds each, or need another engine.
-EXCLUDED = {"use_many_keys", "fill_a_disk", "write_much"}
+EXCLUDED = {"use_many_keys", "fill_a_disk", "write_large"}
 
 
 @pytest.mark.cluster
@@ -49,7 +49,7 @@ def test_plans_are_deterministic_and_cover_every_operation() -> None:
 def test_the_model_allows_only_the_reported_outcome() -> None:
     database = Database("films")
     write = Write(database, 7, None, Batch(nodes=2, characters=5), "", {})
-    found = {
+    actual = {
         "absent": [],
         "there": [[7, 2, 5, 0, 2]],
         "twice": [[7, 4, 5, 0, 4]],
@@ -60,7 +60,7 @@ def test_the_model_allows_only_the_reported_outcome() -> None:
     for outcome, allowed in expected.items():
         write.record(outcome)
         assert [
-            name for name, rows in found.items() if not any(database.differences(rows))
+            name for name, rows in actual.items() if not any(database.differences(rows))
         ] == allowed
 
 
@@ -69,7 +69,7 @@ def test_a_finding_shrinks_to_a_minimal_plan() -> None:
 
     def attempt(plan: Plan) -> Result:
         is_found = {("c", 0), ("h", 0)} <= {*plan.steps} and "x" in plan.settings and plan.nodes > 1
-        return Result(plan, begun=len(plan.steps), kind="lost" if is_found else "another")
+        return Result(plan, steps_started=len(plan.steps), kind="lost" if is_found else "another")
 
     large = Plan(1, 5, {"x": 1, "y": 2}, steps)
     small = replace(large, nodes=3, settings={"x": 1}, steps=[("c", 0), ("h", 0)])

@@ -14,7 +14,7 @@ from contextlib import ExitStack
 from itertools import count
 
 from benchmarks.against_neo4j.client import TimingConnection
-from benchmarks.against_neo4j.measure import working_s
+from benchmarks.against_neo4j.measure import query_cpu_s
 from benchmarks.against_neo4j.servers import Server
 from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
 from tests.long.cliffs.families import draw_family
@@ -27,21 +27,21 @@ FACTOR, ALLOWANCE_S = 3, 0.05
 SAMPLE_EVERY = 25
 
 
-def _timed(
+def _measure(
     server: Server, statement: Statement, timeout_s: float, times: int = 2
 ) -> tuple[float, Outcome]:
     """Return the shortest CPU time of several runs. The first one includes the compilation."""
     runs = []
     for _ in range(times):
-        before = working_s(server)
+        before = query_cpu_s(server)
         outcome = run(server.connection, *statement, timeout_s)
-        runs.append((working_s(server) - before, outcome))
+        runs.append((query_cpu_s(server) - before, outcome))
         if runs[-1][0] < ALLOWANCE_S or outcome.error:
             break
     return min(runs, key=lambda server: server[0])
 
 
-def _against_neo4j(
+def _compare_with_neo4j(
     ours: Server,
     neo4j: Server,
     statement: Statement,
@@ -50,21 +50,21 @@ def _against_neo4j(
     *,
     is_sample: bool,
 ) -> Iterator[str]:
-    own_s, own = profiled
-    if own_s >= ALLOWANCE_S and not own.error:
-        own_s, own = _timed(ours, statement, timeout_s)
-    if own_s < ALLOWANCE_S and not own.error and not is_sample:
+    our_s, outcome = profiled
+    if our_s >= ALLOWANCE_S and not outcome.error:
+        our_s, outcome = _measure(ours, statement, timeout_s)
+    if our_s < ALLOWANCE_S and not outcome.error and not is_sample:
         return
     run(neo4j.connection, f"EXPLAIN {statement[0]}", statement[1], 60)
-    their_s, their = _timed(
-        neo4j, statement, timeout_s / FACTOR if own.error else min(timeout_s, 0.1 + 2 * own_s)
+    their_s, their = _measure(
+        neo4j, statement, timeout_s / FACTOR if outcome.error else min(timeout_s, 0.1 + 2 * our_s)
     )
     if their.error:
         return
-    if own.error or own_s > FACTOR * their_s + ALLOWANCE_S:
-        yield f"slow {own_s:.3f} s against {their_s:.3f} s: {statement[0]} {own.error[:70]}"
-    elif own.result != their.result:
-        yield f"returns {own.result}, but Neo4j {their.result}: {statement[0]}"
+    if outcome.error or our_s > FACTOR * their_s + ALLOWANCE_S:
+        yield f"slow {our_s:.3f} s against {their_s:.3f} s: {statement[0]} {outcome.error[:70]}"
+    elif outcome.result != their.result:
+        yield f"returns {outcome.result}, but Neo4j {their.result}: {statement[0]}"
 
 
 def _servers(stack: ExitStack, size: int) -> list[Server]:
@@ -81,13 +81,13 @@ def _servers(stack: ExitStack, size: int) -> list[Server]:
             version=CURRENT,
         )
     )
-    places = [
+    endpoints = [
         *(("samyama", node.pid or 0, node.bolt) for node in nodes),
         ("neo4j", neo4j.pid, neo4j.address),
     ]
     servers = [
         Server(name, pid, stack.enter_context(TimingConnection(address, timeout_s=600)))
-        for name, pid, address in places
+        for name, pid, address in endpoints
     ]
     for server, nodes_each in zip(servers, (size // 4, size, size), strict=True):
         print(f"Loading {server.name} with {nodes_each} nodes of each shape", file=sys.stderr)
@@ -112,21 +112,21 @@ def main() -> int:
             family = draw_family(seed)
             before, after = (
                 [
-                    _timed(
+                    _measure(
                         server, (f"PROFILE {text}", parameters), arguments.timeout_s / divisor, 1
                     )
                     for text, parameters in family
                 ]
                 for server, divisor in ((small, 4), (large, 1))
             )
-            found = [
+            mismatches = [
                 *differences(
                     family, [outcome for _, outcome in before], [outcome for _, outcome in after]
                 )
             ]
             for statement, profiled in zip(family, after, strict=True):
                 seen.add(statement[0])
-                found += _against_neo4j(
+                mismatches += _compare_with_neo4j(
                     large,
                     neo4j,
                     statement,
@@ -134,7 +134,7 @@ def main() -> int:
                     arguments.timeout_s,
                     is_sample=len(seen) % SAMPLE_EVERY == 0,
                 )
-            for finding in found:
+            for finding in mismatches:
                 findings[finding.split()[0]] += 1
                 print(f"[{seed}] {finding}", flush=True)
             if seed % 100 == 99 or len(seen) >= arguments.queries:

@@ -25,7 +25,7 @@ _FEW_NODES = (
 )
 _MANY_NODES = ("@.g = #1", "@.at > #i", "@.at IS NOT NULL", "@.name STARTS WITH 'n1'", "@.k >= #0")
 #: Endings that return a column `x`. Those of the second list ignore repeated rows.
-_ENDINGS = (
+_TAILS = (
     "RETURN count(b) AS x",
     "RETURN sum(b.k) AS x",
     "WITH b ORDER BY b.at LIMIT 5 RETURN sum(b.at) AS x",
@@ -46,7 +46,7 @@ _ENDINGS = (
     "WITH collect(b) AS l UNWIND l AS n WITH l, n, count(*) AS v RETURN sum(v + size(l)) AS x",
     "WITH b LIMIT 10 RETURN count(b) AS x",
 )
-_SET_ENDINGS = (
+_DISTINCT_TAILS = (
     "RETURN count(DISTINCT b) AS x",
     "RETURN max(b.at) AS x",
     "WITH DISTINCT b RETURN sum(b.k) AS x",
@@ -71,25 +71,25 @@ _PATH_CONDITIONS = (
 
 
 @dataclass
-class _Meaning:
+class _QuerySpec:
     """The parts of a query. Each tuple has equivalent spellings."""
 
     patterns: tuple[str, ...]
-    on_start: str
-    ending: str
+    start_filter: str
+    tail: str
     conditions: tuple[str, ...] = ("",)
 
 
-def _repeated(draw: Random, low: int, high: int | str) -> tuple[str, ...]:
+def _variable_length(draw: Random, low: int, high: int | str) -> tuple[str, ...]:
     before, after = draw.choice((("-", "->"), ("<-", "-"), ("-", "-")))
     step, count = f"{before}[:@T]{after}", f"{{{low},{high}}}"
     return f"{before}[:@T*{low}..{high}]{after}", step + count, f" ((c){step}(d)){count} "
 
 
-def _meaning(draw: Random, shape: Shape) -> _Meaning:
+def _draw_spec(draw: Random, shape: Shape) -> _QuerySpec:
     single, few = draw.choice(_ONE_NODE), draw.choice(_ONE_NODE + _FEW_NODES)
-    ending = draw.choice(_ENDINGS + _SET_ENDINGS + _WRITES)
-    on_end = (
+    tail = draw.choice(_TAILS + _DISTINCT_TAILS + _WRITES)
+    end_filter = (
         draw.choice(("", "", draw.choice(_ONE_NODE + _MANY_NODES)))
         .replace("@", "b")
         .replace("#i", "#j")
@@ -107,76 +107,81 @@ def _meaning(draw: Random, shape: Shape) -> _Meaning:
     ):
         case "step":
             arrow = draw.choice(("-[:@T]->", "<-[:@T]-", "-[:@T {w: #3}]-"))
-            return _Meaning(
+            return _QuerySpec(
                 (f"@A{arrow}(b:@L)", f"@A MATCH (a){arrow}(b:@L)"),
                 draw.choice((few, *_MANY_NODES)),
-                ending,
-                (on_end,),
+                tail,
+                (end_filter,),
             )
         case "steps":
-            return _Meaning(
-                paths(_repeated(draw, draw.randint(0, 2), shape.depth)), few, ending, (on_end,)
+            return _QuerySpec(
+                paths(_variable_length(draw, draw.randint(0, 2), shape.depth)),
+                few,
+                tail,
+                (end_filter,),
             )
         case "reach":
-            ending = draw.choice((*_SET_ENDINGS, "WITH b, min(length(p)) AS v RETURN sum(v) AS x"))
-            return _Meaning(
+            tail = draw.choice((*_DISTINCT_TAILS, "WITH b, min(length(p)) AS v RETURN sum(v) AS x"))
+            return _QuerySpec(
                 paths(
-                    _repeated(draw, draw.choice((0, 1, 1, 2)), draw.choice(("", 2 * shape.depth)))
+                    _variable_length(
+                        draw, draw.choice((0, 1, 1, 2)), draw.choice(("", 2 * shape.depth))
+                    )
                 ),
                 single,
-                ending,
-                (on_end,),
+                tail,
+                (end_filter,),
             )
         case "selector":
-            middles = _repeated(
+            middles = _variable_length(
                 draw,
                 draw.randint(0, 2),
-                "" if " = " in on_end and ".g" not in on_end else shape.depth,
+                "" if " = " in end_filter and ".g" not in end_filter else shape.depth,
             )[1:]
-            return _Meaning(paths(middles, draw.choice(_SELECTORS)), single, ending, (on_end,))
+            return _QuerySpec(paths(middles, draw.choice(_SELECTORS)), single, tail, (end_filter,))
         case "condition":
-            return _Meaning(
-                paths(_repeated(draw, 1, "")),
+            return _QuerySpec(
+                paths(_variable_length(draw, 1, "")),
                 draw.choice((few, *_MANY_NODES)),
-                ending,
+                tail,
                 draw.choice(_PATH_CONDITIONS),
             )
     key = draw.choice(("id", "k", "at"))
-    return _Meaning(
+    return _QuerySpec(
         ("@A, (b:@L)", "(b:@L), @A", "@A MATCH (b:@L)"),
         draw.choice((few, *_MANY_NODES)),
-        ending,
+        tail,
         (f"b.{key} = a.at", f"a.at = b.{key}"),
     )
 
 
-def _spelled(draw: Random, meaning: _Meaning) -> str:
-    pattern, on_start = draw.choice(meaning.patterns), meaning.on_start.replace("@", "a")
-    place, writes = draw.choice(("inline", "match", "with")), meaning.ending in _WRITES
+def _render(draw: Random, spec: _QuerySpec) -> str:
+    pattern, start_filter = draw.choice(spec.patterns), spec.start_filter.replace("@", "a")
+    position, writes = draw.choice(("inline", "match", "with")), spec.tail in _WRITES
     conditions = " AND ".join(
-        filter(None, (on_start * (place != "inline"), draw.choice(meaning.conditions)))
+        filter(None, (start_filter * (position != "inline"), draw.choice(spec.conditions)))
     )
     text = "MATCH " + pattern.replace(
-        "@A", f"(a:@L WHERE {on_start})" if place == "inline" else "(a:@L)"
+        "@A", f"(a:@L WHERE {start_filter})" if position == "inline" else "(a:@L)"
     )
-    text += f"{' WITH *' * (place == 'with')} WHERE {conditions} " if conditions else " "
+    text += f"{' WITH *' * (position == 'with')} WHERE {conditions} " if conditions else " "
     if writes:
-        return draw.choice(("%s", "CALL () { %s }")) % (text + meaning.ending)
+        return draw.choice(("%s", "CALL () { %s }")) % (text + spec.tail)
     forms = ["%s", "CALL () { %s } RETURN x", "%s UNION UNWIND [] AS x RETURN x"]
-    if place != "with" and "MATCH" not in pattern:
+    if position != "with" and "MATCH" not in pattern:
         forms.append("OPTIONAL %s")
-    return draw.choice(forms) % (text + meaning.ending)
+    return draw.choice(forms) % (text + spec.tail)
 
 
 def draw_family(seed: int, size: int = 3) -> list[Statement]:
     """Return up to ``size`` equivalent queries, for graphs of at least 200 nodes."""
     draw = Random(seed)
     shape = draw.choice([*SHAPES.values()])
-    meaning, drawn = _meaning(draw, shape), {"i": draw.randrange(200), "j": draw.randrange(200)}
+    spec, sampled = _draw_spec(draw, shape), {"i": draw.randrange(200), "j": draw.randrange(200)}
     family = {}
     for _ in range(size):
-        text = _spelled(draw, meaning).replace("@L", shape.label).replace("@T", shape.label.upper())
-        text = re.sub(r"#([ij])", lambda found: f"#{drawn[found[1]]}", text)
+        text = _render(draw, spec).replace("@L", shape.label).replace("@T", shape.label.upper())
+        text = re.sub(r"#([ij])", lambda result: f"#{sampled[result[1]]}", text)
         sign = draw.choice(("", "$n"))
         family[text.replace("#", sign)] = {
             f"n{number}": int(number) for number in re.findall(r"#(\d+)", text) if sign

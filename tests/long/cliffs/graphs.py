@@ -50,25 +50,23 @@ class Shape:
 
 def _grid(size: int) -> Iterator[tuple[int, int]]:
     width = math.isqrt(size)
-    yield from ((at, at + 1) for at in range(size - 1) if (at + 1) % width)
-    yield from ((at, at + width) for at in range(size - width))
+    yield from ((i, i + 1) for i in range(size - 1) if (i + 1) % width)
+    yield from ((i, i + width) for i in range(size - width))
 
 
 def _social(size: int) -> Iterator[tuple[int, int]]:
     """Each node knows four others, of which those with high ids are popular."""
     draw = Random(1)
-    return (
-        (at, size - 1 - int(size * draw.random() ** 1.5)) for at in range(size) for _ in range(4)
-    )
+    return ((i, size - 1 - int(size * draw.random() ** 1.5)) for i in range(size) for _ in range(4))
 
 
 SHAPES = {
     shape.label: shape
     for shape in (
-        Shape("Hub", lambda size: ((at, 0) for at in range(1, size)), 2),
+        Shape("Hub", lambda size: ((i, 0) for i in range(1, size)), 2),
         Shape("Grid", _grid, 6),
-        Shape("Chain", lambda size: ((at, at + 1) for at in range(size - 1)), 200),
-        Shape("Tree", lambda size: (((at - 1) // 3, at) for at in range(1, size)), 6),
+        Shape("Chain", lambda size: ((i, i + 1) for i in range(size - 1)), 200),
+        Shape("Tree", lambda size: (((i - 1) // 3, i) for i in range(1, size)), 6),
         Shape("Table", lambda _: (), 1),
         Shape("Social", _social, 3),
     )

@@ -24,13 +24,13 @@ PARAMETERS: dict[str, Any] = {
     "label": "Table",
     "ids": [*range(100, 200)],
     "rare": [2],
-    "rows": [{"id": at, "name": f"n{at}"} for at in range(3_000)],
+    "rows": [{"id": i, "name": f"n{i}"} for i in range(3_000)],
 }
 
 _CORNERS = "MATCH (a:Grid {id: 0}), (b:Grid {id: 899})"
 _NEAR = "MATCH (a:Grid {id: 0}), (b:Grid {id: 155})"
 _COLLECTED = "WITH collect(c) AS l UNWIND l AS c"
-_EACH = "UNWIND $ids AS i"
+_IDS = "UNWIND $ids AS i"
 _LENGTHS = "RETURN count(*), max(length(p))"
 KNOWN = {
     "delete_collected": Known(
@@ -78,9 +78,9 @@ KNOWN = {
         25_000,
     ),
     "large_join": Known("MATCH (x:Table), (y:Table) WHERE x.k = y.k RETURN count(*)", 30_000),
-    "dynamic_label": Known(f"{_EACH} MERGE (n:$($label) {{id: i}}) RETURN count(n)", 2_000),
+    "dynamic_label": Known(f"{_IDS} MERGE (n:$($label) {{id: i}}) RETURN count(n)", 2_000),
     "merge_at_hub": Known(
-        f"MATCH (h:Hub {{id: 0}}) {_EACH} MERGE (h)<-[:HUB]-(f:Hub {{id: i}}) RETURN count(f)",
+        f"MATCH (h:Hub {{id: 0}}) {_IDS} MERGE (h)<-[:HUB]-(f:Hub {{id: i}}) RETURN count(f)",
         2_000,
     ),
     "degree_of_hub": Known(
@@ -88,15 +88,15 @@ KNOWN = {
     ),
     "any_equal": Known("MATCH (n:Table) WHERE any(x IN $ids WHERE n.id = x) RETURN count(n)", 500),
     "greatest_before": Known(
-        f"{_EACH} MATCH (n:Table) WHERE n.at < i * 20 RETURN i, max(n.at)", 2_000
+        f"{_IDS} MATCH (n:Table) WHERE n.at < i * 20 RETURN i, max(n.at)", 2_000
     ),
     "few_distinct": Known("MATCH (n:Table) WHERE n.g IN $rare RETURN count(n)", 100),
     "distance": Known(
-        f"{_EACH} MATCH (n:Table) WHERE point.distance(n.place, point({{x: i, y: 500}})) < 9 RETURN count(n)",
+        f"{_IDS} MATCH (n:Table) WHERE point.distance(n.place, point({{x: i, y: 500}})) < 9 RETURN count(n)",
         2_000,
     ),
     "bounding_box": Known(
-        f"{_EACH} MATCH (n:Table) WHERE point.withinBBox(n.place, point({{x: i, y: 0}}), point({{x: i + 9, y: 9}})) "
+        f"{_IDS} MATCH (n:Table) WHERE point.withinBBox(n.place, point({{x: i, y: 0}}), point({{x: i + 9, y: 9}})) "
         "RETURN count(n)",
         2_000,
     ),
@@ -114,19 +114,20 @@ KNOWN = {
         "WITH 1 AS x MATCH (a:Social), (b:Chain) WHERE a.k = b.k + x RETURN count(*)", 40_000
     ),
     "first_of_many_equal": Known(
-        f"{_EACH} WITH i WHERE EXISTS {{ (:Table {{g: i % 2}}) }} RETURN count(i)", 1_000
+        f"{_IDS} WITH i WHERE EXISTS {{ (:Table {{g: i % 2}}) }} RETURN count(i)", 1_000
     ),
     "key_in_brackets": Known(
-        f"{_EACH} OPTIONAL MATCH (n:Table) WHERE n['id'] = i RETURN count(n)", 1_500
+        f"{_IDS} OPTIONAL MATCH (n:Table) WHERE n['id'] = i RETURN count(n)", 1_500
     ),
     "first_neighbour_of_hub": Known(
-        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN count([(h)<--(f) WHERE f.k > i | f][0])", 70_000
+        f"MATCH (h:Hub {{id: 0}}) {_IDS} RETURN count([(h)<--(f) WHERE f.k > i | f][0])",
+        70_000,
     ),
     "neighbours_of_hub": Known(
-        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN sum(size([(h)<--(f) | f]))", 1_000
+        f"MATCH (h:Hub {{id: 0}}) {_IDS} RETURN sum(size([(h)<--(f) | f]))", 1_000
     ),
     "through_hub": Known(
-        f"{_EACH} MATCH (a:Hub {{id: i}}), (b:Hub {{id: 7}}), p = shortestPath((a)-[*]-(b)) {_LENGTHS}",
+        f"{_IDS} MATCH (a:Hub {{id: i}}), (b:Hub {{id: 7}}), p = shortestPath((a)-[*]-(b)) {_LENGTHS}",
         2_500,
     ),
     "growing_property": Known(

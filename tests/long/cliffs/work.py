@@ -64,17 +64,17 @@ def differences(
     family: Sequence[Statement], small: Sequence[Outcome], large: Sequence[Outcome]
 ) -> Iterator[str]:
     """Yield the problems in a family's outcomes on two graphs, one four times as large as the other."""
-    best = min(range(len(family)), key=lambda at: large[at].work)
-    for at, (text, _) in enumerate(family):
-        own, baseline = ((small[index].work, large[index].work) for index in (at, best))
-        if large[at].error and not any(
-            limit in large[at].error for limit in ("TimedOut", "OutOfMemory")
+    best = min(range(len(family)), key=lambda i: large[i].work)
+    for i, (text, _) in enumerate(family):
+        work, baseline = ((small[index].work, large[index].work) for index in (i, best))
+        if large[i].error and not any(
+            limit in large[i].error for limit in ("TimedOut", "OutOfMemory")
         ):
-            yield f"fails: {text}\n  {large[at].error}"
-        elif large[at].result not in (None, large[best].result):
-            yield f"returns {large[at].result}: {text}\n  but {large[best].result}: {family[best][0]}"
+            yield f"fails: {text}\n  {large[i].error}"
+        elif large[i].result not in (None, large[best].result):
+            yield f"returns {large[i].result}: {text}\n  but {large[best].result}: {family[best][0]}"
         elif (
-            own[1] > WORK_FACTOR * baseline[1] + WORK_ALLOWANCE
-            and own[1] * baseline[0] >= 2 * own[0] * baseline[1]
+            work[1] > WORK_FACTOR * baseline[1] + WORK_ALLOWANCE
+            and work[1] * baseline[0] >= 2 * work[0] * baseline[1]
         ):
-            yield f"grows {own}: {text}\n  but {baseline}: {family[best][0]}"
+            yield f"grows {work}: {text}\n  but {baseline}: {family[best][0]}"

@@ -32,23 +32,23 @@ TIMEOUT_S = 2.0
 
 @click.command()
 @click.option("--random", "count", default=1_000, help="Number of random queries.")
-@click.option("--seed", default=1, help="The same seed makes the same random queries.")
+@click.option("--seed", default=1, help="Seed for the query generator.")
 @click.option("--show", default=5, help="How many steps of each kind are listed.")
 def main(count: int, seed: int, show: int) -> None:
     """List the plan steps whose row estimates are off by more than a factor of ten."""
-    for name, found in (
+    for name, misses in (
         ("Feature pages", _features()),
         ("Example set", _examples()),
         ("Random queries", _random(count, seed)),
     ):
-        _report(name, found, show)
+        _report(name, misses, show)
 
 
 def _report(name: str, profiles: Iterator[list[Misestimate]], show: int) -> None:
     queries, by_kind = 0, defaultdict[str, list[Misestimate]](list)
-    for found in profiles:
+    for misses in profiles:
         queries += 1
-        for step in found:
+        for step in misses:
             by_kind[step.operator].append(step)
     total = sum(map(len, by_kind.values()))
     click.echo(f"== {name}: {queries:,} queries, {total:,} misestimated steps")
@@ -58,7 +58,7 @@ def _report(name: str, profiles: Iterator[list[Misestimate]], show: int) -> None
             click.echo(f"  {step}")
 
 
-def _profiled(
+def _profile(
     database: samyama.Database, query: str, parameters: dict[str, object]
 ) -> list[Misestimate] | None:
     """Returns the misestimated steps of a query, or None if it has no profile: it fails, or is a command."""
@@ -74,19 +74,19 @@ def _features() -> Iterator[list[Misestimate]]:
     for script in load_all():
         with samyama.open(settings=SETTINGS) as database:
             for block in markdown.blocks(script.path, "cypher"):
-                texts, written = parameters_of(block)
-                for statement in markdown.statements(texts):
+                statements, expressions = parameters_of(block)
+                for statement in markdown.statements(statements):
                     try:
                         values = {
                             name: database.execute(f"RETURN {text}").single(strict=True)[0]
-                            for name, text in written.items()
+                            for name, text in expressions.items()
                         }
                     except SamyamaError:
                         continue
                     plain = re.sub(r"^\s*(PROFILE|EXPLAIN)\b", "", statement, flags=re.IGNORECASE)
-                    found = _profiled(database, plain, values)
-                    if found is not None:
-                        yield found
+                    misses = _profile(database, plain, values)
+                    if misses is not None:
+                        yield misses
 
 
 def _examples() -> Iterator[list[Misestimate]]:
@@ -94,9 +94,9 @@ def _examples() -> Iterator[list[Misestimate]]:
         for statement in markdown.statements(SETUP):
             database.execute(statement).consume()
         for query in QUERIES:
-            found = _profiled(database, query, {})
-            assert found is not None, f"a query of the example set fails: {query}"
-            yield found
+            misses = _profile(database, query, {})
+            assert misses is not None, f"a query of the example set fails: {query}"
+            yield misses
 
 
 def _random(count: int, seed: int) -> Iterator[list[Misestimate]]:
@@ -106,9 +106,9 @@ def _random(count: int, seed: int) -> Iterator[list[Misestimate]]:
         with samyama.open() as database:
             database.execute(graph.create()).consume()
             for _ in range(min(QUERIES_PER_GRAPH, count - first)):
-                found = _profiled(database, generate_query(choices).text, {})
-                if found is not None:
-                    yield found
+                misses = _profile(database, generate_query(choices).text, {})
+                if misses is not None:
+                    yield misses
 
 
 if __name__ == "__main__":

@@ -50,11 +50,11 @@ def _steps(step: dict[str, Any], query: str) -> Iterator[Misestimate]:
     before = 1.0
     for child in children:
         before *= _ratio(child)
-    own, added = _ratio(step), _ratio(step) / before
+    total_error, added = _ratio(step), _ratio(step) / before
     arguments, kind = step["args"], step["operatorType"]
     # The estimate of an Argument is that of the step from which its rows come.
     if kind != "Argument":
-        factor = min(max(own, 1 / own), max(added, 1 / added))
+        factor = min(max(total_error, 1 / total_error), max(added, 1 / added))
         estimated, rows = arguments["EstimatedRows"], step["rows"]
         yield Misestimate(kind, arguments["Details"], estimated, rows, factor, query)
     if kind not in _STOPS:

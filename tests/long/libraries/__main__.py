@@ -16,7 +16,7 @@ from tests.cluster.drivers.installed import FetchError
 from tests.long.libraries.applications import APPLICATIONS
 from tests.long.libraries.runs import Application
 from tests.long.libraries.servers import REFERENCE, SERVERS
-from tests.long.libraries.verdict import Outcomes, differences, find_problems, passing
+from tests.long.libraries.verdict import Outcomes, differences, find_problems, passed_names
 
 _EXPECTED = tomllib.loads(Path(__file__).with_name("expected.toml").read_text("utf-8"))
 _ROW = "{:<17}{:<10}{:>12}{:>12}{:>13}{:>8}  {}"
@@ -25,12 +25,12 @@ _PROBLEM_CHARACTERS_MAX = 1500
 
 def run(application: Application, server_name: str) -> Outcomes:
     """Run an application against a new server."""
-    directory = application.place / server_name.lower().replace(" ", "-")
+    directory = application.directory / server_name.lower().replace(" ", "-")
     start = time.monotonic()
     with SERVERS[server_name](application.port, application.password) as server:
         outcomes = application.run(server, directory)
-    took = f"{time.monotonic() - start:.0f} s"
-    print(f"{server_name}: {len(passing(outcomes))} pass, {took}, {directory}", flush=True)
+    elapsed = f"{time.monotonic() - start:.0f} s"
+    print(f"{server_name}: {len(passed_names(outcomes))} pass, {elapsed}, {directory}", flush=True)
     return outcomes
 
 
@@ -39,19 +39,19 @@ def evaluate(application: Application) -> tuple[bool, str]:
     print(f"== {application.name} {application.version}", flush=True)
     expected = _EXPECTED.get(application.name, {})
     reference = run(application, REFERENCE)
-    passes = len(passing(reference))
-    cells, wrong = [f"{passes} of {len(reference)}"], []
+    passes = len(passed_names(reference))
+    cells, problems = [f"{passes} of {len(reference)}"], []
     if passes < application.passes_min:
-        wrong.append(f"{REFERENCE}: {passes} pass instead of {application.passes_min}")
+        problems.append(f"{REFERENCE}: {passes} pass instead of {application.passes_min}")
     for name in [name for name in SERVERS if name != REFERENCE]:
-        found = differences(reference, run(application, name))
-        cells.append(f"{passes - len(found)} of {passes}")
-        wrong += [f"{name}: {problem}" for problem in find_problems(found, expected)]
-    for problem in wrong:
+        mismatches = differences(reference, run(application, name))
+        cells.append(f"{passes - len(mismatches)} of {passes}")
+        problems += [f"{name}: {problem}" for problem in find_problems(mismatches, expected)]
+    for problem in problems:
         print(problem[:_PROBLEM_CHARACTERS_MAX], flush=True)
-    verdict = "FAILED" if wrong else "ok"
+    verdict = "FAILED" if problems else "ok"
     row = _ROW.format(application.name, application.version, *cells, len(expected), verdict)
-    return not wrong, row
+    return not problems, row
 
 
 def main(names: list[str]) -> int:

@@ -15,9 +15,9 @@ _DEFAULT_PORT = 7687
 
 def _graphql(application: Application) -> list[str]:
     expected = (f"{application.package}@{application.version}", "graphql@16", "neo4j-driver@6.3.2")
-    place = node_packages(f"{application.name}-{application.version}", *expected)
+    directory = node_packages(f"{application.name}-{application.version}", *expected)
     # Node looks for packages beside the script.
-    return ["node", str(shutil.copy(SCRIPTS / "use_graphql.mjs", place))]
+    return ["node", str(shutil.copy(SCRIPTS / "use_graphql.mjs", directory))]
 
 
 def _jdbc(application: Application) -> list[str]:
@@ -100,7 +100,7 @@ LLAMA_INDEX = Application(
     needs=("llama-index-core==0.14.26", "llama-index-vector-stores-neo4jvector==0.7.0"),
 )
 
-#: They bring their own fake models. Each group has a process of its own, because they change global settings.
+#: They bring their own fake models. Each group has its own process, because they change global settings.
 _COGNEE_TESTS = (
     (
         "tests/integration/infrastructure/graph",

@@ -48,7 +48,7 @@ class UpstreamTests:
 
     def run(self, application: Application, server: Server, directory: Path) -> Outcomes:
         sources = packages.sources(
-            application.place / "sources", application.package, application.version
+            application.directory / "sources", application.package, application.version
         )
         for name in self.files:
             copy = shutil.copytree if (sources / name).is_dir() else shutil.copy
@@ -121,13 +121,13 @@ class Application:
     python: str | None = None
 
     @property
-    def place(self) -> Path:
+    def directory(self) -> Path:
         return packages.CACHE / f"{self.name}-{self.version}"
 
     def programs(self) -> Path:
         """The folder with the programs of its Python environment. Raises: FetchError."""
         requirements = (f"{self.package}{self.extras}=={self.version}", *self.needs)
-        return packages.environment(self.place / "environment", requirements, self.python)
+        return packages.environment(self.directory / "environment", requirements, self.python)
 
     def run(self, server: Server, directory: Path) -> Outcomes:
         """Run all parts. Each leaves its ``output.txt`` in a numbered folder of ``directory``."""

@@ -16,5 +16,5 @@ def test_steps_that_fail_on_neo4j_are_not_compared() -> None:
 
 
 def test_the_list_of_expected_differences_must_be_exact() -> None:
-    found = find_problems({"new": "no", "known": "no"}, ["known", "fixed"])
-    assert [line.split()[0] for line in found] == ["new", "fixed"]
+    actual = find_problems({"new": "no", "known": "no"}, ["known", "fixed"])
+    assert [line.split()[0] for line in actual] == ["new", "fixed"]

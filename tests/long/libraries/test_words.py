@@ -11,7 +11,7 @@ from samyama.errors import SamyamaError
 
 def test_errors_have_the_words_that_libraries_look_for() -> None:
     words = tomllib.loads(Path(__file__).with_name("words.toml").read_text("utf-8"))["word"]
-    wrong = []
+    problems = []
     with samyama.open() as db:
         for word in words:
             code, message = "", ""
@@ -20,5 +20,5 @@ def test_errors_have_the_words_that_libraries_look_for() -> None:
             except SamyamaError as error:
                 code, message = error.code, error.message
             if code != word.get("code", "") or word.get("message", "") not in message:
-                wrong.append(f"{word['statement']}\n  {code}\n  {message}")
-    assert not wrong, "\n".join(wrong)
+                problems.append(f"{word['statement']}\n  {code}\n  {message}")
+    assert not problems, "\n".join(problems)

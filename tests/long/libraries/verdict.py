@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass
 
-__all__ = ["Outcome", "Outcomes", "find_problems", "differences", "passing"]
+__all__ = ["Outcome", "Outcomes", "find_problems", "differences", "passed_names"]
 
 
 @dataclass(frozen=True)
@@ -19,26 +19,34 @@ class Outcome:
 Outcomes = dict[str, Outcome]
 
 
-def passing(outcomes: Outcomes) -> list[str]:
+def passed_names(outcomes: Outcomes) -> list[str]:
     """Return the names of the tests and steps that passed."""
     return [name for name, outcome in outcomes.items() if outcome.error is None]
 
 
 def differences(reference: Outcomes, ours: Outcomes) -> dict[str, str]:
     """Describe each test or step that passes on Neo4j and has a different outcome here."""
-    found = {}
-    for name in passing(reference):
+    mismatches = {}
+    for name in passed_names(reference):
         outcome = ours.get(name, Outcome("it did not run"))
         if outcome.error is not None:
-            found[name] = outcome.error
+            mismatches[name] = outcome.error
         elif outcome.result != reference[name].result:
-            found[name] = f"returns {outcome.result!r}\n    Neo4j: {reference[name].result!r}"
-    return found
+            mismatches[name] = f"returns {outcome.result!r}\n    Neo4j: {reference[name].result!r}"
+    return mismatches
 
 
-def find_problems(found: dict[str, str], expected: Collection[str]) -> list[str]:
+def find_problems(mismatches: dict[str, str], expected: Collection[str]) -> list[str]:
     """Return unexpected differences, and expected ones that did not occur."""
     return [
-        *(f"{name}\n    {what}" for name, what in found.items() if name not in expected),
-        *(f"{name}\n    is listed, and does not differ" for name in expected if name not in found),
+        *(
+            f"{name}\n    {description}"
+            for name, description in mismatches.items()
+            if name not in expected
+        ),
+        *(
+            f"{name}\n    is listed, and does not differ"
+            for name in expected
+            if name not in mismatches
+        ),
     ]

@@ -26,14 +26,14 @@ class Choices:
 
     def __init__(self, source: Source) -> None:
         self._source = source
-        self.made: list[int] = []
+        self.decisions: list[int] = []
 
     def below(self, bound: int) -> int:
         if bound <= 1:
             return 0
-        found = self._source.below(bound)
-        self.made.append(found)
-        return found
+        result = self._source.below(bound)
+        self.decisions.append(result)
+        return result
 
     def between(self, low: int, high: int) -> int:
         """Both bounds are inclusive."""
@@ -56,13 +56,13 @@ class Choices:
             position -= weight
         raise AssertionError("unreachable: the draw is below the total weight")
 
-    def subset(self, options: Sequence[T], most: int) -> list[T]:
+    def subset(self, options: Sequence[T], maximum: int) -> list[T]:
         """Pick distinct options, preserving their order."""
-        count = self.between(0, min(most, len(options)))
-        kept = list(options)
-        while len(kept) > count:
-            kept.pop(self.below(len(kept)))
-        return kept
+        count = self.between(0, min(maximum, len(options)))
+        selected = list(options)
+        while len(selected) > count:
+            selected.pop(self.below(len(selected)))
+        return selected
 
 
 class Seeded:
@@ -79,39 +79,42 @@ class Seeded:
 class Recorded:
     """Replays a list of choices, then returns zeros."""
 
-    def __init__(self, made: Sequence[int]) -> None:
-        self._made = made
+    def __init__(self, decisions: Sequence[int]) -> None:
+        self._decisions = decisions
         self._next = 0
 
     def below(self, bound: int) -> int:
-        if self._next >= len(self._made):
+        if self._next >= len(self._decisions):
             return 0
         self._next += 1
-        return min(self._made[self._next - 1], bound - 1)
+        return min(self._decisions[self._next - 1], bound - 1)
 
 
-def _shorter(made: list[int]) -> list[list[int]]:
+def _shorter(decisions: list[int]) -> list[list[int]]:
     """Yield lists with a slice removed, longest slices first."""
-    found = []
-    size = len(made) // 2
+    result = []
+    size = len(decisions) // 2
     while size:
-        found += [made[:at] + made[at + size :] for at in range(0, len(made), max(1, size // 2))]
+        result += [
+            decisions[:i] + decisions[i + size :]
+            for i in range(0, len(decisions), max(1, size // 2))
+        ]
         size //= 2
-    return found
+    return result
 
 
-def _simpler(made: list[int]) -> list[list[int]]:
+def _simpler(decisions: list[int]) -> list[list[int]]:
     """Yield lists with one number reduced, trying zero first."""
-    found = []
-    for at, number in enumerate(made):
+    result = []
+    for i, number in enumerate(decisions):
         for smaller in dict.fromkeys((0, number // 2, number - 1)):
             if 0 <= smaller < number:
-                found.append([*made[:at], smaller, *made[at + 1 :]])
-    return found
+                result.append([*decisions[:i], smaller, *decisions[i + 1 :]])
+    return result
 
 
 def shrink(
-    made: Sequence[int],
+    decisions: Sequence[int],
     still_fails: Callable[[list[int]], bool],
     size: Callable[[list[int]], int] = len,
     *,
@@ -120,12 +123,12 @@ def shrink(
     """A simpler list that still fails: shorter, or with smaller numbers, and of no greater size.
 
     Args:
-        made: A list that fails.
+        decisions: A list that fails.
         still_fails: Regenerates the case and runs it.
         size: Measures the generated case, for example by its query length.
         tries: The maximum number of runs.
     """
-    best = list(made)
+    best = list(decisions)
     best_size = size(best)
     while tries > 0:
         for candidate in (*_shorter(best), *_simpler(best)):

@@ -16,10 +16,10 @@ class Collections(Writer):
 
     def list_arithmetic(self, kind: str, scope: Scope, depth: int) -> str:
         items = self.of(f"list of {kind}", scope, depth)
-        more = self.of(f"list of {kind}", scope, 0)
+        extra = self.of(f"list of {kind}", scope, 0)
         a, b = self.choices.pick(("0", "1", "-1")), self.choices.pick(("2", "1", "-1"))
         forms = (
-            f"({items} + {more})",
+            f"({items} + {extra})",
             f"tail({items})",
             f"reverse({items})",
             f"({items})[{a}..{b}]",

@@ -28,22 +28,22 @@ class _AcyclicPatterns(Patterns):
         if self.unused and self.choices.chance(35):
             return f"({self.unused.pop()})"
         name, labels = self.names.fresh("n"), self.choices.pick(("", "", ":A", ":!B"))
-        inside = self._predicates(name, scope, "node")
+        body = self._predicates(name, scope, "node")
         scope.kinds = {**scope.kinds, name: "node"}
-        return f"({name}{labels}{inside})"
+        return f"({name}{labels}{body})"
 
 
 class Cypher25Queries(Queries):
     def query(self) -> Query:
         """One to three queries, joined by NEXT."""
-        texts: list[str] = []
+        parts: list[str] = []
         scope = Scope()
         for number in range(self.choices.weighted((40, 1), (45, 2), (15, 3))):
             form = self.choices.weighted((55, self._plain), (25, self._when), (20, self._braces))
             text, columns = form(scope)
-            texts += [*(["NEXT"] if number else []), text]
+            parts += [*(["NEXT"] if number else []), text]
             scope = Scope(columns)
-        return Query(texts, scope.kinds)
+        return Query(parts, scope.kinds)
 
     def _plain(self, scope: Scope) -> tuple[str, dict[str, str]]:
         clauses, scope = self.clauses(scope, self.choices.between(1, 2))

@@ -25,7 +25,7 @@ def _leaf(kind: str) -> Production:
     return lambda self, scope, _: self.leaf(kind, scope)
 
 
-def _for(kind: str, *productions: Production) -> tuple[Production, ...]:
+def _with_shared(kind: str, *productions: Production) -> tuple[Production, ...]:
     shared: list[Production] = [
         _leaf(kind),
         lambda self, scope, depth: self.case(kind, scope, depth),
@@ -35,7 +35,7 @@ def _for(kind: str, *productions: Production) -> tuple[Production, ...]:
 
 
 def _temporal_productions(kind: str) -> tuple[Production, ...]:
-    return _for(
+    return _with_shared(
         kind,
         lambda self, scope, depth: self.temporal_arithmetic(kind, scope, depth),
         lambda self, scope, depth: self.temporal_of(kind, scope, depth),
@@ -43,7 +43,7 @@ def _temporal_productions(kind: str) -> tuple[Production, ...]:
 
 
 def _list_productions(kind: str, *productions: Production) -> tuple[Production, ...]:
-    return _for(
+    return _with_shared(
         f"list of {kind}",
         lambda self, scope, depth: self.list_literal(kind, scope, depth),
         lambda self, scope, depth: self.list_arithmetic(kind, scope, depth),
@@ -72,9 +72,9 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         _E.type_test,
         _E.empty_test,
         _E.boolean_of,
-        *_for("boolean"),
+        *_with_shared("boolean"),
     ),
-    "integer": _for(
+    "integer": _with_shared(
         "integer",
         _E.integer_arithmetic,
         _E.integer_arithmetic,
@@ -85,8 +85,8 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         _E.count_subquery,
         lambda self, scope, depth: self.element("integer", scope, depth),
     ),
-    "float": _for("float", _E.float_arithmetic, _E.float_of, _E.trigonometry),
-    "string": _for(
+    "float": _with_shared("float", _E.float_arithmetic, _E.float_of, _E.trigonometry),
+    "string": _with_shared(
         "string",
         _E.concatenation,
         _E.string_of,
@@ -96,12 +96,12 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         _E.to_string_or_null,
         lambda self, scope, depth: self.element("string", scope, depth),
     ),
-    "date": _for("date", _E.date_arithmetic, _E.date_of),
+    "date": _with_shared("date", _E.date_arithmetic, _E.date_of),
     "localdatetime": _temporal_productions("localdatetime"),
     "localtime": _temporal_productions("localtime"),
     "time": _temporal_productions("time"),
     "datetime": _temporal_productions("datetime"),
-    "duration": _for("duration", _E.duration_of, _E.duration_arithmetic),
+    "duration": _with_shared("duration", _E.duration_of, _E.duration_arithmetic),
     "list of integer": _list_productions(
         "integer", _E.range_of, lambda self, scope, depth: self.converted("integer", scope, depth)
     ),
@@ -109,7 +109,9 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         "string", _E.split_string, lambda self, scope, depth: self.converted("string", scope, depth)
     ),
     "list of any": _list_productions("any"),
-    "map": _for("map", _E.map_literal, _E.map_projection, _E.properties_of),
-    "any": _for("any", _E.any_value, _E.unchecked_operation, _E.any_of_map, _E.any_key, _E.null_if),
+    "map": _with_shared("map", _E.map_literal, _E.map_projection, _E.properties_of),
+    "any": _with_shared(
+        "any", _E.any_value, _E.unchecked_operation, _E.any_of_map, _E.any_key, _E.null_if
+    ),
     "node": (_leaf("node"), _E.end_of),
 }

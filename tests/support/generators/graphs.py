@@ -35,20 +35,20 @@ class GraphSpec:
 
     def create(self, *, ids: bool = False) -> str:
         """Return the CREATE statement. With ``ids``, it returns the ids, nodes first."""
-        pieces = [
-            f"(n{at}{''.join(':' + label for label in node.labels)}{_map(node.properties)})"
-            for at, node in enumerate(self.nodes)
+        parts = [
+            f"(n{i}{''.join(':' + label for label in node.labels)}{_map(node.properties)})"
+            for i, node in enumerate(self.nodes)
         ]
-        pieces += [
-            f"(n{r.start})-[r{at}:{r.type}{_map(r.properties)}]->(n{r.end})"
-            for at, r in enumerate(self.relationships)
+        parts += [
+            f"(n{r.start})-[r{i}:{r.type}{_map(r.properties)}]->(n{r.end})"
+            for i, r in enumerate(self.relationships)
         ]
-        if not pieces:
+        if not parts:
             return "RETURN [] AS nodes, [] AS relationships" if ids else "RETURN 1"
-        text = "CREATE " + ", ".join(pieces)
+        text = "CREATE " + ", ".join(parts)
         if ids:
-            nodes = ", ".join(f"id(n{at})" for at in range(len(self.nodes)))
-            relationships = ", ".join(f"id(r{at})" for at in range(len(self.relationships)))
+            nodes = ", ".join(f"id(n{i})" for i in range(len(self.nodes)))
+            relationships = ", ".join(f"id(r{i})" for i in range(len(self.relationships)))
             text += f" RETURN [{nodes}] AS nodes, [{relationships}] AS relationships"
         return text
 
@@ -59,8 +59,8 @@ def _map(properties: dict[str, str]) -> str:
     return " {" + ", ".join(f"{key}: {value}" for key, value in properties.items()) + "}"
 
 
-def _properties(choices: Choices, most: int) -> dict[str, str]:
-    return {key: choices.pick(VALUES[KEY_KINDS[key]]) for key in choices.subset(KEYS, most)}
+def _properties(choices: Choices, maximum: int) -> dict[str, str]:
+    return {key: choices.pick(VALUES[KEY_KINDS[key]]) for key in choices.subset(KEYS, maximum)}
 
 
 def generate_graph(
@@ -73,8 +73,8 @@ def generate_graph(
         graph.nodes.append(NodeSpec(choices.subset(LABELS, 2), _properties(choices, 5)))
     if graph.nodes:
         last = len(graph.nodes) - 1
-        most = min(relationships_max, 2 * len(graph.nodes))
-        for _ in range(choices.between(min(most, len(graph.nodes)), most)):
+        maximum = min(relationships_max, 2 * len(graph.nodes))
+        for _ in range(choices.between(min(maximum, len(graph.nodes)), maximum)):
             ends = choices.between(0, last), choices.between(0, last)
             graph.relationships.append(
                 RelationshipSpec(choices.pick(TYPES), *ends, _properties(choices, 3))

@@ -16,15 +16,15 @@ class Patterns:
         #: The scope before the current pattern.
         self.earlier = Scope()
 
-    def paths(self, scope: Scope, *, most: int = 2) -> tuple[str, Scope]:
+    def paths(self, scope: Scope, *, maximum: int = 2) -> tuple[str, Scope]:
         """Return the paths of one MATCH and the resulting scope. No relationship variable is repeated."""
         after = scope.copy()
         self.earlier = scope
         fixed = set(scope.of("relationship"))
-        pieces = []
-        for _ in range(self.choices.weighted((75, 1), (25, min(2, most)))):
-            pieces.append(self.path(after, fixed))
-        return ", ".join(pieces), after
+        parts = []
+        for _ in range(self.choices.weighted((75, 1), (25, min(2, maximum)))):
+            parts.append(self.path(after, fixed))
+        return ", ".join(parts), after
 
     def path(
         self,
@@ -67,10 +67,10 @@ class Patterns:
         labels = ""
         if self.choices.chance(16):
             labels = f":{self.expressions.label_expression(LABELS)}"
-        inside = self._predicates(name, scope, "node")
+        body = self._predicates(name, scope, "node")
         if name:
             scope.kinds = {**scope.kinds, name: "node"}
-        return f"({name}{labels}{inside})"
+        return f"({name}{labels}{body})"
 
     def _predicates(self, name: str, scope: Scope, kind: str) -> str:
         """An optional property map or inline WHERE."""
@@ -90,8 +90,8 @@ class Patterns:
             return f":{self.choices.pick(TYPES)}|{self.choices.pick(TYPES)}"
         return f":{'!' if form == 'not' else ''}{self.choices.pick(TYPES)}"
 
-    def _arrow(self, inside: str) -> str:
-        bracket = f"[{inside}]" if inside else ""
+    def _arrow(self, body: str) -> str:
+        bracket = f"[{body}]" if body else ""
         left, right = self.choices.weighted((45, ("-", "->")), (25, ("<-", "-")), (30, ("-", "-")))
         return f"{left}{bracket}{right}"
 
@@ -102,10 +102,10 @@ class Patterns:
             fixed.discard(name)
             return self._arrow(name)
         name = self.names.fresh("r") if self.choices.chance(60) else ""
-        inside = f"{name}{self._types()}{self._predicates(name, scope, 'relationship')}"
+        body = f"{name}{self._types()}{self._predicates(name, scope, 'relationship')}"
         if name:
             scope.kinds = {**scope.kinds, name: "relationship"}
-        return self._arrow(inside)
+        return self._arrow(body)
 
     def variable_length(self, scope: Scope) -> str:
         """Variable length, bounded low enough to be enumerated."""

@@ -33,8 +33,8 @@ class Predicates(Writer):
         right = self.of(kind, scope, depth)
         operator = self.choices.pick(("=", "<>", "<", "<=", ">", ">="))
         if self.choices.chance(5):
-            more = self.choices.pick(("=", "<", ">="))
-            return f"{left} {operator} {right} {more} {self.of(kind, scope, depth)}"
+            extra = self.choices.pick(("=", "<", ">="))
+            return f"{left} {operator} {right} {extra} {self.of(kind, scope, depth)}"
         return f"{left} {operator} {right}"
 
     def logic(self, scope: Scope, depth: int) -> str:
@@ -65,8 +65,8 @@ class Predicates(Writer):
         if kind == "integer" and self.choices.chance(50):
             return f"range({self.choices.between(-3, 3)}, 40, {self.choices.between(1, 2)})"
         mixed = (*VALUES["any"], "1.0", "(0.0 / 0.0)", "[1, 2]", "{a: 1}", "time('09:00Z')")
-        more = ("null", "[1, null]", "{a: null}", "-0.0")
-        return f"[{', '.join([*items, *mixed, *self.choices.subset(more, 2)])}]"
+        extra = ("null", "[1, null]", "{a: null}", "-0.0")
+        return f"[{', '.join([*items, *mixed, *self.choices.subset(extra, 2)])}]"
 
     def seekable(self, scope: Scope) -> str:
         """Equalities joined by OR and AND, which an index, a join or a reversed expansion can serve."""

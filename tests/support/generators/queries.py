@@ -178,18 +178,18 @@ class Queries:
             ("-[:R*..3]->", "-[*..3]-", "<-[:S|T*1..2]-", "-[*0..2]->", "-[*]->")
         )
         hops = self.choices.pick(("-[:R]->{1,3}", "--{1,2}", "<-[:S|T]-{1,2}", "-->{0,2}"))
-        all_alike = (
+        all_shortest = (
             f"shortestPath(({a}){arrow}({b}))",
             f"allShortestPaths(({a}){arrow}({b}))",
             f"ALL SHORTEST ({a}){hops}({b})",
             f"SHORTEST 2 GROUPS ({a}){hops}({b})",
         )
-        some = (f"ANY SHORTEST ({a}){hops}({b})", f"SHORTEST 2 ({a}){hops}({b})")
-        form, where = self.choices.pick((*all_alike, *some)), f"WHERE {a} <> {b}"
-        if form in all_alike and self.choices.chance(25):
+        any_shortest = (f"ANY SHORTEST ({a}){hops}({b})", f"SHORTEST 2 ({a}){hops}({b})")
+        form, where = self.choices.pick((*all_shortest, *any_shortest)), f"WHERE {a} <> {b}"
+        if form in all_shortest and self.choices.chance(25):
             # The result would depend on which paths were selected.
-            more = (f"length({path}) > 1", f"all(r IN relationships({path}) WHERE r.i IS NULL)")
-            where += f" AND {self.choices.pick(more)}"
+            extra = (f"length({path}) > 1", f"all(r IN relationships({path}) WHERE r.i IS NULL)")
+            where += f" AND {self.choices.pick(extra)}"
         text = f"{before}MATCH {path} = {form} {where}\nWITH *, length({path}) AS {length}"
         return text, after.with_(**{length: "integer"})
 
@@ -249,8 +249,8 @@ class Queries:
                 kind, text = self.aggregate(scope)
                 items.append((self.names.fresh("c"), kind, text))
         columns = {name: kind for name, kind, _ in items}
-        written = [text if text == name else f"{text} AS {name}" for name, _, text in items]
-        text = f"{word} {distinct}{', '.join(written)}"
+        rendered = [text if text == name else f"{text} AS {name}" for name, _, text in items]
+        text = f"{word} {distinct}{', '.join(rendered)}"
         order, ordered = self.order(columns)
         return text + order, columns, ordered
 

@@ -30,34 +30,32 @@ def reduce_graph(graph: GraphSpec, still_fails: Callable[[GraphSpec], bool]) -> 
 
 
 def _smaller_graphs(graph: GraphSpec) -> Iterator[GraphSpec]:
-    for at in range(len(graph.nodes)):
-        yield _without_node(graph, at)
-    for at in range(len(graph.relationships)):
-        rest = graph.relationships[:at] + graph.relationships[at + 1 :]
+    for i in range(len(graph.nodes)):
+        yield _without_node(graph, i)
+    for i in range(len(graph.relationships)):
+        rest = graph.relationships[:i] + graph.relationships[i + 1 :]
         yield GraphSpec(graph.nodes, rest)
-    for at, node in enumerate(graph.nodes):
+    for i, node in enumerate(graph.nodes):
         for simpler in _simpler_nodes(node):
-            yield GraphSpec(
-                [*graph.nodes[:at], simpler, *graph.nodes[at + 1 :]], graph.relationships
-            )
-    for at, r in enumerate(graph.relationships):
+            yield GraphSpec([*graph.nodes[:i], simpler, *graph.nodes[i + 1 :]], graph.relationships)
+    for i, r in enumerate(graph.relationships):
         for key in r.properties:
             rest = {k: v for k, v in r.properties.items() if k != key}
             simpler = RelationshipSpec(r.type, r.start, r.end, rest)
-            before, after = graph.relationships[:at], graph.relationships[at + 1 :]
+            before, after = graph.relationships[:i], graph.relationships[i + 1 :]
             yield GraphSpec(graph.nodes, [*before, simpler, *after])
 
 
-def _without_node(graph: GraphSpec, gone: int) -> GraphSpec:
-    def new_index(at: int) -> int:
-        return at - (at > gone)
+def _without_node(graph: GraphSpec, removed: int) -> GraphSpec:
+    def new_index(i: int) -> int:
+        return i - (i > removed)
 
     rest = [
         RelationshipSpec(r.type, new_index(r.start), new_index(r.end), r.properties)
         for r in graph.relationships
-        if gone not in (r.start, r.end)
+        if removed not in (r.start, r.end)
     ]
-    return GraphSpec(graph.nodes[:gone] + graph.nodes[gone + 1 :], rest)
+    return GraphSpec(graph.nodes[:removed] + graph.nodes[removed + 1 :], rest)
 
 
 def _simpler_nodes(node: NodeSpec) -> Iterator[NodeSpec]:
@@ -114,10 +112,10 @@ def _smaller(node: Any) -> Iterator[Any]:
     elif isinstance(node, list):
         yield from _smaller_list(node)
     elif isinstance(node, tuple):
-        for at, part in enumerate(node):
+        for i, part in enumerate(node):
             if isinstance(part, ast.Node):
                 for smaller in _smaller(part):
-                    yield (*node[:at], smaller, *node[at + 1 :])
+                    yield (*node[:i], smaller, *node[i + 1 :])
 
 
 #: Nodes with parallel lists, from which items must be removed together.
@@ -134,20 +132,20 @@ def _shorter_pairs(node: ast.Node) -> Iterator[ast.Node]:
     first, second = _PAIRED[type(node)]
     if not isinstance(node, ast.MapLiteral | ast.Case):
         return
-    ones, others = getattr(node, first), getattr(node, second)
-    least = 0 if isinstance(node, ast.MapLiteral) else 1
-    for at in range(len(ones) if len(ones) > least else 0):
-        fewer = _with(node, first, ones[:at] + ones[at + 1 :])
-        yield _with(fewer, second, others[:at] + others[at + 1 :])
+    items, others = getattr(node, first), getattr(node, second)
+    min_length = 0 if isinstance(node, ast.MapLiteral) else 1
+    for i in range(len(items) if len(items) > min_length else 0):
+        fewer = _with(node, first, items[:i] + items[i + 1 :])
+        yield _with(fewer, second, others[:i] + others[i + 1 :])
 
 
 def _smaller_list(items: list[Any]) -> Iterator[list[Any]]:
     if len(items) > 1:
-        for at in range(len(items)):
-            yield items[:at] + items[at + 1 :]
-    for at, item in enumerate(items):
+        for i in range(len(items)):
+            yield items[:i] + items[i + 1 :]
+    for i, item in enumerate(items):
         for smaller in _smaller(item):
-            yield [*items[:at], smaller, *items[at + 1 :]]
+            yield [*items[:i], smaller, *items[i + 1 :]]
 
 
 def _with(node: ast.Node, name: str, value: Any) -> ast.Node:
@@ -191,9 +189,9 @@ def _simpler_node(node: ast.Node) -> Iterator[ast.Node]:
             return
     if isinstance(node, ast.Selector):
         return
-    for name, nothing in _OPTIONAL.items():
-        if getattr(node, name, nothing) != nothing and not isinstance(node, ast.SetLabels):
-            yield _with(node, name, nothing)
+    for name, default in _OPTIONAL.items():
+        if getattr(node, name, default) != default and not isinstance(node, ast.SetLabels):
+            yield _with(node, name, default)
     named = isinstance(node, ast.RelationshipPattern | ast.NodePattern | ast.PathPattern)
     if named and getattr(node, "variable", None) is not None:
         yield _with(node, "variable", None)

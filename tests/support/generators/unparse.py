@@ -95,10 +95,10 @@ def _unary(node: ast.Unary) -> str:
 
 
 def _comparison(node: ast.Comparison) -> str:
-    pieces = [_inner(node.operands[0])]
+    parts = [_inner(node.operands[0])]
     for operator, operand in zip(node.operators, node.operands[1:], strict=True):
-        pieces += [operator, _inner(operand)]
-    return " ".join(pieces)
+        parts += [operator, _inner(operand)]
+    return " ".join(parts)
 
 
 #: Functions whose last argument is a bare keyword, with their arity.
@@ -127,28 +127,28 @@ def _call(node: ast.Call) -> str:
 
 
 def _case(node: ast.Case) -> str:
-    pieces = ["CASE"] + ([] if node.subject is None else [_inner(node.subject)])
+    parts = ["CASE"] + ([] if node.subject is None else [_inner(node.subject)])
     for when, then in zip(node.whens, node.thens, strict=True):
-        pieces += ["WHEN", _inner(when), "THEN", _inner(then)]
+        parts += ["WHEN", _inner(when), "THEN", _inner(then)]
     if node.otherwise is not None:
-        pieces += ["ELSE", _inner(node.otherwise)]
-    return " ".join([*pieces, "END"])
+        parts += ["ELSE", _inner(node.otherwise)]
+    return " ".join([*parts, "END"])
 
 
 def _list_comprehension(node: ast.ListComprehension) -> str:
-    where = "" if node.where is None else f" WHERE {_guarded(node.where)}"
+    where = "" if node.where is None else f" WHERE {_guard_predicate(node.where)}"
     projection = "" if node.projection is None else f" | {unparse_expression(node.projection)}"
     return f"[{name(node.variable)} IN {_inner(node.list)}{where}{projection}]"
 
 
-def _guarded(node: ast.Expr) -> str:
+def _guard_predicate(node: ast.Expr) -> str:
     """Format a predicate so that a following ``|`` is not parsed as a label operator. Patterns stay bare."""
     return unparse_expression(node) if isinstance(node, ast.PatternPredicate) else _inner(node)
 
 
 def _quantifier(node: ast.Quantifier) -> str:
-    inside = f"{name(node.variable)} IN {_inner(node.list)} WHERE {unparse_expression(node.where)}"
-    return f"{node.kind}({inside})"
+    body = f"{name(node.variable)} IN {_inner(node.list)} WHERE {unparse_expression(node.where)}"
+    return f"{node.kind}({body})"
 
 
 def _reduce(node: ast.Reduce) -> str:
@@ -159,7 +159,7 @@ def _reduce(node: ast.Reduce) -> str:
 def _pattern_comprehension(node: ast.PatternComprehension) -> str:
     if node.path.variable == "\0shortest":
         return path(node.path, named=False)
-    where = "" if node.where is None else f" WHERE {_guarded(node.where)}"
+    where = "" if node.where is None else f" WHERE {_guard_predicate(node.where)}"
     return f"[{path(node.path)}{where} | {unparse_expression(node.projection)}]"
 
 
@@ -243,18 +243,20 @@ def _label(node: ast.LabelExpr) -> str:
     return f"({text})" if isinstance(node, ast.LabelAnd | ast.LabelOr) else text
 
 
-def _inside(node: ast.NodePattern | ast.RelationshipPattern, names: ast.LabelExpr | None) -> str:
+def _element_body(
+    node: ast.NodePattern | ast.RelationshipPattern, names: ast.LabelExpr | None
+) -> str:
     text = "" if node.variable is None else name(node.variable)
     return text if names is None else f"{text}:{labels(names)}"
 
 
-def _rest(node: ast.NodePattern | ast.RelationshipPattern) -> str:
+def _predicates(node: ast.NodePattern | ast.RelationshipPattern) -> str:
     text = "" if node.properties is None else f" {unparse_expression(node.properties)}"
     return text if node.where is None else f"{text} WHERE {unparse_expression(node.where)}"
 
 
 def _node(node: ast.NodePattern) -> str:
-    return f"({_inside(node, node.labels)}{_rest(node)})"
+    return f"({_element_body(node, node.labels)}{_predicates(node)})"
 
 
 def _length(low: int, high: int | None) -> str:
@@ -262,10 +264,10 @@ def _length(low: int, high: int | None) -> str:
 
 
 def _relationship(node: ast.RelationshipPattern) -> str:
-    text = _inside(node, node.types)
+    text = _element_body(node, node.types)
     if node.length is not None:
         text += _length(*node.length)
-    text += _rest(node)
+    text += _predicates(node)
     left = "<-" if node.direction in ("in", "arrows") else "-"
     right = "->" if node.direction in ("out", "arrows") else "-"
     return f"{left}[{text}]{right}" if text else left + right
@@ -279,10 +281,10 @@ def _quantified(node: ast.Quantified) -> str:
 
 def path(node: ast.PathPattern, *, named: bool = True) -> str:
     text = ""
-    for at, pattern in enumerate(node.nodes):
+    for i, pattern in enumerate(node.nodes):
         text += _node(pattern)
-        if at < len(node.relationships):
-            step = node.relationships[at]
+        if i < len(node.relationships):
+            step = node.relationships[i]
             is_quantified = isinstance(step, ast.Quantified)
             text += _quantified(step) if is_quantified else _relationship(step)  # type: ignore[arg-type]
     if node.shortest:
@@ -357,16 +359,16 @@ def _item(node: ast.Item) -> str:
 
 def _projection(node: ast.Projection) -> str:
     items = (["*"] if node.star else []) + [_item(item) for item in node.items]
-    pieces = ["RETURN" if node.is_return else "WITH"] + (["DISTINCT"] if node.distinct else [])
-    pieces.append(", ".join(items))
+    parts = ["RETURN" if node.is_return else "WITH"] + (["DISTINCT"] if node.distinct else [])
+    parts.append(", ".join(items))
     if node.order:
         order = [f"{_inner(o.expression)}{' DESC' if o.descending else ''}" for o in node.order]
-        pieces.append("ORDER BY " + ", ".join(order))
+        parts.append("ORDER BY " + ", ".join(order))
     if node.skip is not None:
-        pieces.append(f"SKIP {_inner(node.skip)}")
+        parts.append(f"SKIP {_inner(node.skip)}")
     if node.limit is not None:
-        pieces.append(f"LIMIT {_inner(node.limit)}")
-    return " ".join(pieces) + _where(node.where)
+        parts.append(f"LIMIT {_inner(node.limit)}")
+    return " ".join(parts) + _where(node.where)
 
 
 def _pair(node: ast.SetProperties) -> tuple[str, str] | None:
@@ -500,14 +502,14 @@ def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
 
 
 def query(node: ast.Query, joint: str = " ") -> str:
-    pieces = []
+    parts = []
     for number, part in enumerate(node.parts):
         if number:
-            pieces.append("UNION ALL" if node.all[number - 1] else "UNION")
+            parts.append("UNION ALL" if node.all[number - 1] else "UNION")
         if part.use is not None:
-            pieces.append(_use(part.use))
-        pieces += _clauses(part.clauses)
-    return joint.join(pieces)
+            parts.append(_use(part.use))
+        parts += _clauses(part.clauses)
+    return joint.join(parts)
 
 
 def unparse(statement: ast.Statement) -> str:

@@ -42,7 +42,7 @@ class Writes:
         columns: dict[str, str] = {}
         must_return = clauses[-1].rpartition("\n")[2].startswith("WITH")
         if must_return or self.choices.chance(60):
-            returned, columns = self.ending(scope)
+            returned, columns = self.final_clauses(scope)
             clauses += returned
         return Query(clauses, columns, writes=True)
 
@@ -91,8 +91,8 @@ class Writes:
         keys = self.choices.subset(KEYS, 2) or [KEYS[0]]
         return ", ".join(f"{name}.{key} = {self.values[key]}" for key in keys)
 
-    def map_of(self, scope: Scope, most: int = 2) -> str:
-        keys = self.choices.subset(KEYS[:4], most)
+    def map_of(self, scope: Scope, maximum: int = 2) -> str:
+        keys = self.choices.subset(KEYS[:4], maximum)
         pairs = []
         for key in keys:
             ready = scope.of(KEY_KINDS[key])
@@ -109,30 +109,30 @@ class Writes:
     def create(self, scope: Scope) -> tuple[str, Scope]:
         after = scope.copy()
         nodes = scope.of("node")
-        pieces = []
+        parts = []
         for number in range(self.choices.between(1, 3)):
             if number:
                 arrow = self.choices.pick(("-[{}:{}{}]->", "<-[{}:{}{}]-"))
                 name = self.queries.names.fresh("r")
                 after.kinds[name] = "relationship"
-                pieces.append(arrow.format(name, self.choices.pick(TYPES), self.map_of(scope)))
+                parts.append(arrow.format(name, self.choices.pick(TYPES), self.map_of(scope)))
             if nodes and number and self.choices.chance(40):
                 # Optional nodes may be null, which is not a valid endpoint. New nodes are safe.
-                pieces.append(f"({self.queries.names.fresh('n')})")
+                parts.append(f"({self.queries.names.fresh('n')})")
             else:
                 name = self.queries.names.fresh("n")
                 after.kinds[name] = "node"
-                pieces.append(self.new_node(scope).replace("{name}", name))
-        return "CREATE " + "".join(pieces), after
+                parts.append(self.new_node(scope).replace("{name}", name))
+        return "CREATE " + "".join(parts), after
 
     def merge_node(self, scope: Scope) -> tuple[str, Scope]:
         name = self.queries.names.fresh("n")
         label = self.choices.pick(("", f":{self.choices.pick(LABELS)}"))
         key = self.choices.pick(("i", "s"))
-        given = scope.of("integer") if key == "i" else []
+        variables = scope.of("integer") if key == "i" else []
         value = self.values[key]
-        if given and given[0].startswith("x") and self.choices.chance(60):
-            value = given[0]
+        if variables and variables[0].startswith("x") and self.choices.chance(60):
+            value = variables[0]
         text = f"MERGE ({name}{label} {{{key}: coalesce({value}, 1)}})" if key == "i" else ""
         text = text or f"MERGE ({name}{label} {{{key}: {value}}})"
         return text + self.actions(name), scope.with_(**{name: "node"})
@@ -214,7 +214,7 @@ class Writes:
 
     # --------------------------------------------------------------------------------------------------- ending
 
-    def ending(self, scope: Scope) -> tuple[list[str], dict[str, str]]:
+    def final_clauses(self, scope: Scope) -> tuple[list[str], dict[str, str]]:
         """Reads what was written."""
         clauses = []
         if self.choices.chance(40):

@@ -23,12 +23,12 @@ from tests.support.reference.temporal.values import (
     Time,
 )
 
-__all__ = ["OPERATORS", "checked", "negate"]
+__all__ = ["OPERATORS", "check_overflow", "negate"]
 
 _INSTANTS = (Date, LocalTime, Time, LocalDateTime, DateTime)
 
 
-def checked(number: int) -> int:
+def check_overflow(number: int) -> int:
     if not -(2**63) <= number < 2**63:
         fail("ArithmeticError", "IntegerOverflow", f"{number} does not fit into 64 bits")
     return number
@@ -45,7 +45,7 @@ def negate(value: Any) -> Any:
         return arithmetic.negate(value)
     if not is_number(value):
         fail("TypeError", "InvalidArgumentType", f"- {kind(value)}")
-    return checked(-value) if type(value) is int else -value
+    return check_overflow(-value) if type(value) is int else -value
 
 
 def _text(value: Any) -> str | None:
@@ -65,7 +65,7 @@ def add(a: Any, b: Any) -> Any:
     if isinstance(b, list):
         return [a, *b]
     if is_number(a) and is_number(b):
-        return checked(a + b) if type(a) is type(b) is int else float(a) + float(b)
+        return check_overflow(a + b) if type(a) is type(b) is int else float(a) + float(b)
     if isinstance(a, str) or isinstance(b, str):
         left, right = _text(a), _text(b)
         if left is not None and right is not None:
@@ -83,7 +83,7 @@ def subtract(a: Any, b: Any) -> Any:
     if a is None or b is None:
         return None
     if is_number(a) and is_number(b):
-        return checked(a - b) if type(a) is type(b) is int else float(a) - float(b)
+        return check_overflow(a - b) if type(a) is type(b) is int else float(a) - float(b)
     if isinstance(b, Duration):
         if isinstance(a, Duration):
             return arithmetic.add_durations(a, arithmetic.negate(b))
@@ -96,7 +96,7 @@ def multiply(a: Any, b: Any) -> Any:
     if a is None or b is None:
         return None
     if is_number(a) and is_number(b):
-        return checked(a * b) if type(a) is type(b) is int else float(a) * float(b)
+        return check_overflow(a * b) if type(a) is type(b) is int else float(a) * float(b)
     if isinstance(a, Duration) and is_number(b):
         return multiply_duration(a, b)
     if is_number(a) and isinstance(b, Duration):
@@ -112,7 +112,7 @@ def divide(a: Any, b: Any) -> Any:
         return None
     if type(a) is type(b) is int:
         quotient = abs(a) // abs(b)
-        return checked(quotient if (a < 0) == (b < 0) else -quotient)
+        return check_overflow(quotient if (a < 0) == (b < 0) else -quotient)
     if is_number(a) and is_number(b):
         return _divide_floats(float(a), float(b))
     if isinstance(a, Duration) and is_number(b):
@@ -137,8 +137,8 @@ def modulo(a: Any, b: Any) -> Any:
     if type(a) is type(b) is int:
         if b == 0:
             fail("ArithmeticError", "DivisionByZero", "% by zero")
-        rest = abs(a) % abs(b)
-        return -rest if a < 0 else rest
+        remainder = abs(a) % abs(b)
+        return -remainder if a < 0 else remainder
     if is_number(a) and is_number(b):
         a, b = float(a), float(b)
         if b == 0 or math.isinf(a) or math.isnan(a) or math.isnan(b):

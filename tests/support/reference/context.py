@@ -38,8 +38,8 @@ class Counters:
 
     def by_name(self) -> dict[str, int]:
         """Return the nonzero counters under their Bolt names."""
-        named = {name.replace("_", "-"): count for name, count in vars(self).items()}
-        return {name: count for name, count in named.items() if count}
+        counts = {name.replace("_", "-"): count for name, count in vars(self).items()}
+        return {name: count for name, count in counts.items() if count}
 
 
 @dataclass

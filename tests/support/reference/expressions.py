@@ -267,33 +267,33 @@ def _list_comprehension(context: Context, node: ast.ListComprehension, env: Env)
     items = _items(context, node.list, env)
     if items is None:
         return None
-    kept = []
+    selected = []
     for item in items:
         inner = {**env, node.variable: item}
         if holds(context, node.where, inner):
-            kept.append(
+            selected.append(
                 item if node.projection is None else evaluate(context, node.projection, inner)
             )
-    return kept
+    return selected
 
 
 def _quantifier(context: Context, node: ast.Quantifier, env: Env) -> Truth:
     items = _items(context, node.list, env)
     if items is None:
         return None
-    found = [truth(evaluate(context, node.where, {**env, node.variable: item})) for item in items]
+    result = [truth(evaluate(context, node.where, {**env, node.variable: item})) for item in items]
     match node.kind:
         case "all":
-            return all_of(found)
+            return all_of(result)
         case "any":
-            return any_of(found)
+            return any_of(result)
         case "none":
-            return negation(any_of(found))
+            return negation(any_of(result))
     # single: two matches decide the result regardless of nulls.
-    count = found.count(True)
+    count = result.count(True)
     if count > 1:
         return False
-    return None if None in found else count == 1
+    return None if None in result else count == 1
 
 
 def _reduce(context: Context, node: ast.Reduce, env: Env) -> Any:

@@ -17,7 +17,7 @@ _CAMEL_CASE = {
 
 def canonical_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
     """The argument of a constructor, with its keys spelled as in the manual."""
-    found = {_CAMEL_CASE.get(name.lower(), name.lower()): value for name, value in fields.items()}
-    if len(found) < len(fields):
+    result = {_CAMEL_CASE.get(name.lower(), name.lower()): value for name, value in fields.items()}
+    if len(result) < len(fields):
         fail("ArgumentError", "InvalidArgumentValue", "a field is given twice")
-    return found
+    return result

@@ -49,10 +49,10 @@ class Path:
 
     def entities(self) -> list[Node | Relationship]:
         """Return alternating nodes and relationships."""
-        turns: list[Node | Relationship] = [self.nodes[0]]
+        elements: list[Node | Relationship] = [self.nodes[0]]
         for relationship, node in zip(self.relationships, self.nodes[1:], strict=True):
-            turns += [relationship, node]
-        return turns
+            elements += [relationship, node]
+        return elements
 
     def __repr__(self) -> str:
         return f"<{self.entities()}>"

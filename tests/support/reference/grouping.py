@@ -59,10 +59,10 @@ def _value(context: Context, call: ast.Call, rows: list[Env]) -> Any:
     values = [evaluate(context, call.arguments[0], row) for row in rows]
     values = [value for value in values if value is not None]
     if call.distinct:
-        kept: dict[Any, Any] = {}
+        unique: dict[Any, Any] = {}
         for value in values:
-            kept.setdefault(equivalence_key(value), value)
-        values = list(kept.values())
+            unique.setdefault(equivalence_key(value), value)
+        values = list(unique.values())
     if len(call.arguments) == 2:
         # The percentile is the same for all rows; without rows there is nothing to evaluate.
         return (

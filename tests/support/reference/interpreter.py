@@ -70,7 +70,7 @@ def run(
         StepLimitExceeded: it exceeds the step limit.
     """
     try:
-        statement = _parsed(text)
+        statement = _parse(text)
     except CypherError as error:
         raise CypherFailure(error.error_type, error.phase, error.detail, error.summary) from None
     if not isinstance(statement.body, ast.Query):
@@ -87,7 +87,7 @@ def run(
 
 
 @functools.lru_cache(maxsize=1024)
-def _parsed(text: str) -> ast.Statement:
+def _parse(text: str) -> ast.Statement:
     """Cached, because trees are never modified and the same query runs on several graphs."""
     return parse(text)
 
@@ -111,12 +111,12 @@ def _operand(context: Context, clause: ast.Operand, table: Table) -> Table:
     A branch of WHEN runs for each row, whose variables it sees throughout.
     """
     if not clause.per_row:
-        whole = _run_query(context, clause.query, table, top=False)
-        return Table(whole.names, whole.rows, table.outer)
+        combined = _run_query(context, clause.query, table, top=False)
+        return Table(combined.names, combined.rows, table.outer)
     names = returned_names(clause.query)
-    found = (new for row in table.rows for new in _run_subquery(context, clause.query, row).rows)
+    result = (new for row in table.rows for new in _run_subquery(context, clause.query, row).rows)
     return Table(
-        names, [table.outer | {name: row[name] for name in names} for row in found], table.outer
+        names, [table.outer | {name: row[name] for name in names} for row in result], table.outer
     )
 
 
@@ -124,16 +124,16 @@ def _run_part(context: Context, part: ast.SingleQuery, table: Table, *, top: boo
     """All clauses; a part that does not end with RETURN has no columns."""
     returned = False
     for clause in part.clauses:
-        alone = top and len(part.clauses) == 1
+        standalone = top and len(part.clauses) == 1
         if isinstance(clause, ast.Next):
             # The columns of the previous query are the variables of the next one (Neo4j Cypher manual, "Sequential
             # queries").
             table = table if returned else Table([], [dict(table.outer)], table.outer)
             continue
-        table = _run_clause(context, clause, table, alone=alone)
+        table = _run_clause(context, clause, table, standalone=standalone)
         returned = isinstance(clause, ast.Projection) and clause.is_return
         returned = returned or (isinstance(clause, ast.Operand) and bool(table.names))
-        returned = returned or (alone and isinstance(clause, ast.ProcedureCall))
+        returned = returned or (standalone and isinstance(clause, ast.ProcedureCall))
     return table if returned else Table([], table.rows)
 
 
@@ -145,7 +145,7 @@ def _run_subquery(context: Context, query: ast.Query, env: Env) -> Table:
     return _run_query(context, query, Table([], [dict(env)], dict(env)), top=False)
 
 
-def _run_clause(context: Context, clause: ast.Clause, table: Table, *, alone: bool) -> Table:
+def _run_clause(context: Context, clause: ast.Clause, table: Table, *, standalone: bool) -> Table:
     match clause:
         case ast.Operand():
             return _operand(context, clause, table)
@@ -166,7 +166,7 @@ def _run_clause(context: Context, clause: ast.Clause, table: Table, *, alone: bo
                 _update(context, clause, row)
             return table
         case ast.ProcedureCall() if not clause.optional:
-            return call_procedure(context, clause, table, alone=alone)
+            return call_procedure(context, clause, table, standalone=standalone)
         case ast.CallSubquery():
             return _call(context, clause, table)
         case ast.Finish():
@@ -194,12 +194,12 @@ def _match(context: Context, clause: ast.Match, table: Table) -> Table:
 
     def expand(row: Env) -> list[Env]:
         if search:
-            found = match_with_search(context, clause, search, row)
+            result = match_with_search(context, clause, search, row)
         else:
-            found = match_paths(context, clause.paths, clause.where, row)
-        if not found and clause.optional:
+            result = match_paths(context, clause.paths, clause.where, row)
+        if not result and clause.optional:
             return [{**dict.fromkeys(names), **row}]
-        return found
+        return result
 
     return table.flat_map(names, expand)
 
@@ -225,7 +225,7 @@ def _foreach(context: Context, clause: ast.Foreach, row: Env) -> None:
     for item in items if isinstance(items, list) else [items]:
         inner = Table([*row, clause.variable], [{**row, clause.variable: item}])
         for update in clause.body:
-            inner = _run_clause(context, update, inner, alone=False)
+            inner = _run_clause(context, update, inner, standalone=False)
 
 
 def _call(context: Context, clause: ast.CallSubquery, table: Table) -> Table:

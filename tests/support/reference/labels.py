@@ -42,7 +42,7 @@ def names_of(expression: ast.LabelExpr | None, value_of: Evaluate) -> list[str]:
             return names_in(value_of(expression.value))
         case ast.LabelAnd():
             return [name for operand in expression.operands for name in names_of(operand, value_of)]
-    raise AssertionError("the static checks let only plain labels through")
+    raise AssertionError("the static checks allow only plain labels")
 
 
 def matches(expression: ast.LabelExpr | None, names: Set[str], value_of: Evaluate) -> bool:

@@ -19,7 +19,7 @@ from tests.support.reference.equality import equals
 from tests.support.reference.errors import fail
 from tests.support.reference.expressions import evaluate, holds
 from tests.support.reference.graph import Node, Path, Relationship
-from tests.support.reference.selection import chooses_before_where, select_paths
+from tests.support.reference.selection import select_paths, selects_before_where
 from tests.support.reference.tree import names_in
 
 from samyama._cypher import ast
@@ -50,7 +50,7 @@ class State:
             return self if _is_same(self.env[name], value) else None
         return State({**self.env, name: value}, self.used, self.pending, self.walk)
 
-    def walked(self, *entities: Node | Relationship) -> State:
+    def advance(self, *entities: Node | Relationship) -> State:
         return State(self.env, self.used, self.pending, (*self.walk, *entities))
 
     def uses(self, relationship: Relationship) -> State | None:
@@ -76,24 +76,24 @@ def _is_same(bound: Any, value: Any) -> bool:
 
 def new_names(paths: list[ast.PathPattern], env: Env) -> list[str]:
     """Return the variables that a pattern introduces, in source order."""
-    found: list[str] = []
+    matched: list[str] = []
 
     def visit(path: ast.PathPattern) -> None:
         names = [path.variable]
-        for at, node in enumerate(path.nodes):
+        for index, node in enumerate(path.nodes):
             names.append(node.variable)
-            if at < len(path.relationships):
-                step = path.relationships[at]
+            if index < len(path.relationships):
+                step = path.relationships[index]
                 names.append(step.variable)
                 if isinstance(step, ast.Quantified):
-                    found.extend(n for n in names if n is not None)
+                    matched.extend(n for n in names if n is not None)
                     names = []
                     visit(step.path)
-        found.extend(n for n in names if n is not None)
+        matched.extend(n for n in names if n is not None)
 
     for path in paths:
         visit(path)
-    return [name for name in dict.fromkeys(found) if name not in env]
+    return [name for name in dict.fromkeys(matched) if name not in env]
 
 
 def match_paths(
@@ -106,7 +106,7 @@ def match_paths(
     rows = [
         state.env for state in states if all(predicate(state.env) for _, predicate in state.pending)
     ]
-    if chooses_before_where(paths):
+    if selects_before_where(paths):
         rows = select_paths(context, paths, rows)
         rows = [row for row in rows if holds(context, where, row)]
     else:
@@ -119,13 +119,15 @@ def match_paths(
 def _match_path(
     context: Context, path: ast.PathPattern, number: int, state: State
 ) -> Iterator[State]:
-    for found in _walks(context, path, State(state.env, state.used, state.pending)):
-        after: State | None = found
-        nodes = [e for e in found.walk if isinstance(e, Node)]
-        relationships = [e for e in found.walk if isinstance(e, Relationship)]
+    for matched in _walks(context, path, State(state.env, state.used, state.pending)):
+        after: State | None = matched
+        nodes = [e for e in matched.walk if isinstance(e, Node)]
+        relationships = [e for e in matched.walk if isinstance(e, Relationship)]
         if path.mode == "acyclic" and len({node.id for node in nodes}) < len(nodes):
             continue
-        after = found.bind(path.variable, Path(nodes, relationships)) if path.variable else found
+        after = (
+            matched.bind(path.variable, Path(nodes, relationships)) if path.variable else matched
+        )
         if after is not None and (path.shortest or path.selector):
             # Selectors partition paths by their start and end nodes.
             ends = (nodes[0].id, nodes[-1].id, len(relationships))
@@ -136,21 +138,21 @@ def _match_path(
 
 
 def _walks(context: Context, path: ast.PathPattern, state: State) -> Iterator[State]:
-    """Every way to walk a path from its first node to its last."""
+    """Yield every match of a path from its first node to its last."""
     for node in list(context.graph.nodes.values()):
         context.step()
-        begun = _at_node(context, path.nodes[0], node, state)
-        if begun is not None:
-            yield from _steps(context, path, 0, node, begun.walked(node))
+        initial = _match_node(context, path.nodes[0], node, state)
+        if initial is not None:
+            yield from _steps(context, path, 0, node, initial.advance(node))
 
 
 def _steps(
-    context: Context, path: ast.PathPattern, at: int, node: Node, state: State
+    context: Context, path: ast.PathPattern, index: int, node: Node, state: State
 ) -> Iterator[State]:
-    if at == len(path.relationships):
+    if index == len(path.relationships):
         yield state
         return
-    step = path.relationships[at]
+    step = path.relationships[index]
     if isinstance(step, ast.Quantified):
         moves = _repeat(context, step, node, state)
     elif step.length is not None:
@@ -158,12 +160,14 @@ def _steps(
     else:
         moves = _single(context, step, node, state)
     for neighbor, after in moves:
-        arrived = _at_node(context, path.nodes[at + 1], neighbor, after)
+        arrived = _match_node(context, path.nodes[index + 1], neighbor, after)
         if arrived is not None:
-            yield from _steps(context, path, at + 1, neighbor, arrived)
+            yield from _steps(context, path, index + 1, neighbor, arrived)
 
 
-def _at_node(context: Context, pattern: ast.NodePattern, node: Node, state: State) -> State | None:
+def _match_node(
+    context: Context, pattern: ast.NodePattern, node: Node, state: State
+) -> State | None:
     if not labels.matches(
         pattern.labels, node.labels, lambda value: evaluate(context, value, state.env)
     ):
@@ -229,7 +233,7 @@ def _single(
         bound = used and used.bind(pattern.variable, relationship)
         after = bound and _apply_filters(context, pattern, relationship, bound)
         if after is not None:
-            yield neighbor, after.walked(relationship, neighbor)
+            yield neighbor, after.advance(relationship, neighbor)
 
 
 def _variable_length(
@@ -239,19 +243,21 @@ def _variable_length(
     assert pattern.length is not None, "the caller checked the length"
     low, high = pattern.length
 
-    def extend(here: Node, trail: list[Relationship], state: State) -> Iterator[tuple[Node, State]]:
+    def extend(
+        current: Node, trail: list[Relationship], state: State
+    ) -> Iterator[tuple[Node, State]]:
         if len(trail) >= low and (high is None or len(trail) <= high):
             bound = state.bind(pattern.variable, trail)
             if bound is not None:
-                yield here, bound
+                yield current, bound
         if high is not None and len(trail) >= high:
             return
-        for relationship, neighbor in _incident(context, pattern, here, state.env):
+        for relationship, neighbor in _incident(context, pattern, current, state.env):
             used = state.uses(relationship)
             after = used and _apply_filters(context, pattern, relationship, used)
             if after is not None:
                 yield from extend(
-                    neighbor, [*trail, relationship], after.walked(relationship, neighbor)
+                    neighbor, [*trail, relationship], after.advance(relationship, neighbor)
                 )
 
     yield from extend(node, [], state)
@@ -264,19 +270,19 @@ def _repeat(
     names = new_names([step.path], {})
 
     def iterate(
-        here: Node, state: State, count: int, lists: dict[str, list[Any]]
+        current: Node, state: State, count: int, lists: dict[str, list[Any]]
     ) -> Iterator[tuple[Node, State]]:
         if count >= step.low:
-            yield here, State({**state.env, **lists}, state.used, state.pending, state.walk)
+            yield current, State({**state.env, **lists}, state.used, state.pending, state.walk)
         if step.high is not None and count >= step.high:
             return
-        begun = State(state.env, state.used, state.pending, ())
-        for found in _one_iteration(context, step, here, begun):
-            neighbor = found.walk[-1]
+        initial = State(state.env, state.used, state.pending, ())
+        for matched in _one_iteration(context, step, current, initial):
+            neighbor = matched.walk[-1]
             assert isinstance(neighbor, Node), "a walk ends at a node"
-            extended = {name: [*lists[name], found.env[name]] for name in names}
-            walk = (*state.walk, *found.walk[1:])
-            after = State(state.env, found.used, found.pending, walk)
+            extended = {name: [*lists[name], matched.env[name]] for name in names}
+            walk = (*state.walk, *matched.walk[1:])
+            after = State(state.env, matched.used, matched.pending, walk)
             yield from iterate(neighbor, after, count + 1, extended)
 
     yield from iterate(node, state, 0, {name: [] for name in names})
@@ -285,18 +291,18 @@ def _repeat(
 def _one_iteration(
     context: Context, step: ast.Quantified, node: Node, state: State
 ) -> Iterator[State]:
-    begun = _at_node(context, step.path.nodes[0], node, state)
-    if begun is None:
+    initial = _match_node(context, step.path.nodes[0], node, state)
+    if initial is None:
         return
     outer = state.env
-    for found in _steps(context, step.path, 0, node, begun.walked(node)):
+    for matched in _steps(context, step.path, 0, node, initial.advance(node)):
         where = step.where
         if where is None:
-            yield found
+            yield matched
             continue
-        inner = {name: value for name, value in found.env.items() if name not in outer}
+        inner = {name: value for name, value in matched.env.items() if name not in outer}
         predicate = _with_inner(context, where, inner)
-        after = found.require(frozenset(names_in(where)), predicate)
+        after = matched.require(frozenset(names_in(where)), predicate)
         if after is not None:
             yield after
 

@@ -19,12 +19,12 @@ __all__ = ["merge"]
 
 def merge(context: Context, clause: ast.Merge, env: Env) -> list[Env]:
     _reject_nulls(context, clause.path, env)
-    found = match_paths(context, [clause.path], None, env)
-    if found:
-        for row in found:
+    matches = match_paths(context, [clause.path], None, env)
+    if matches:
+        for row in matches:
             for action in clause.on_match:
                 set_items(context, action.items, row)
-        return found
+        return matches
     row = create(context, [clause.path], env)
     for action in clause.on_create:
         set_items(context, action.items, row)

@@ -75,17 +75,17 @@ def construct_point(fields: Any) -> Point | None:
 
 
 def component(point: Point, name: str) -> Any:
-    found: dict[str, Any] = {"x": point.x, "y": point.y, "srid": point.srid}
-    found["crs"] = NAMES[point.srid]
+    result: dict[str, Any] = {"x": point.x, "y": point.y, "srid": point.srid}
+    result["crs"] = NAMES[point.srid]
     if point.z is not None:
-        found["z"] = point.z
+        result["z"] = point.z
     if point.is_geographic:
-        found |= {"longitude": point.x, "latitude": point.y}
+        result |= {"longitude": point.x, "latitude": point.y}
         if point.z is not None:
-            found["height"] = point.z
-    if name.lower() not in found:
+            result["height"] = point.z
+    if name.lower() not in result:
         fail("ArgumentError", "InvalidArgumentValue", f"a point has no {name}")
-    return found[name.lower()]
+    return result[name.lower()]
 
 
 def distance(a: Any, b: Any) -> float | None:

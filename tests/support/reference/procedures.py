@@ -16,7 +16,7 @@ from tests.support.reference.table import Table
 
 from samyama._cypher import ast
 
-__all__ = ["call_procedure", "find", "yielded"]
+__all__ = ["call_procedure", "find", "yielded_columns"]
 
 
 def find(context: Context, name: str) -> Procedure:
@@ -25,11 +25,11 @@ def find(context: Context, name: str) -> Procedure:
     return context.procedures[name]
 
 
-def yielded(
-    clause: ast.ProcedureCall, procedure: Procedure, *, alone: bool
+def yielded_columns(
+    clause: ast.ProcedureCall, procedure: Procedure, *, standalone: bool
 ) -> list[tuple[str, str]]:
     """(column, variable) of each output that the query sees."""
-    if clause.star or (clause.yields is None and alone):
+    if clause.star or (clause.yields is None and standalone):
         return [(name, name) for name, _ in procedure.outputs]
     return clause.yields or []
 
@@ -53,10 +53,10 @@ def _arguments(
 
 
 def call_procedure(
-    context: Context, clause: ast.ProcedureCall, table: Table, *, alone: bool
+    context: Context, clause: ast.ProcedureCall, table: Table, *, standalone: bool
 ) -> Table:
     procedure = find(context, clause.name)
-    columns = yielded(clause, procedure, alone=alone)
+    columns = yielded_columns(clause, procedure, standalone=standalone)
     positions = [name for name, _ in procedure.outputs]
     width = len(procedure.inputs)
 

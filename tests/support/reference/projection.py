@@ -52,24 +52,24 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
     names = list(dict.fromkeys(item.name for item in items))
     grouped = is_grouping(items)
     if grouped:
-        found = [Projected(row, row) for row in group(context, items, table.rows, table.outer)]
+        rows = [Projected(row, row) for row in group(context, items, table.rows, table.outer)]
     else:
-        found = [Projected(new, {**row, **new}) for row, new in _plain(context, items, table.rows)]
+        rows = [Projected(new, {**row, **new}) for row, new in _plain(context, items, table.rows)]
     if clause.distinct:
-        found = [
-            Projected(row, row) for row in distinct(names, [projected.row for projected in found])
+        rows = [
+            Projected(row, row) for row in distinct(names, [projected.row for projected in rows])
         ]
-    for projected in found:
+    for projected in rows:
         projected.seen = {**table.outer, **projected.seen}
-    found = _ordered(context, clause, items, found)
-    found = _window(context, clause, found)
+    rows = _sort(context, clause, items, rows)
+    rows = _window(context, clause, rows)
     where = (
         None
         if clause.where is None
         else replace(clause.where, alias_substitution(usable_in_where(items)))
     )
-    kept = [projected.row for projected in found if holds(context, where, projected.seen)]
-    return Table(names, [{**table.outer, **row} for row in kept], table.outer)
+    filtered = [projected.row for projected in rows if holds(context, where, projected.seen)]
+    return Table(names, [{**table.outer, **row} for row in filtered], table.outer)
 
 
 def _plain(context: Context, items: list[ast.Item], rows: list[Env]) -> list[tuple[Env, Env]]:
@@ -107,29 +107,29 @@ def alias_substitution(items: list[ast.Item]) -> Callable[[ast.Node], ast.Node |
     return substitute
 
 
-def _ordered(
-    context: Context, clause: ast.Projection, items: list[ast.Item], found: list[Projected]
+def _sort(
+    context: Context, clause: ast.Projection, items: list[ast.Item], rows: list[Projected]
 ) -> list[Projected]:
     substitute = alias_substitution(items)
     # Least significant key first, because the sort is stable.
     for item in reversed(clause.order):
         expression = replace(item.expression, substitute)
-        keys = [evaluate(context, expression, projected.seen) for projected in found]
+        keys = [evaluate(context, expression, projected.seen) for projected in rows]
         order = _sorted_indexes(keys, descending=item.descending)
-        found = [found[position] for position in order]
-    return found
+        rows = [rows[position] for position in order]
+    return rows
 
 
 def _sorted_indexes(keys: list[Any], *, descending: bool) -> list[int]:
     sign = -1 if descending else 1
-    by = functools.cmp_to_key(lambda a, b: sign * compare(keys[a], keys[b]))
-    return sorted(range(len(keys)), key=by)
+    key = functools.cmp_to_key(lambda a, b: sign * compare(keys[a], keys[b]))
+    return sorted(range(len(keys)), key=key)
 
 
-def _window(context: Context, clause: ast.Projection, found: list[Projected]) -> list[Projected]:
+def _window(context: Context, clause: ast.Projection, rows: list[Projected]) -> list[Projected]:
     skip, limit = _count(context, clause.skip), _count(context, clause.limit)
-    found = found[skip or 0 :]
-    return found if limit is None else found[:limit]
+    rows = rows[skip or 0 :]
+    return rows if limit is None else rows[:limit]
 
 
 def _count(context: Context, node: ast.Expr | None) -> int | None:

@@ -37,12 +37,12 @@ def match_with_search(
     context: Context, clause: ast.Match, search: ast.Search, row: Env
 ) -> list[Env]:
     scores = _nearest(context, search, row)
-    found = [
+    matches = [
         {**match, **({search.score: scores[match[search.variable]]} if search.score else {})}
         for match in match_paths(context, clause.paths, None, row)
         if match[search.variable] in scores
     ]
-    return [match for match in found if holds(context, clause.where, match)]
+    return [match for match in matches if holds(context, clause.where, match)]
 
 
 def _nearest(context: Context, search: ast.Search, row: Env) -> dict[Node | Relationship, float]:

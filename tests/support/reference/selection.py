@@ -19,10 +19,10 @@ from tests.support.reference.kinds import is_integer
 
 from samyama._cypher import ast
 
-__all__ = ["chooses_before_where", "select_paths"]
+__all__ = ["selects_before_where", "select_paths"]
 
 
-def chooses_before_where(paths: list[ast.PathPattern]) -> bool:
+def selects_before_where(paths: list[ast.PathPattern]) -> bool:
     return any(path.selector is not None for path in paths)
 
 
@@ -33,7 +33,7 @@ def select_paths(context: Context, paths: list[ast.PathPattern], rows: list[Env]
     return rows
 
 
-def _own_names(path: ast.PathPattern) -> set[str]:
+def _path_variables(path: ast.PathPattern) -> set[str]:
     """Return the variables that depend on the selection: the path and its interior elements."""
     names = {path.variable}
     for step in path.relationships:
@@ -46,10 +46,14 @@ def _own_names(path: ast.PathPattern) -> set[str]:
 
 
 def _select(context: Context, path: ast.PathPattern, number: int, rows: list[Env]) -> list[Env]:
-    own, ends = _own_names(path), f"\0end{number}"
+    path_variables, ends = _path_variables(path), f"\0end{number}"
     parts: dict[Any, list[Env]] = defaultdict(list)
     for row in rows:
-        rest = {k: equivalence_key(v) for k, v in row.items() if k not in own and k[0] != "\0"}
+        rest = {
+            k: equivalence_key(v)
+            for k, v in row.items()
+            if k not in path_variables and k[0] != "\0"
+        }
         first, last, _ = row[ends]
         parts[first, last, frozenset(rest.items())].append(row)
     chosen: list[Env] = []

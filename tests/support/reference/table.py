@@ -35,8 +35,8 @@ def row_key(names: list[str], row: Env) -> tuple[Any, ...]:
 
 
 def distinct(names: list[str], rows: list[Env]) -> list[Env]:
-    """The first of each class of equivalent rows."""
-    kept: dict[Any, Env] = {}
+    """Return the first row of each equivalence class."""
+    unique: dict[Any, Env] = {}
     for row in rows:
-        kept.setdefault(row_key(names, row), row)
-    return list(kept.values())
+        unique.setdefault(row_key(names, row), row)
+    return list(unique.values())

@@ -59,13 +59,13 @@ def walk(node: ast.Node) -> Iterator[ast.Node]:
 
 def names_in(node: ast.Node) -> set[str]:
     """Names of variables anywhere in it, local ones included."""
-    found = set()
+    result = set()
     for part in walk(node):
         if isinstance(part, ast.Variable):
-            found.add(part.name)
+            result.add(part.name)
         elif isinstance(part, ast.NodePattern | ast.RelationshipPattern | ast.PathPattern):
-            found |= {part.variable} - {None}
-    return found
+            result |= {part.variable} - {None}
+    return result
 
 
 def shape(value: Any) -> Any:
@@ -81,9 +81,9 @@ def shape(value: Any) -> Any:
 def replace(value: Any, substitute: Callable[[ast.Node], ast.Node | None]) -> Any:
     """Return a copy, replacing each outermost node for which ``substitute`` returns a value."""
     if isinstance(value, ast.Node):
-        found = substitute(value)
-        if found is not None:
-            return found
+        result = substitute(value)
+        if result is not None:
+            return result
         changed = {
             name: replace(getattr(value, name), substitute)
             for name in _fields(value)
@@ -110,4 +110,4 @@ def aggregates_in(node: ast.Node) -> list[ast.Call]:
         return []
     if isinstance(node, ast.Call) and is_aggregate(node):
         return [node]
-    return [found for child in children(node) for found in aggregates_in(child)]
+    return [result for child in children(node) for result in aggregates_in(child)]

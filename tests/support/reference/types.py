@@ -85,15 +85,15 @@ def _single_type(text: str) -> tuple[Test, str]:
         rest = rest[1:]
         test: Test = lambda value: isinstance(value, list) and all(map(inner, value))  # noqa: E731
     else:
-        found = re.match(r"[A-Z]+(?: (?!NOT NULL)[A-Z]+)*", text)
-        assert found is not None, f"expected a type at {text!r}"
-        test, rest = _named(found[0]), text[found.end() :]
+        match = re.match(r"[A-Z]+(?: (?!NOT NULL)[A-Z]+)*", text)
+        assert match is not None, f"expected a type at {text!r}"
+        test, rest = _type_test(match[0]), text[match.end() :]
     if rest.startswith(" NOT NULL"):
         return test, rest[len(" NOT NULL") :]
     return (lambda value: value is None or test(value)), rest
 
 
-def _named(name: str) -> Test:
+def _type_test(name: str) -> Test:
     match name:
         case "ANY":
             return lambda value: value is not None

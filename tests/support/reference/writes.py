@@ -28,13 +28,13 @@ __all__ = ["check_no_dangling", "create", "delete", "set_items", "storable"]
 
 def storable(properties: Mapping[str, Any]) -> dict[str, Any]:
     """Drop nulls, and reject values that cannot be stored."""
-    kept = {key: value for key, value in properties.items() if value is not None}
-    for key, value in kept.items():
+    non_null = {key: value for key, value in properties.items() if value is not None}
+    for key, value in non_null.items():
         if not is_storable(value):
             fail("TypeError", "InvalidPropertyType", f"{key}: {value!r}")
         if isinstance(value, list) and any(isinstance(item, float) for item in value):
-            kept[key] = [float(item) for item in value]
-    return kept
+            non_null[key] = [float(item) for item in value]
+    return non_null
 
 
 def _properties(context: Context, node: ast.Expr | None, env: Env) -> dict[str, Any]:
@@ -55,9 +55,9 @@ def create(context: Context, paths: list[ast.PathPattern], env: Env) -> Env:
     for path in paths:
         nodes = [_node(context, pattern, env) for pattern in path.nodes]
         relationships = []
-        for at, pattern in enumerate(path.relationships):
+        for i, pattern in enumerate(path.relationships):
             assert isinstance(pattern, ast.RelationshipPattern), "ensured by the static checks"
-            left, right = nodes[at], nodes[at + 1]
+            left, right = nodes[i], nodes[i + 1]
             start, end = (right, left) if pattern.direction == "in" else (left, right)
             relationships.append(_relationship(context, pattern, start, end, env))
         if path.variable is not None:
@@ -168,8 +168,8 @@ def _set_properties(context: Context, item: ast.SetProperties, env: Env) -> None
         value = {}
     if not isinstance(value, dict):
         fail("TypeError", "InvalidArgumentType", f"properties are a map, not a {kind(value)}")
-    gone = {key: None for key in entity.properties if key not in value} if item.replace else {}
-    _set(context, entity, {**gone, **value})
+    removed = {key: None for key in entity.properties if key not in value} if item.replace else {}
+    _set(context, entity, {**removed, **value})
 
 
 def _labels(context: Context, item: ast.SetLabels | ast.RemoveLabels, env: Env) -> None:

@@ -28,10 +28,10 @@ def samyama(
 
 def test_show_reports_origins(tmp_path: Path) -> None:
     (tmp_path / "samyama.toml").write_text("[log]\nlevel = 'debug'\n")
-    shown = samyama("config", "show", "--origin", cwd=tmp_path, SAMYAMA_NODE__ID="4").stdout
-    assert re.search(r'^log\.level = "debug" +# samyama\.toml$', shown, re.MULTILINE)
-    assert re.search(r"^node\.id = 4 +# SAMYAMA_NODE__ID$", shown, re.MULTILINE)
-    assert re.search(r"^storage\.fsync = true +# default$", shown, re.MULTILINE)
+    output = samyama("config", "show", "--origin", cwd=tmp_path, SAMYAMA_NODE__ID="4").stdout
+    assert re.search(r'^log\.level = "debug" +# samyama\.toml$', output, re.MULTILINE)
+    assert re.search(r"^node\.id = 4 +# SAMYAMA_NODE__ID$", output, re.MULTILINE)
+    assert re.search(r"^storage\.fsync = true +# default$", output, re.MULTILINE)
     document = json.loads(samyama("config", "show", "--json", "--origin", cwd=tmp_path).stdout)
     assert document["log"]["level"] == {"value": "debug", "origin": "samyama.toml"}
     assert json.loads(samyama("config", "show", "--json", cwd=tmp_path).stdout)["node"]["id"] == 1
@@ -43,9 +43,9 @@ def test_check_accepts_warns_and_rejects(tmp_path: Path) -> None:
     assert "standalone node" in good.stdout
     risky = samyama("config", "check", cwd=tmp_path, SAMYAMA_STORAGE__FSYNC="false")
     assert "storage.fsync is off" in risky.stdout
-    wrong = samyama("config", "check", cwd=tmp_path, SAMYAMA_NODE__ID="x")
-    assert wrong.returncode == 2
-    assert "node.id: Expected `int`, got `str` (set by SAMYAMA_NODE__ID)" in wrong.stderr
+    invalid = samyama("config", "check", cwd=tmp_path, SAMYAMA_NODE__ID="x")
+    assert invalid.returncode == 2
+    assert "node.id: Expected `int`, got `str` (set by SAMYAMA_NODE__ID)" in invalid.stderr
 
 
 def test_check_rejects_what_the_server_would_reject(tmp_path: Path) -> None:
@@ -66,8 +66,10 @@ def test_check_warns_of_unreachable_addresses(tmp_path: Path) -> None:
     fixed = samyama("config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **everywhere)
     assert "advertise.bolt" not in fixed.stdout
     assert "standalone node" not in checked.stdout
-    alone = samyama("config", "check", cwd=tmp_path, **everywhere | {"SAMYAMA_CLUSTER__JOIN": "[]"})
-    assert "advertise.bolt" not in alone.stdout, "clients get the address they connected to"
+    standalone = samyama(
+        "config", "check", cwd=tmp_path, **everywhere | {"SAMYAMA_CLUSTER__JOIN": "[]"}
+    )
+    assert "advertise.bolt" not in standalone.stdout, "clients get the address they connected to"
 
 
 def ports() -> list[str]:
@@ -76,25 +78,25 @@ def ports() -> list[str]:
 
 @pytest.mark.parametrize("listener", ["bolt", "peer", "http"])
 def test_a_port_in_use_is_named_with_its_setting(tmp_path: Path, listener: str) -> None:
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        taken.listen()
-        address = f"127.0.0.1:{taken.getsockname()[1]}"
+    with socket.socket() as occupied:
+        occupied.bind(("127.0.0.1", 0))
+        occupied.listen()
+        address = f"127.0.0.1:{occupied.getsockname()[1]}"
         data = str(tmp_path / "data")
         # A standalone node opens its peer port only if it is configured for peers.
         others = {"SAMYAMA_CLUSTER__ALLOW_UNAUTHENTICATED_PEERS": "true"}
-        done = samyama("server", "--data", data, *ports(), f"--{listener}", address, **others)
-    assert done.returncode == Exit.REJECTED
-    assert f"listen.{listener} = {address}: cannot listen: Address already in use" in done.stderr
-    assert "Traceback" not in done.stderr
+        result = samyama("server", "--data", data, *ports(), f"--{listener}", address, **others)
+    assert result.returncode == Exit.REJECTED
+    assert f"listen.{listener} = {address}: cannot listen: Address already in use" in result.stderr
+    assert "Traceback" not in result.stderr
 
 
 def test_an_invalid_directory_is_reported(tmp_path: Path) -> None:
-    in_the_way = tmp_path / "file"
-    in_the_way.write_text("not a directory")
-    done = samyama("server", "--data", str(in_the_way), *ports())
-    assert done.returncode == Exit.REJECTED
-    assert f"samyama server: {in_the_way}: the path exists but is not a directory" in done.stderr
+    obstacle = tmp_path / "file"
+    obstacle.write_text("not a directory")
+    result = samyama("server", "--data", str(obstacle), *ports())
+    assert result.returncode == Exit.REJECTED
+    assert f"samyama server: {obstacle}: the path exists but is not a directory" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -110,17 +112,17 @@ def test_an_invalid_directory_is_reported(tmp_path: Path) -> None:
 def test_an_invalid_command_line_is_rejected(
     tmp_path: Path, arguments: list[str], message: str
 ) -> None:
-    done = samyama("server", *arguments, cwd=tmp_path)
-    assert done.returncode == Exit.USAGE
-    assert message in done.stderr
-    assert "Traceback" not in done.stderr
+    result = samyama("server", *arguments, cwd=tmp_path)
+    assert result.returncode == Exit.USAGE
+    assert message in result.stderr
+    assert "Traceback" not in result.stderr
 
 
 def test_exit_codes_match_the_reference() -> None:
     assert set(MEANINGS) == set(Exit)
     page = (ROOT / "docs/reference/cli.md").read_text("utf-8")
-    for code, meaning in MEANINGS.items():
-        assert f"| {code.value} | {meaning} |" in page
+    for code, description in MEANINGS.items():
+        assert f"| {code.value} | {description} |" in page
 
 
 def test_an_unexpected_exception_is_reported_as_a_bug(tmp_path: Path) -> None:
@@ -131,11 +133,11 @@ def test_an_unexpected_exception_is_reported_as_a_bug(tmp_path: Path) -> None:
         "c.load = broken\n"
         "from samyama._cli import main; main()\n"
     )
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-c", code], capture_output=True, text=True, cwd=tmp_path
     )
-    assert done.returncode == Exit.BUG
-    assert "this is a bug" in done.stderr
+    assert result.returncode == Exit.BUG
+    assert "this is a bug" in result.stderr
 
 
 def test_help_is_grouped_and_truncates_no_description() -> None:
@@ -167,7 +169,7 @@ def test_every_command_shows_an_example() -> None:
 
 @pytest.mark.parametrize("command", ["show", "graph"])
 def test_a_directory_without_a_log_is_reported(tmp_path: Path, command: str) -> None:
-    done = samyama("log", command, str(tmp_path))
-    assert done.returncode == Exit.USAGE
-    assert f"{tmp_path}: no log found" in done.stderr
-    assert "Traceback" not in done.stderr
+    result = samyama("log", command, str(tmp_path))
+    assert result.returncode == Exit.USAGE
+    assert f"{tmp_path}: no log found" in result.stderr
+    assert "Traceback" not in result.stderr

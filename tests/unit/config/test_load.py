@@ -20,7 +20,7 @@ def write(path: Path, text: str) -> Path:
     return file
 
 
-def test_later_layers_win_and_every_value_knows_its_origin(tmp_path: Path) -> None:
+def test_later_layers_win_and_every_value_has_an_origin(tmp_path: Path) -> None:
     file = write(tmp_path, '[raft]\nheartbeat_interval_ms = 60\n[log]\nlevel = "warn"\n')
     environment = {"SAMYAMA_LOG__LEVEL": "debug", "SAMYAMA_NODE__ID": "7", "PATH": "x"}
     loaded = load(file, environment, {"node.id": 8, "listen.bolt": None})

@@ -11,8 +11,8 @@ import click
 from tests.support.generators.choices import Choices, Recorded, Seeded, shrink
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
-from tests.unit.fuzz.properties import BrokenProperty, check_text
-from tests.unit.fuzz.texts import corpus, text_of
+from tests.unit.fuzz.inputs import corpus, text_of
+from tests.unit.fuzz.properties import PropertyViolation, check_text
 
 PROGRESS_S = 10.0
 
@@ -25,26 +25,26 @@ PROGRESS_S = 10.0
 @click.option("--json", "report", type=click.Path(path_type=Path), help="The summary.")
 def main(minutes: float, texts: int | None, seed: int, findings: int, report: Path | None) -> None:
     """Fuzz the Cypher front end."""
-    began = shown = time.monotonic()
+    started = last_report = time.monotonic()
     counts: Counter[str] = Counter()
     broken: list[str] = []
     number = 0
     click.echo(f"{len(corpus()):,} seed inputs")
-    while time.monotonic() - began < minutes * 60 and (texts is None or number < texts):
+    while time.monotonic() - started < minutes * 60 and (texts is None or number < texts):
         choices = Choices(Seeded(seed * 1_000_003 + number))
         number += 1
         try:
             counts["parsed" if check_text(text_of(choices)) else "rejected"] += 1
-        except BrokenProperty as found:
+        except PropertyViolation as failure:
             counts["broken"] += 1
-            broken.append(_shown(_reduced(choices, found)))
+            broken.append(_format_failure(_reduce(choices, failure)))
             click.echo(broken[-1])
             if len(broken) >= findings:
                 break
-        if time.monotonic() - shown >= PROGRESS_S:
-            shown = time.monotonic()
-            click.echo(_line(number, counts, shown - began))
-    seconds = time.monotonic() - began
+        if time.monotonic() - last_report >= PROGRESS_S:
+            last_report = time.monotonic()
+            click.echo(_line(number, counts, last_report - started))
+    seconds = time.monotonic() - started
     click.echo(_line(number, counts, seconds))
     path = report or ROOT / "reports" / "fuzz.json"
     summary = {
@@ -66,54 +66,54 @@ def _line(number: int, counts: Counter[str], seconds: float) -> str:
     )
 
 
-def _kind(found: BrokenProperty) -> str:
-    return found.what[:40]
+def _kind(failure: PropertyViolation) -> str:
+    return failure.description[:40]
 
 
-def _reduced(choices: Choices, found: BrokenProperty) -> BrokenProperty:
+def _reduce(choices: Choices, failure: PropertyViolation) -> PropertyViolation:
     """Try to find a shorter input with the same failure."""
-    best = found
+    best = failure
 
-    def still(made: list[int]) -> bool:
+    def still_fails(decisions: list[int]) -> bool:
         nonlocal best
         try:
-            check_text(text_of(Choices(Recorded(made))))
-        except BrokenProperty as other:
-            if _kind(other) == _kind(found):
+            check_text(text_of(Choices(Recorded(decisions))))
+        except PropertyViolation as other:
+            if _kind(other) == _kind(failure):
                 best = other
                 return True
         return False
 
-    def size(made: list[int]) -> int:
-        return len(text_of(Choices(Recorded(made))))
+    def size(decisions: list[int]) -> int:
+        return len(text_of(Choices(Recorded(decisions))))
 
-    shrink(choices.made, still, size, tries=400)
-    return _cut(best)
+    shrink(choices.decisions, still_fails, size, tries=400)
+    return _shrink_input(best)
 
 
-def _cut(found: BrokenProperty) -> BrokenProperty:
-    """Delete pieces of the input while the failure persists."""
-    text = found.text
+def _shrink_input(failure: PropertyViolation) -> PropertyViolation:
+    """Delete parts of the input while the failure persists."""
+    text = failure.text
     size = len(text) // 2
     tries = 600
     while size and tries > 0:
-        at = 0
-        while at < len(text) and tries > 0:
+        offset = 0
+        while offset < len(text) and tries > 0:
             tries -= 1
-            candidate = text[:at] + text[at + size :]
+            candidate = text[:offset] + text[offset + size :]
             try:
                 check_text(candidate)
-            except BrokenProperty as other:
-                if _kind(other) == _kind(found):
-                    text, found = candidate, other
+            except PropertyViolation as other:
+                if _kind(other) == _kind(failure):
+                    text, failure = candidate, other
                     continue
-            at += size
+            offset += size
         size //= 2
-    return found
+    return failure
 
 
-def _shown(found: BrokenProperty) -> str:
-    return f"== {found}"
+def _format_failure(failure: PropertyViolation) -> str:
+    return f"== {failure}"
 
 
 if __name__ == "__main__":

@@ -20,35 +20,37 @@ from samyama._cypher.compile import compile as compile_text
 from samyama._cypher.errors import CypherError
 from samyama._cypher.parser import parse
 
-__all__ = ["BrokenProperty", "check_text"]
+__all__ = ["PropertyViolation", "check_text"]
 
 #: The time budget by input length, far above the measured 20 us per character.
-SECONDS_AT_LEAST, SECONDS_PER_CHARACTER = 2.0, 0.001
+SECONDS_MIN, SECONDS_PER_CHARACTER = 2.0, 0.001
 
 
 @dataclass
-class BrokenProperty(Exception):
+class PropertyViolation(Exception):
     """A property that does not hold."""
 
-    what: str
+    description: str
     text: str
 
     def __str__(self) -> str:
-        shown = self.text if len(self.text) < 2_000 else f"{self.text[:900]} ... {self.text[-900:]}"
-        return f"{self.what}\n{shown!r}"
+        excerpt = (
+            self.text if len(self.text) < 2_000 else f"{self.text[:900]} ... {self.text[-900:]}"
+        )
+        return f"{self.description}\n{excerpt!r}"
 
 
 _COMPILE = partial(compile_text, procedures=_core.built_in_procedures())
 
 
 def check_text(text: str) -> bool:
-    """Return whether the input parses. Raise BrokenProperty on a violation."""
-    began = time.process_time()
-    tree = _guarded(text, parse, "parse")
-    _guarded(text, _COMPILE, "compile")
-    seconds = time.process_time() - began
-    if seconds > SECONDS_AT_LEAST + SECONDS_PER_CHARACTER * len(text):
-        raise BrokenProperty(f"{seconds:.1f} s for {len(text)} characters", text)
+    """Return whether the input parses. Raise PropertyViolation on a violation."""
+    started = time.process_time()
+    tree = _call_checked(text, parse, "parse")
+    _call_checked(text, _COMPILE, "compile")
+    seconds = time.process_time() - started
+    if seconds > SECONDS_MIN + SECONDS_PER_CHARACTER * len(text):
+        raise PropertyViolation(f"{seconds:.1f} s for {len(text)} characters", text)
     if isinstance(tree, ast.Statement) and isinstance(tree.body, ast.Query):
         try:
             _check_round_trip(text, tree)
@@ -58,7 +60,7 @@ def check_text(text: str) -> bool:
     return tree is not None
 
 
-def _guarded(text: str, function: Callable[[str], object], name: str) -> object | None:
+def _call_checked(text: str, function: Callable[[str], object], name: str) -> object | None:
     """Return the function's result, or None if it rejects the input."""
     try:
         return function(text)
@@ -66,20 +68,20 @@ def _guarded(text: str, function: Callable[[str], object], name: str) -> object 
         _check_error(text, error)
         return None
     except Exception as error:
-        raise BrokenProperty(f"{name}: {type(error).__name__}: {error}", text) from error
+        raise PropertyViolation(f"{name}: {type(error).__name__}: {error}", text) from error
 
 
 def _check_error(text: str, error: CypherError) -> None:
     if not 0 <= error.offset <= len(text):
-        raise BrokenProperty(f"the error is at {error.offset}, the text has {len(text)}", text)
+        raise PropertyViolation(f"the error is at {error.offset}, the text has {len(text)}", text)
     before = text[: error.offset]
     line, column = before.count("\n") + 1, len(before) - (before.rfind("\n") + 1) + 1
     if (error.line, error.column) != (line, column):
-        raise BrokenProperty(
+        raise PropertyViolation(
             f"line {error.line}, column {error.column}; it is {line}, {column}", text
         )
     if not (error.error_type and error.phase and error.detail and error.summary):
-        raise BrokenProperty("an error without type, phase, detail or message", text)
+        raise PropertyViolation("an error without type, phase, detail or message", text)
 
 
 def _without_names(tree: ast.Statement) -> object:
@@ -93,14 +95,14 @@ def _without_names(tree: ast.Statement) -> object:
 
 
 def _check_round_trip(text: str, tree: ast.Statement) -> None:
-    again = unparse(tree)
+    printed = unparse(tree)
     try:
-        twin = parse(again)
+        twin = parse(printed)
     except CypherError as error:
         if error.detail == "NestingTooDeep":
             return  # Parentheses are levels too.
-        raise BrokenProperty(
-            f"the printed query does not parse: {error.summary}: {again}", text
+        raise PropertyViolation(
+            f"the printed query does not parse: {error.summary}: {printed}", text
         ) from None
     if _without_names(twin) != _without_names(tree):
-        raise BrokenProperty(f"the printed query has a different tree: {again}", text)
+        raise PropertyViolation(f"the printed query has a different tree: {printed}", text)

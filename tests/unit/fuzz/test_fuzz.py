@@ -4,22 +4,22 @@ from __future__ import annotations
 
 import pytest
 from tests.support.generators.choices import Choices, Seeded
-from tests.unit.fuzz.properties import BrokenProperty, check_text
-from tests.unit.fuzz.texts import corpus, mutated, text_of
+from tests.unit.fuzz.inputs import corpus, mutate, text_of
+from tests.unit.fuzz.properties import PropertyViolation, check_text
 
 from samyama._cypher.compile import compile as compile_text
 from samyama._cypher.errors import CypherError
 from samyama._cypher.parser.cursor import DEPTH_MAX
 
-TEXTS = 500
+INPUTS = 500
 
 
 def test_a_short_fuzz_run_passes() -> None:
     counts = {True: 0, False: 0}
-    for number in range(TEXTS):
+    for number in range(INPUTS):
         counts[check_text(text_of(Choices(Seeded(number))))] += 1
-    assert counts[True] > TEXTS / 10, "some of it is Cypher"
-    assert counts[False] > TEXTS / 10, "and some of it is not"
+    assert counts[True] > INPUTS / 10, "some inputs are valid"
+    assert counts[False] > INPUTS / 10, "some inputs are invalid"
 
 
 def test_the_corpus_round_trips() -> None:
@@ -27,7 +27,7 @@ def test_the_corpus_round_trips() -> None:
 
 
 #: Each reproduces a bug found by ``make long NAME=fuzz-cypher`` or the corpus.
-FOUND = [
+REGRESSIONS = [
     "DETACH DELETE[[a IN EXISTS{MATCH()MATCH()RETURN a ORDER BY a SKIP 1 LIMIT a}WHERE a:a|(a)]^a]RETURN a ORDER BY a",
     "RETURN [a IN [1] WHERE (a:X|a) | a]",
     "MATCH (d) SEARCH d IN (VECTOR INDEX i FOR [1] WHERE 1 <= d.a <= 2 AND 1 < d.b < 2 AND d.c <> 1 AND d.d IN [1]"
@@ -35,18 +35,18 @@ FOUND = [
 ]
 
 
-@pytest.mark.parametrize("text", FOUND)
+@pytest.mark.parametrize("text", REGRESSIONS)
 def test_fuzzer_regressions(text: str) -> None:
-    assert check_text(text), "it is Cypher"
+    assert check_text(text), "the input is valid"
 
 
 def test_mutations_change_the_input() -> None:
-    changed = [mutated(Choices(Seeded(number))) not in corpus() for number in range(50)]
+    changed = [mutate(Choices(Seeded(number))) not in corpus() for number in range(50)]
     assert sum(changed) > 40
 
 
 @pytest.mark.parametrize(
-    ("literal", "is_right"),
+    ("literal", "is_valid"),
     [
         ("9223372036854775807", True),
         ("-9223372036854775808", True),
@@ -62,10 +62,10 @@ def test_mutations_change_the_input() -> None:
         ("1e309", False),
     ],
 )
-def test_boundary_numbers(literal: str, is_right: bool) -> None:
+def test_boundary_numbers(literal: str, is_valid: bool) -> None:
     text = f"RETURN {literal} AS x"
     check_text(text)
-    if is_right:
+    if is_valid:
         compile_text(text)
         return
     with pytest.raises(CypherError) as caught:
@@ -105,18 +105,18 @@ def test_excessive_nesting_has_a_specific_error(opening: str, closing: str, core
 def test_violations_are_reported() -> None:
     """The properties can fail: an error outside its text, and an exception of another kind."""
 
-    class Wrong(Exception):
+    class UnexpectedError(Exception):
         pass
 
     from tests.unit.fuzz import properties
 
     error = CypherError.__new__(CypherError)
     error.offset, error.line, error.column = 7, 1, 8
-    with pytest.raises(BrokenProperty, match="is at 7"):
+    with pytest.raises(PropertyViolation, match="is at 7"):
         properties._check_error("abc", error)
 
     def fails(_: str) -> None:
-        raise Wrong("planted")
+        raise UnexpectedError("planted")
 
-    with pytest.raises(BrokenProperty, match="Wrong: planted"):
-        properties._guarded("abc", fails, "parse")
+    with pytest.raises(PropertyViolation, match="Wrong: planted"):
+        properties._call_checked("abc", fails, "parse")

@@ -17,7 +17,7 @@ from samyama._cypher import ast
 from samyama._cypher.parser import parse
 
 
-def _unnamed(tree: ast.Statement) -> object:
+def _strip_names(tree: ast.Statement) -> object:
     for node in walk(tree):
         if isinstance(node, ast.Item) and not node.aliased:
             node.name = ""
@@ -28,7 +28,7 @@ def test_a_case_is_replayed_from_its_decisions() -> None:
     for seed in range(30):
         first = Choices(Seeded(seed))
         text = generate_query(first).text
-        assert generate_query(Choices(Recorded(first.made))).text == text
+        assert generate_query(Choices(Recorded(first.decisions))).text == text
 
 
 @settings(max_examples=40, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
@@ -37,7 +37,7 @@ def test_generated_queries_round_trip(data: st.DataObject) -> None:
     choices = Choices(HypothesisSource(data))
     text = generate_query(choices).text if choices.chance(60) else generate_write(choices).text
     tree = parse(text)
-    assert _unnamed(parse(unparse(tree))) == _unnamed(tree)
+    assert _strip_names(parse(unparse(tree))) == _strip_names(tree)
 
 
 def test_the_simplest_graph_and_query_are_simple() -> None:
@@ -46,20 +46,20 @@ def test_the_simplest_graph_and_query_are_simple() -> None:
 
 
 def test_a_list_of_decisions_shrinks() -> None:
-    def still_fails(made: list[int]) -> bool:
-        return "OPTIONAL" in generate_query(Choices(Recorded(made))).text
+    def still_fails(decisions: list[int]) -> bool:
+        return "OPTIONAL" in generate_query(Choices(Recorded(decisions))).text
 
-    made = next(
-        choices.made
+    decisions = next(
+        choices.decisions
         for seed in range(200)
         if "OPTIONAL" in generate_query(choices := Choices(Seeded(seed))).text
     )
-    small = shrink(made, still_fails, tries=2_000)
+    small = shrink(decisions, still_fails, tries=2_000)
     assert still_fails(small)
-    assert len(small) < len(made)
+    assert len(small) < len(decisions)
 
 
-def test_a_query_and_a_graph_are_reduced_to_what_matters() -> None:
+def test_a_query_and_a_graph_are_minimized() -> None:
     text = next(
         text
         for seed in range(200)
@@ -72,8 +72,8 @@ def test_a_query_and_a_graph_are_reduced_to_what_matters() -> None:
         for seed in range(200)
         if len((graph := generate_graph(Choices(Seeded(seed)))).relationships) > 5
     )
-    least = reduce_graph(
+    smallest = reduce_graph(
         graph, lambda candidate: any(r.type == "S" for r in candidate.relationships)
     )
-    assert len(least.nodes) <= 2
-    assert len(least.relationships) == 1
+    assert len(smallest.nodes) <= 2
+    assert len(smallest.relationships) == 1

@@ -173,9 +173,11 @@ def operators() -> list[p.Operator]:
 def plan() -> p.Plan:
     """The plan itself: the operators as inputs of one Union, the expressions in one Projection."""
     inputs = operators()
-    everything = expressions()
+    all_expressions = expressions()
     union = p.Union(inputs, [[0]] * len(inputs), [0])
-    root = p.ProduceResults(p.Projection(union, [0] * len(everything), everything), [0, 1])
+    root = p.ProduceResults(
+        p.Projection(union, [0] * len(all_expressions), all_expressions), [0, 1]
+    )
     notification = p.Notification(
         "code",
         "title",
@@ -212,17 +214,17 @@ def plan() -> p.Plan:
     )
 
 
-def kinds(node: object, found: set[str]) -> set[str]:
+def kinds(node: object, result: set[str]) -> set[str]:
     """The names of all tags in a decoded document."""
     if isinstance(node, dict):
         if "op" in node:
-            found.add(node["op"])
+            result.add(node["op"])
         for child in node.values():
-            kinds(child, found)
+            kinds(child, result)
     elif isinstance(node, list):
         for child in node:
-            kinds(child, found)
-    return found
+            kinds(child, result)
+    return result
 
 
 def tags() -> set[str]:

@@ -18,9 +18,9 @@ FIXTURE = ROOT / "crates/exec/tests/fixtures/every_kind.plan.hex"
 
 def test_the_sample_covers_every_kind() -> None:
     """A kind added to the module must be added to the sample, or Rust would never be tested on it."""
-    found = every_kind.kinds(msgspec.msgpack.decode(p.encode(every_kind.plan())), set())
+    actual = every_kind.kinds(msgspec.msgpack.decode(p.encode(every_kind.plan())), set())
     abstract = {"Node_", "Operator_", "LabelExpression"}
-    assert found == every_kind.tags() - abstract
+    assert actual == every_kind.tags() - abstract
 
 
 def test_the_committed_bytes_are_up_to_date(update: bool) -> None:

@@ -27,11 +27,11 @@ CATALOG = Catalog(
 )
 
 
-def texts() -> list[Path]:
+def query_files() -> list[Path]:
     return sorted(PLANS.glob("*.cypher"))
 
 
-@pytest.mark.parametrize("path", texts(), ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", query_files(), ids=lambda path: path.stem)
 def test_the_plan_is_up_to_date(path: Path, update: bool) -> None:
     compiled = plan.encode(compile_plan(path.read_text("utf-8").strip(), catalog=CATALOG))
     fixture = path.with_suffix(".plan")
@@ -44,10 +44,10 @@ def test_the_plan_is_up_to_date(path: Path, update: bool) -> None:
 
 
 def test_every_plan_has_its_text_and_every_register_statement_uses_the_index() -> None:
-    names = {path.stem for path in texts()}
+    names = {path.stem for path in query_files()}
     assert {path.stem for path in PLANS.glob("*.plan")} == names
     for name in ("get", "compare_and_set"):
         compiled = compile_plan(
             (PLANS / f"{name}.cypher").read_text("utf-8").strip(), catalog=CATALOG
         )
-        assert "IndexSeek" in repr(compiled), f"{name} scans where the simulation means it to seek"
+        assert "IndexSeek" in repr(compiled), f"{name} scans instead of seeking"

@@ -22,18 +22,20 @@ from samyama._cypher.tree import walk
 
 
 def sources() -> Iterator[python.AST]:
-    for path in [*FOLDER.glob("*.py"), FOLDER.parent / "drawing.py", FOLDER.parent / "check.py"]:
+    for path in [*FOLDER.glob("*.py"), FOLDER.parent / "generators.py", FOLDER.parent / "check.py"]:
         yield from python.walk(python.parse(path.read_text("utf-8")))
 
 
-def assert_covered(what: str, all_: set[str], used: set[str], reasons: dict[str, str]) -> None:
-    missing = all_ - used
+def assert_covered(
+    description: str, available: set[str], used: set[str], reasons: dict[str, str]
+) -> None:
+    missing = available - used
     unexplained = sorted(n for n in missing if not any(fnmatch(n, p) for p in reasons))
     assert not unexplained, (
-        f"{what} that the campaign lacks: {unexplained}. tests/long/campaign/README.md says how to add them"
+        f"{description} that the campaign lacks: {unexplained}. tests/long/campaign/README.md says how to add them"
     )
-    needless = [p for p in reasons if not any(fnmatch(n, p) for n in missing)]
-    assert not needless, f"tests/long/campaign/exempt.py need not list {needless}"
+    obsolete = [p for p in reasons if not any(fnmatch(n, p) for n in missing)]
+    assert not obsolete, f"tests/long/campaign/exempt.py need not list {obsolete}"
     assert all(reasons.values()), "every exemption has a reason"
 
 

@@ -38,8 +38,8 @@ def test_the_page_quotes_the_means_and_the_worst_query(page: str) -> None:
 
 def test_new_reports_become_runs_in_the_order_of_their_sizes() -> None:
     table = chart.table([report(10_000_000, a=8, b=2), report(50_000, a=0.5, b=2)])
-    found = [(run.size, round(run.mean, 6), run.worst) for run in chart.read_runs(table)]
-    assert found == [("0.05 M", 1, "a"), ("10 M", 4, "b")]
+    actual = [(run.size, round(run.mean, 6), run.worst) for run in chart.read_runs(table)]
+    assert actual == [("0.05 M", 1, "a"), ("10 M", 4, "b")]
 
 
 def test_a_report_with_a_failed_query_is_rejected() -> None:

@@ -11,31 +11,33 @@ from tests.support.paths import ROOT
 from tools import metrics, modules, structure
 
 
-def _below(arrows: dict[str, list[str]], crate: str) -> set[str]:
-    return {lower for used in arrows.get(crate, []) for lower in {used} | _below(arrows, used)}
+def _dependencies(arrows: dict[str, list[str]], crate: str) -> set[str]:
+    return {
+        lower for used in arrows.get(crate, []) for lower in {used} | _dependencies(arrows, used)
+    }
 
 
 def test_the_crate_diagram_is_accurate() -> None:
     """A crate uses exactly those crates, directly or not, to which the arrows on the architecture page lead."""
     page = (ROOT / "docs/architecture/index.md").read_text("utf-8")
-    drawn = {
+    documented = {
         crate: used.split(" & ")
         for crate, used in re.findall(
             r"^ +(\w+) --> (.+)$", page.replace("graph_", "graph"), re.MULTILINE
         )
     }
-    real = structure.crate_arrows()
-    assert {crate: _below(drawn, crate) for crate in real} == {
-        crate: _below(real, crate) for crate in real
+    real = structure.crate_dependencies()
+    assert {crate: _dependencies(documented, crate) for crate in real} == {
+        crate: _dependencies(real, crate) for crate in real
     }
 
 
 def test_no_crate_has_an_import_cycle_between_its_top_level_modules() -> None:
     files = structure.read_files()
     assert not {
-        crate: found
-        for crate in structure.crate_arrows(files)
-        if (found := modules.cycles(files, crate))
+        crate: violations
+        for crate in structure.crate_dependencies(files)
+        if (violations := modules.cycles(files, crate))
     }
 
 
@@ -48,9 +50,9 @@ def test_no_crate_has_an_import_cycle_between_its_top_level_modules() -> None:
         "fn f(_: crate::A) {}",
     ],
 )
-def test_a_cycle_is_found_however_it_is_written(line: str) -> None:
-    texts = {"lib": "pub use self::a::A;", "a": "use crate::b;", "b/mod": "", "b/inner": line}
-    files = {f"crates/x/src/{name}.rs": text for name, text in texts.items()}
+def test_a_cycle_is_found_in_any_import_style(line: str) -> None:
+    contents = {"lib": "pub use self::a::A;", "a": "use crate::b;", "b/mod": "", "b/inner": line}
+    files = {f"crates/x/src/{name}.rs": text for name, text in contents.items()}
     assert modules.cycles(files, "x") == [["a", "b"]]
 
 
@@ -59,12 +61,12 @@ def test_no_name_is_shared_by_three_rust_types() -> None:
 
 
 def test_referenced_rust_files_exist() -> None:
-    named = {
+    references = {
         (str(path.relative_to(ROOT)), name)
-        for path in structure.tracked(".md", ".py", ".rs")
+        for path in structure.tracked_files(".md", ".py", ".rs")
         for name in re.findall(r"`(crates/[\w/]+(?:\.rs)?)`", path.read_text("utf-8"))
     }
-    assert not {(where, name) for where, name in named if not (ROOT / name).exists()}
+    assert not {(where, name) for where, name in references if not (ROOT / name).exists()}
 
 
 def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
@@ -77,31 +79,31 @@ def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
     "word", ["TODO", "FIXME", "XXX", "unimplemented!", "todo!(", "NotImplementedError"]
 )
 def test_there_are_no_unfinished_work_markers(word: str) -> None:
-    found = [
+    violations = [
         f"{path.relative_to(ROOT)}:{number}"
-        for path in structure.tracked(".py", ".rs")
+        for path in structure.tracked_files(".py", ".rs")
         if path != Path(__file__)
         for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
         if word in line
     ]
-    assert not found, f"`{word}` appears in {found}"
+    assert not violations, f"`{word}` appears in {violations}"
 
 
 def test_no_machine_path_is_committed() -> None:
     pattern = re.compile(r"/(work|farm)/\w|/tmp/bash_jobs")
-    found = [
+    violations = [
         f"{path.relative_to(ROOT)}:{number}"
-        for path in structure.tracked(".py", ".rs", ".md", ".toml", ".pyi", "Makefile", "run")
+        for path in structure.tracked_files(".py", ".rs", ".md", ".toml", ".pyi", "Makefile", "run")
         if path != Path(__file__)
         for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
         if pattern.search(line)
     ]
-    assert not found, f"paths of one machine: {found}"
+    assert not violations, f"machine-specific paths: {violations}"
 
 
 def test_links_in_documents_resolve() -> None:
     broken = []
-    for path in structure.tracked(".md"):
+    for path in structure.tracked_files(".md"):
         text = re.sub(r"```.*?```", "", path.read_text("utf-8"), flags=re.DOTALL)
         for target in re.findall(r"\]\(([^)#\s]+)(?:#[^)]*)?\)", text):
             if not re.match(r"[a-z]+:", target) and not (path.parent / target).exists():
@@ -112,7 +114,9 @@ def test_links_in_documents_resolve() -> None:
 def test_referenced_pages_and_decision_records_exist() -> None:
     records = {path.name[:4] for path in (ROOT / "docs/decisions").iterdir()}
     missing = []
-    for path in structure.tracked(".md", ".py", ".rs", ".ts", ".tsx", ".toml", ".yml", ".yaml"):
+    for path in structure.tracked_files(
+        ".md", ".py", ".rs", ".ts", ".tsx", ".toml", ".yml", ".yaml"
+    ):
         text = path.read_text("utf-8")
         pages = re.findall(r"docs/[\w/-]+\.md", text)
         numbers = re.findall(r"[Dd]ecisions?[\s/!#]+(\d{4})", text)
@@ -138,25 +142,25 @@ def test_every_dependency_is_justified() -> None:
     console = json.loads((ROOT / "console/package.json").read_text("utf-8"))
     names |= console["dependencies"].keys() | console["devDependencies"].keys()
     missing = sorted(name for name in names if f"`{name}`" not in reasons)
-    assert not missing, f"docs/dependencies.md says nothing of {missing}"
+    assert not missing, f"docs/dependencies.md does not mention {missing}"
 
 
 def test_packages_of_the_console_come_from_the_public_registry() -> None:
     """npm may write the address of a cache on this machine into the lock file, which nobody else can reach."""
     packages = json.loads((ROOT / "console/package-lock.json").read_text("utf-8"))["packages"]
     registry = "https://registry.npmjs.org/"
-    elsewhere = [
+    foreign = [
         name
         for name, package in packages.items()
         if not package.get("resolved", registry).startswith(registry)
     ]
-    assert not elsewhere, f"packages from other places: {elsewhere}"
+    assert not foreign, f"packages from other registries: {foreign}"
     unchecked = [name for name, package in packages.items() if name and "integrity" not in package]
     assert not unchecked, f"packages without a checksum: {unchecked}"
 
 
 #: Crates that are declared although no source names them.
-DECLARED_FOR_THEIR_VERSION = {
+VERSION_PINS = {
     ("raft", "openraft-macros"): "openraft would accept a later pre-release, which may not fit",
     ("raft", "openraft-rt"): "as openraft-macros",
 }
@@ -174,15 +178,15 @@ def test_every_dependency_is_used() -> None:
         }
         product = [text for path, text in sources.items() if "src" in path.parts]
         crate = tomllib.loads(manifest.read_text("utf-8"))
-        for table, texts in (("dependencies", product), ("dev-dependencies", sources.values())):
+        for table, contents in (("dependencies", product), ("dev-dependencies", sources.values())):
             for name in crate.get(table, {}):
                 declared.add(name)
                 # The library of the package md-5 is called md5.
                 word = re.compile(rf"\b{name.replace('-', '_?')}\b")
-                if not any(word.search(text) for text in texts):
+                if not any(word.search(text) for text in contents):
                     unused.add((manifest.parent.name, name))
-    assert unused == DECLARED_FOR_THEIR_VERSION.keys(), (
-        f"declared but not used, or the reverse: {unused ^ DECLARED_FOR_THEIR_VERSION.keys()}"
+    assert unused == VERSION_PINS.keys(), (
+        f"declared but not used, or the reverse: {unused ^ VERSION_PINS.keys()}"
     )
     workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
     assert not workspace.keys() - declared, "dependencies of the workspace that no crate declares"

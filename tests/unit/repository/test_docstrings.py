@@ -35,8 +35,8 @@ NOT_CONSTRUCTED = {
 
 
 def section(text: str, title: str) -> str:
-    found = re.search(rf"^{title}:\n((?:    .*\n?|\n)+)", text, re.MULTILINE)
-    return found[1] if found else ""
+    match = re.search(rf"^{title}:\n((?:    .*\n?|\n)+)", text, re.MULTILINE)
+    return match[1] if match else ""
 
 
 def entries(text: str, title: str) -> set[str]:
@@ -47,23 +47,23 @@ def arguments(value: Any) -> set[str]:
     return set(inspect.signature(value).parameters) - {"self", "cls", "_"}
 
 
-def gaps_of_function(function: Any, examples_of_class: str = "") -> Iterator[str]:
+def function_gaps(function: Any, class_examples: str = "") -> Iterator[str]:
     name, text = function.__qualname__, inspect.getdoc(function) or ""
     if not text:
         yield f"{name}: the docstring is missing"
-    if wrong := arguments(function) ^ entries(text, "Args"):
-        yield f"{name}: Args and the signature differ in {sorted(wrong)}"
+    if mismatches := arguments(function) ^ entries(text, "Args"):
+        yield f"{name}: Args and the signature differ in {sorted(mismatches)}"
     has_result = inspect.signature(function).return_annotation not in (None, "None")
     if has_result and not (text.startswith("Return ") or section(text, "Returns")):
         yield f"{name}: Returns is missing"
     raised = set(re.findall(r"^ +raise ([A-Z]\w+)", inspect.getsource(function), re.MULTILINE))
     if missing := raised - entries(text, "Raises"):
         yield f"{name}: Raises lacks {sorted(missing)}"
-    if not re.search(rf"\b{function.__name__}\(", section(text, "Examples") + examples_of_class):
+    if not re.search(rf"\b{function.__name__}\(", section(text, "Examples") + class_examples):
         yield f"{name}: no example calls it"
 
 
-def gaps_of_class(kind: type) -> Iterator[str]:
+def class_gaps(kind: type) -> Iterator[str]:
     name, text = kind.__name__, inspect.cleandoc(kind.__doc__ or "")
     examples = section(text, "Examples")
     if not text:
@@ -83,7 +83,7 @@ def gaps_of_class(kind: type) -> Iterator[str]:
         if isinstance(member, property) and not member.__doc__:
             yield f"{name}.{key}: the docstring is missing"
         elif inspect.isfunction(function := getattr(member, "__func__", member)):
-            yield from gaps_of_function(function, examples)
+            yield from function_gaps(function, examples)
 
 
 @pytest.mark.parametrize("name", PUBLIC_MODULES)
@@ -92,13 +92,13 @@ def test_public_docstrings_are_complete(name: str) -> None:
     gaps: list[str] = []
     for value in (getattr(module, member) for member in module.__all__):
         if inspect.isclass(value):
-            gaps += gaps_of_class(value)
+            gaps += class_gaps(value)
         elif inspect.isfunction(value):
-            gaps += gaps_of_function(value)
+            gaps += function_gaps(value)
     assert not gaps, "\n".join(gaps)
 
 
-def test_each_gap_of_a_function_is_found() -> None:
+def test_each_docstring_omission_is_detected() -> None:
     def halve(number: int) -> int:
         """Halve a number.
 
@@ -109,7 +109,7 @@ def test_each_gap_of_a_function_is_found() -> None:
             raise ValueError(number)
         return number // 2
 
-    assert [gap.partition(": ")[2] for gap in gaps_of_function(halve)] == [
+    assert [gap.partition(": ")[2] for gap in function_gaps(halve)] == [
         "Args and the signature differ in ['n', 'number']",
         "Returns is missing",
         "Raises lacks ['ValueError']",

@@ -29,7 +29,7 @@ def test_a_dead_link_is_rejected_but_code_is_ignored() -> None:
 
 
 @pytest.mark.parametrize(
-    ("written", "translated"),
+    ("original", "translated"),
     [
         ("Text:\n- a\n  - b\n    c\n", "Text:\n\n- a\n    - b\n        c\n"),
         ("1. a\n\n   b\n2. c\n", "1. a\n\n    b\n\n2. c\n"),
@@ -37,5 +37,5 @@ def test_a_dead_link_is_rejected_but_code_is_ignored() -> None:
         ("| `a\\|b` \\| c |\n| --- |\n", "| `a|b` \\| c |\n| --- |\n"),
     ],
 )
-def test_blocks_are_translated(written: str, translated: str) -> None:
-    assert translate_blocks(written) == translated
+def test_blocks_are_translated(original: str, translated: str) -> None:
+    assert translate_blocks(original) == translated

@@ -8,13 +8,13 @@ import pytest
 from tools import step
 
 
-@pytest.mark.parametrize("ending", ["exit 3", "kill -9 $$"])
-def test_one_failure_fails_the_run(ending: str, capsys: pytest.CaptureFixture[str]) -> None:
-    steps = ["A", "echo", "hidden", "--and", "B", "sh", "-c", f"echo reason >&2; {ending}"]
+@pytest.mark.parametrize("failure", ["exit 3", "kill -9 $$"])
+def test_one_failure_fails_the_run(failure: str, capsys: pytest.CaptureFixture[str]) -> None:
+    steps = ["A", "echo", "hidden", "--and", "B", "sh", "-c", f"echo reason >&2; {failure}"]
     assert step.main([*steps, "--and", "--show", "C", "printf", r"bar\rshown"]) == 1
-    printed = capsys.readouterr().out
-    assert all(text in printed for text in ("A: done", "reason", "B: FAILED", "shown")), printed
-    assert not any(text in printed for text in ("hidden", "bar")), printed
+    output = capsys.readouterr().out
+    assert all(text in output for text in ("A: done", "reason", "B: FAILED", "shown")), output
+    assert not any(text in output for text in ("hidden", "bar")), output
 
 
 def test_failed_tests_are_named_last(capsys: pytest.CaptureFixture[str]) -> None:
@@ -33,13 +33,13 @@ def test_steps_run_in_parallel_and_log_plain_lines(
     monkeypatch.setattr(step, "LOG_INTERVAL_S", 0)
     waits = ["A", "sh", "-c", "until test -e file; do sleep 0.05; done"]
     assert step.main([*waits, "--and", "B", "touch", "file"]) == 0
-    printed = capsys.readouterr().out
-    assert "A: running\n" in printed
-    assert "\x1b" not in printed
+    output = capsys.readouterr().out
+    assert "A: running\n" in output
+    assert "\x1b" not in output
 
 
 @pytest.mark.parametrize(
-    ("output", "shown"),
+    ("output", "expected"),
     [
         ("Compiling a\n  Building [=> ] 6/29: a, b   \r", "6/29 compiled, now a, b"),
         ("  Building [=> ] 28/29: a\rFinished\n\n", "Finished"),
@@ -47,8 +47,8 @@ def test_steps_run_in_parallel_and_log_plain_lines(
         ("running 9 tests\n..i 3/9\nlog::torn --- FAILED\n.", "3 passed, 1 failed"),
     ],
 )
-def test_progress_is_read_from_the_output(output: str, shown: str) -> None:
-    assert step.progress(output) == shown
+def test_progress_is_read_from_the_output(output: str, expected: str) -> None:
+    assert step.progress(output) == expected
 
 
 @pytest.mark.parametrize("unit_s", [1, 5])

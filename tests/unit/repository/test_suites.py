@@ -8,7 +8,7 @@ import subprocess
 
 import pytest
 from tests.support.paths import ROOT
-from tools.structure import tracked
+from tools.structure import tracked_files
 from tools.suites import SUITES, nightly, resolve
 
 
@@ -42,15 +42,15 @@ def test_each_night_has_new_seeds(name: str) -> None:
 
 def test_make_rejects_an_unknown_variable_before_it_builds() -> None:
     command = ["make", "long", "NAME=tck", "ARGS=--name 'a|b'", "MINUTES=1"]
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode != 0
-    assert "tck has no variable MINUTES" in done.stderr
+    result = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert result.returncode != 0
+    assert "tck has no variable MINUTES" in result.stderr
 
 
 def test_documented_make_commands_exist() -> None:
     targets = re.findall(r"(?m)^([\w-]+):", (ROOT / "Makefile").read_text("utf-8"))
     pattern = r"(?m)(?:^|`|run: )make ([a-z][\w-]*)((?: [A-Z_]+=[^`\n#]*)?)(?=`|$| *#)"
-    for path in tracked(".md", ".py", ".rs", ".yml"):
+    for path in tracked_files(".md", ".py", ".rs", ".yml"):
         for target, variables in re.findall(pattern, path.read_text("utf-8")):
             assert target in targets, path
             if target in SUITES and variables and "<" not in variables:

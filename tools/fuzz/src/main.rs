@@ -94,7 +94,7 @@ fn packstream(bytes: &[u8]) {
     }
 }
 
-/// Reads the bytes as the head of a snapshot file, and as its content.
+/// Reads the bytes as the header of a snapshot file, and as its content.
 fn snapshot(bytes: &[u8]) {
     samyama_raft::fuzz::snapshot_header(bytes);
     samyama_replica::fuzz::snapshot(bytes);

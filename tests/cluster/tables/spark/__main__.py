@@ -32,7 +32,7 @@ def main() -> int:
         requirement for requirement in groups["test"] if requirement.partition("==")[0] in SHARED
     ]
     directory = CACHE / "spark"
-    print(f"Installing {', '.join(ENGINES)} into {directory}, unless they are there", flush=True)
+    print(f"Installing {', '.join(ENGINES)} into {directory}, if missing", flush=True)
     python = str(environment(directory, [*ENGINES, *shared, *groups["demo"]], None) / "python")
     # The package comes from this clone, and the command `samyama` from the environment of the caller.
     paths = [str(ROOT / "python"), str(ROOT)]

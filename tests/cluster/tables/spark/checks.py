@@ -53,7 +53,7 @@ CONDITIONS = [
     "t = TIMESTAMP '1500-01-01 00:00:00Z'",
     "local = TIMESTAMP_NTZ '2020-01-01 00:00:00'",
 ]
-ODD_VALUES = """
+EDGE_CASES = """
 UNWIND range(0, 419) AS n CREATE (:Odd {
     n: n, f: [0.0 / 0, null, -0.0, 0.0, 1.5, -1.0 / 0, 1.0 / 0][n % 7], i: [1, null, 2, 9007199254740993][n % 4],
     s: ['ab', 'a', null, '\U0001f642', ''][n % 5], b: [true, false, null][n % 3], mixed: [1, '1', 'x', 1.0][n % 4],
@@ -108,10 +108,10 @@ def save(frame: Any, cluster: Cluster, label: str) -> None:
 @contextmanager
 def concurrent_writers(cluster: Cluster) -> Iterator[list[int]]:
     """Change, delete and create items until the block ends. The list gets an entry for each commit."""
-    is_over, commits = threading.Event(), []
+    stop, commits = threading.Event(), []
 
     def write() -> None:
-        while not is_over.wait(0.05):
+        while not stop.wait(0.05):
             i = len(commits) * 7919 % (NODES - 1)
             with suppress(SamyamaError, OSError):
                 change = f"MATCH (a:Item {{i: {i}}}), (b:Item {{i: {i + 1}}}) SET a.text = 'new' DELETE b"
@@ -123,7 +123,7 @@ def concurrent_writers(cluster: Cluster) -> Iterator[list[int]]:
         try:
             yield commits
         finally:
-            is_over.set()
+            stop.set()
         writing.result()
 
 
@@ -135,7 +135,7 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
     reading = "SHOW TRANSACTIONS YIELD metaData WHERE metaData.`samyama.as_of` IS NOT NULL RETURN 1"
     served: set[int] = set()
 
-    def kill_the_leader_while_it_serves() -> None:
+    def kill_leader_during_read() -> None:
         remotes = {node.id: connect(node.bolt_uri) for node in cluster}
 
         def is_due() -> bool:
@@ -153,20 +153,20 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
         [[as_of]] = run(cluster, "CALL samyama.history.range() YIELD latest", "READ")
         frame = load(spark, cluster, label="Item", partitions=16, as_of=as_of)
         leader, before, started = cluster.leader(), len(commits), time.monotonic()
-        killing = thread.submit(kill_the_leader_while_it_serves)
+        kill_future = thread.submit(kill_leader_during_read)
         table = frame.selectExpr("`:ID`", "i", "text", "spark_partition_id() AS part").toArrow()
-        took_s, meanwhile = time.monotonic() - started, len(commits) - before
+        elapsed_s, concurrent_commits = time.monotonic() - started, len(commits) - before
         assert not leader.alive
-        killing.result()
+        kill_future.result()
     query = Query("MATCH (n:Item) RETURN id(n), n.i, n.text", {"samyama.as_of": as_of})
-    found = [list(row.values()) for row in table.drop_columns("part").to_pylist()]
-    assert sorted(found) == sorted(run(cluster, query, "READ"))
+    actual = [list(row.values()) for row in table.drop_columns("part").to_pylist()]
+    assert sorted(actual) == sorted(run(cluster, query, "READ"))
     sizes = table["part"].value_counts().field("counts").to_pylist()
     assert len(sizes) == 16
-    assert meanwhile > 0
+    assert concurrent_commits > 0
     print(
-        f"\n{len(found):,} rows in 16 partitions of {min(sizes):,} to {max(sizes):,}, in {took_s:.1f} s;"
-        f" {meanwhile} commits of others meanwhile; node {leader.id} was killed"
+        f"\n{len(actual):,} rows in 16 partitions of {min(sizes):,} to {max(sizes):,}, in {elapsed_s:.1f} s;"
+        f" {concurrent_commits} commits of others meanwhile; node {leader.id} was killed"
     )
 
 
@@ -175,7 +175,7 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
 ) -> None:
     uri, leader_pid = cluster.uri, cluster.leader().pid
 
-    def written(part: int) -> int:
+    def written_count(part: int) -> int:
         with connect(uri) as remote, suppress(SamyamaError, OSError):
             query = "MATCH (n:Row {part: $part}) RETURN count(n)"
             return int(remote.session(default_access_mode="READ").run(query, part=part).value()[0])
@@ -186,7 +186,7 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
         context = TaskContext.get()
         for number, batch in enumerate(batches):
             if number == 8 and context.attemptNumber() == 0:
-                count = wait_until("rows", lambda: written(context.partitionId()), 300)
+                count = wait_until("rows", lambda: written_count(context.partitionId()), 300)
                 (tmp_path / str(context.partitionId())).write_text(str(count))
                 if context.partitionId() == 2:
                     os.kill(leader_pid, signal.SIGKILL)
@@ -198,25 +198,27 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
     spark.conf.set("spark.sql.execution.arrow.maxRecordsPerBatch", 1_100)
     started = time.monotonic()
     save(frame.mapInArrow(die_midway, frame.schema), cluster, "Row")
-    took_s = time.monotonic() - started
+    elapsed_s = time.monotonic() - started
     spark.conf.unset("spark.sql.execution.arrow.maxRecordsPerBatch")
     before = sorted(int(path.read_text()) for path in tmp_path.iterdir())
     assert len(before) == 4
     counts = run(cluster, "MATCH (n:Row) RETURN count(n), count(DISTINCT n.id)")
     assert counts == [[WRITTEN_ROWS, WRITTEN_ROWS]]
-    print(f"\n{WRITTEN_ROWS:,} rows in {took_s:.1f} s; 4 tasks were killed after {before} rows")
+    print(f"\n{WRITTEN_ROWS:,} rows in {elapsed_s:.1f} s; 4 tasks were killed after {before} rows")
 
 
 def test_pushed_down_filters_match_spark(spark: Any, cluster: Cluster) -> None:
-    run(cluster, ODD_VALUES)
-    own = load(spark, cluster, label="Odd")
+    run(cluster, EDGE_CASES)
+    unfiltered = load(spark, cluster, label="Odd")
     for condition in CONDITIONS:
         frame = load(spark, cluster, label="Odd", push_filters=True)
-        pushed, expected = (df.filter(condition).select("n").collect() for df in (frame, own))
+        pushed, expected = (
+            df.filter(condition).select("n").collect() for df in (frame, unfiltered)
+        )
         assert sorted(pushed) == sorted(expected) != [], condition
     plan = frame.filter("i = 1")._jdf.queryExecution().executedPlan().toString()
     assert "Filter (" not in plan, "Spark pushed the filter down"
-    assert own.count() == 420
+    assert unfiltered.count() == 420
 
 
 def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:

@@ -153,10 +153,10 @@ def strength(context: ProcedureContext, graph_name: str) -> Iterator[Value]:
 @procedure("user.arrays")
 def arrays(context: ProcedureContext, graph_name: str, keys: list[str]) -> Iterator[Value]:
     graph = context.projection(graph_name, properties=keys)
-    again = context.projection(graph_name)
+    reloaded = context.projection(graph_name)
     yield Value(
         {"offsets": graph.offsets, "targets": graph.targets, **graph.properties}
-        | {"is_shared": graph.targets.ctypes.data == again.targets.ctypes.data}
+        | {"is_shared": graph.targets.ctypes.data == reloaded.targets.ctypes.data}
         | {"is_writable": graph.targets.flags.writeable}
     )
 

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of
 from tests.support.generators.choices import Choices, Seeded
 from tests.support.generators.graphs import GraphSpec, RelationshipSpec, generate_graph
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
 
-__all__ = ["Components", "side_by_side"]
+__all__ = ["Components", "disjoint_union"]
 
 
-def side_by_side(left: GraphSpec, right: GraphSpec) -> GraphSpec:
+def disjoint_union(left: GraphSpec, right: GraphSpec) -> GraphSpec:
     shift = len(left.nodes)
     moved = [
         RelationshipSpec(r.type, r.start + shift, r.end + shift, r.properties)
@@ -37,17 +37,17 @@ class Components:
         )
         return Query([f"MATCH {path}{where}", "RETURN count(*) AS c"], {"c": "integer"})
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         clauses = clauses_of(query)
         if len(clauses) != 2 or "count(*)" not in query.text or "{" in query.clauses[-1]:
-            raise NoVerdict
+            raise Inconclusive
         other = generate_graph(Choices(Seeded(choices.below(1 << 20))), 6)
         counts = []
         executed = []
-        for spec in (bench.spec, other, side_by_side(bench.spec, other)):
+        for spec in (bench.spec, other, disjoint_union(bench.spec, other)):
             result = bench.other(spec).run_query(query.text)
             if result.error:
-                raise NoVerdict
+                raise Inconclusive
             executed.append((query.text, result))
             counts.append(result.rows[0][0][1])
-        return None if counts[0] + counts[1] == counts[2] else Fault("rows", executed)
+        return None if counts[0] + counts[1] == counts[2] else Violation("rows", executed)

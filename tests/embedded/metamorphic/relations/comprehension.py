@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import fresh_name, same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -16,13 +16,13 @@ from samyama._cypher import ast
 __all__ = ["Comprehension"]
 
 
-def _folded(node: ast.ListComprehension, accumulator: str) -> ast.Expr:
+def _to_reduce(node: ast.ListComprehension, accumulator: str) -> ast.Expr:
     item = node.projection or ast.Variable(0, 0, node.variable)
-    so_far = ast.Variable(0, 0, accumulator)
-    longer = ast.Binary(0, 0, "+", so_far, ast.ListLiteral(0, 0, [item]))
+    accumulated = ast.Variable(0, 0, accumulator)
+    longer = ast.Binary(0, 0, "+", accumulated, ast.ListLiteral(0, 0, [item]))
     body: ast.Expr = longer
     if node.where is not None:
-        body = ast.Case(0, 0, None, [node.where], [longer], so_far)
+        body = ast.Case(0, 0, None, [node.where], [longer], accumulated)
     empty = ast.ListLiteral(0, 0, [])
     return ast.Reduce(0, 0, accumulator, empty, node.variable, node.list, body)
 
@@ -37,7 +37,7 @@ class Comprehension:
         text = queries.expressions.list_comprehension(kind, scope, 2)
         return Query([*clauses, f"RETURN {text} AS c"], {"c": f"list of {kind}"})
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         tree = tree_of(query)
         name = fresh_name(tree, "acc")
         found = False
@@ -47,9 +47,9 @@ class Comprehension:
             if not isinstance(node, ast.ListComprehension):
                 return None
             found = True
-            return _folded(node, name)
+            return _to_reduce(node, name)
 
         changed = replace(tree, fold)
         if not found:
-            raise NoVerdict
-        return same(bench, query, [unparse_query(changed, "\n")])
+            raise Inconclusive
+        return check_equivalent(bench, query, [unparse_query(changed, "\n")])

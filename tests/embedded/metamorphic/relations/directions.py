@@ -5,16 +5,16 @@ from __future__ import annotations
 import dataclasses
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     Step,
+    check_partition,
     clauses_of,
     first_step,
     fresh_name,
     linear_query_with,
     replace_node,
     require_linear,
-    sums_up,
     tree_of,
 )
 from tests.support.generators.choices import Choices
@@ -50,18 +50,18 @@ class Directions:
         """Try to generate a query with an undirected relationship."""
         return linear_query_with((")--(", "]-("), choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         step = first_step(tree.parts[0].clauses, _is_undirected)
         if not isinstance(step, ast.RelationshipPattern):
-            raise NoVerdict
+            raise Inconclusive
         name = step.variable or fresh_name(tree, "d")
-        along = dataclasses.replace(step, direction="out", variable=name)
-        against = dataclasses.replace(step, direction="in", variable=name, where=_no_loop(name))
+        outgoing = dataclasses.replace(step, direction="out", variable=name)
+        incoming = dataclasses.replace(step, direction="in", variable=name, where=_no_loop(name))
         parts = []
-        for directed in (along, against):
+        for directed in (outgoing, incoming):
             changed = replace_node(tree, step, directed)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(unparse_query(changed, "\n"))
-        return sums_up(bench, query, parts)
+        return check_partition(bench, query, parts)

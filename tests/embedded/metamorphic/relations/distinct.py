@@ -6,8 +6,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.unparse import name as quoted
@@ -24,16 +24,16 @@ class Distinct:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         if query.bags or any(kind in ("path", "inexact") for kind in query.columns.values()):
-            raise NoVerdict
+            raise Inconclusive
         tree = tree_of(query)
         for part in tree.parts:
             last = part.clauses[-1]
             if not isinstance(last, ast.Projection):
-                raise NoVerdict
+                raise Inconclusive
             if last.order or last.skip or last.limit:
-                raise NoVerdict
+                raise Inconclusive
         plain = unparse_query(tree, "\n")
         columns = ", ".join(map(quoted, query.columns))
         base = f"CALL () {{ {plain} }}\nRETURN DISTINCT {columns}"
@@ -42,4 +42,4 @@ class Distinct:
             f"{plain}\nUNION\n{plain}" if len(tree.parts) == 1 else base,
             f"CALL () {{ {plain} }}\nWITH DISTINCT {columns}\nRETURN DISTINCT {columns}",
         )
-        return same(bench, Query([base], query.columns), [choices.pick(forms)])
+        return check_equivalent(bench, Query([base], query.columns), [choices.pick(forms)])

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
-from tests.embedded.metamorphic.linear import finished, same_from_both
+from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.linear import append_return, compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query, generate_query
 from tests.support.generators.schema import KEY_KINDS, KEYS, LABELS, TYPES
@@ -12,15 +12,15 @@ from tests.support.generators.scope import Scope
 
 __all__ = ["Indexed"]
 
-_ON_TEXTS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
-_OPERATORS = ("=", "<", "<=", ">", ">=", "<>", "IN", *_ON_TEXTS)
+_STRING_OPERATORS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
+_OPERATORS = ("=", "<", "<=", ">", ">=", "<>", "IN", *_STRING_OPERATORS)
 
 
 class Indexed:
     name, weight = "indexed", 10
 
     def make(self, choices: Choices) -> Query:
-        """Half of the time a query that an index can serve."""
+        """Half of the generated queries can use an index."""
         if choices.chance(40):
             return generate_query(choices)
         queries = Queries(choices)
@@ -35,7 +35,7 @@ class Indexed:
             self._condition(choices, queries, name, keys) for _ in range(choices.between(1, 2))
         ]
         joint = choices.pick((" AND ", " AND ", " OR "))
-        return finished(queries, [f"MATCH {pattern} WHERE {joint.join(conditions)}"], scope)
+        return append_return(queries, [f"MATCH {pattern} WHERE {joint.join(conditions)}"], scope)
 
     def _condition(
         self, choices: Choices, queries: Queries, name: str, keys: tuple[str, ...]
@@ -43,13 +43,13 @@ class Indexed:
         key = choices.pick(keys)
         operator = choices.pick(_OPERATORS)
         kind = KEY_KINDS[key] if choices.chance(85) else choices.pick(tuple(KEY_KINDS.values()))
-        if operator in _ON_TEXTS:
+        if operator in _STRING_OPERATORS:
             key, kind = "s", "string"
         values = queries.expressions.of(kind, Scope(), choices.below(2))
         if operator == "IN":
             values = f"[{values}, {queries.expressions.of(kind, Scope(), 0)}]"
         return f"{name}.{key} {operator} {values}"
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         plain, indexed = (engine.run_query(query.text) for engine in (bench.engine, bench.indexed))
-        return same_from_both(query, indexed, plain)
+        return compare_engines(query, indexed, plain)

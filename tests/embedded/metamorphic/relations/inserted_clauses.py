@@ -1,11 +1,11 @@
-"""Clauses that pass every row on as it is may be put between any two: ``WITH *``, ``UNWIND [1] AS x`` with a new name,
+"""Pass-through clauses may be inserted anywhere: ``WITH *``, ``UNWIND [1] AS x`` with a new name,
 ``CALL (*) { RETURN 1 AS x }``, ``WITH * WHERE true``. (Dinkel; GRev.)"""
 
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import fresh_name, same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.unparse import query as unparse_query
@@ -41,15 +41,17 @@ class InsertedClauses:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         part = choices.pick(tree.parts)
-        places = [at for at in range(1, len(part.clauses)) if _binds(part.clauses[at - 1])]
-        if not places:
-            raise NoVerdict
-        at = choices.pick(places)
+        positions = [
+            index for index in range(1, len(part.clauses)) if _binds(part.clauses[index - 1])
+        ]
+        if not positions:
+            raise Inconclusive
+        index = choices.pick(positions)
         form = choices.pick(_FORMS).format(name=fresh_name(tree, "u"))
         body = parse(f"WITH 1 AS one {form} RETURN 1").body
-        assert isinstance(body, ast.Query), "it is a query"
-        part.clauses = [*part.clauses[:at], body.parts[0].clauses[1], *part.clauses[at:]]
-        return same(bench, query, [unparse_query(tree, "\n")])
+        assert isinstance(body, ast.Query), "expected a query"
+        part.clauses = [*part.clauses[:index], body.parts[0].clauses[1], *part.clauses[index:]]
+        return check_equivalent(bench, query, [unparse_query(tree, "\n")])

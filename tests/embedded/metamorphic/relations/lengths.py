@@ -5,15 +5,15 @@ from __future__ import annotations
 import dataclasses
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     Step,
+    check_partition,
     clauses_of,
     first_step,
     linear_query_with,
     replace_node,
     require_linear,
-    sums_up,
     tree_of,
 )
 from tests.support.generators.choices import Choices
@@ -37,17 +37,17 @@ class Lengths:
         """Try to generate a query with a variable-length pattern."""
         return linear_query_with(("*", "){"), choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         step = first_step(tree.parts[0].clauses, _is_bounded)
         if step is None:
-            raise NoVerdict
+            raise Inconclusive
         low, high = (
             (step.low, step.high) if isinstance(step, ast.Quantified) else step.length or (1, 1)
         )
         if high is None or high - low > 4:
-            raise NoVerdict
+            raise Inconclusive
         parts = []
         for length in range(low, high + 1):
             if isinstance(step, ast.Quantified):
@@ -57,4 +57,4 @@ class Lengths:
             changed = replace_node(tree, step, exact)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(unparse_query(changed, "\n"))
-        return sums_up(bench, query, parts)
+        return check_partition(bench, query, parts)

@@ -6,7 +6,7 @@ Each query runs twice: with a fresh plan, and with a cached one.
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import differ
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
@@ -22,7 +22,7 @@ class Nodes:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         nodes, text = bench.nodes, query.text
         executed = [
             (text, run_query(text))
@@ -36,12 +36,12 @@ class Nodes:
         ]
         first = executed[0][1]
         if all(result.error for _, result in executed):
-            raise NoVerdict
+            raise Inconclusive
         for _, result in executed[1:]:
             if result.error != first.error:
-                return Fault("error", [executed[0], (text, result)])
+                return Violation("error", [executed[0], (text, result)])
             if result.columns != first.columns:
-                return Fault("columns", [executed[0], (text, result)])
+                return Violation("columns", [executed[0], (text, result)])
             if differ(query, first, result, ordered=query.ordered):
-                return Fault("rows", [executed[0], (text, result)])
+                return Violation("rows", [executed[0], (text, result)])
         return None

@@ -5,8 +5,14 @@ from __future__ import annotations
 import dataclasses
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import clauses_of, finished, require_linear, sums_up, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import (
+    append_return,
+    check_partition,
+    clauses_of,
+    require_linear,
+    tree_of,
+)
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -18,7 +24,7 @@ from samyama._cypher import ast
 __all__ = ["Optional"]
 
 
-def _nothing(name: str) -> ast.Item:
+def _null_item(name: str) -> ast.Item:
     return ast.Item(0, 0, ast.Literal(0, 0, None), name, True)
 
 
@@ -30,28 +36,28 @@ class Optional:
         text, scope = choices.pick((queries.match, queries.unwind))(Scope())
         if not scope.kinds:
             text, scope = "UNWIND [1, 2] AS x", Scope({"x": "integer"})
-        more, after = queries.optional_match(scope)
-        return finished(queries, [text, more], after)
+        extra, after = queries.optional_match(scope)
+        return append_return(queries, [text, extra], after)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         clauses = tree.parts[0].clauses
-        place = next(
-            (at for at, c in enumerate(clauses) if isinstance(c, ast.Match) and c.optional), 0
+        position = next(
+            (i for i, c in enumerate(clauses) if isinstance(c, ast.Match) and c.optional), 0
         )
-        if place == 0:
-            raise NoVerdict
-        clause = clauses[place]
+        if position == 0:
+            raise Inconclusive
+        clause = clauses[position]
         assert isinstance(clause, ast.Match), "checked above"
-        before = [c for c in clauses[:place] if isinstance(c, ast.Match | ast.Unwind)]
+        before = [c for c in clauses[:position] if isinstance(c, ast.Match | ast.Unwind)]
         known = {
             name
             for c in before
             for name in ([c.variable] if isinstance(c, ast.Unwind) else new_names(c.paths, {}))
         }
-        if len(before) < place or not known:
-            raise NoVerdict
+        if len(before) < position or not known:
+            raise Inconclusive
         inner = ast.Match(0, 0, False, clause.paths, clause.where)
         exists = ast.Subquery(0, 0, "exists", ast.Query(0, 0, [ast.SingleQuery(0, 0, [inner])], []))
         names = new_names(clause.paths, dict.fromkeys(known))
@@ -61,7 +67,7 @@ class Optional:
             is_return=False,
             distinct=False,
             star=True,
-            items=[_nothing(name) for name in names],
+            items=[_null_item(name) for name in names],
             order=[],
             skip=None,
             limit=None,
@@ -69,8 +75,8 @@ class Optional:
         )
         missing = dataclasses.replace(rest, items=[], where=ast.Unary(0, 0, "NOT", exists))
 
-        def having(*middle: ast.Clause) -> str:
-            tree.parts[0].clauses = [*clauses[:place], *middle, *clauses[place + 1 :]]
+        def query_with(*middle: ast.Clause) -> str:
+            tree.parts[0].clauses = [*clauses[:position], *middle, *clauses[position + 1 :]]
             return unparse_query(tree, "\n")
 
-        return sums_up(bench, query, [having(inner), having(missing, rest)])
+        return check_partition(bench, query, [query_with(inner), query_with(missing, rest)])

@@ -7,8 +7,14 @@ DISTINCT values. (Slutz's idea for SQL; Kamm and others, GDBMeter, ISSTA 2023, f
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import clauses_of, finished, require_linear, sums_up, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import (
+    append_return,
+    check_partition,
+    clauses_of,
+    require_linear,
+    tree_of,
+)
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.unparse import query as unparse_query
@@ -30,9 +36,9 @@ class Partition:
         if not scope.kinds:
             clauses, scope = ["UNWIND [1, 2, 3, null] AS x"], Scope({"x": "integer"})
         predicate = queries.expressions.of("boolean", scope, 3)
-        return finished(queries, [*clauses, f"WITH * WHERE {predicate}"], scope)
+        return append_return(queries, [*clauses, f"WITH * WHERE {predicate}"], scope)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         clauses = clauses_of(query)
         filters = [
             clause
@@ -40,26 +46,26 @@ class Partition:
             if isinstance(clause, ast.Projection) and clause.star and clause.where is not None
         ]
         if not filters or filters[-1] is not clauses[-2]:
-            raise NoVerdict
+            raise Inconclusive
         require_linear(clauses[-1:])
         chosen = filters[-1]
         predicate = chosen.where
         assert predicate is not None, "checked above"
 
-        def having(where: ast.Expr | None) -> str:
+        def query_with(where: ast.Expr | None) -> str:
             chosen.where = where
             tree = tree_of(query)
             tree.parts[0].clauses = clauses
             return unparse_query(tree, "\n")
 
-        whole = having(None)
+        unfiltered = query_with(None)
         parts = [
-            having(predicate),
-            having(ast.Unary(0, 0, "NOT", predicate)),
-            having(ast.Unary(0, 0, "IS NULL", predicate)),
+            query_with(predicate),
+            query_with(ast.Unary(0, 0, "NOT", predicate)),
+            query_with(ast.Unary(0, 0, "IS NULL", predicate)),
         ]
-        base = Query([whole], query.columns)
-        fault = sums_up(bench, base, parts)
+        base = Query([unfiltered], query.columns)
+        fault = check_partition(bench, base, parts)
         if fault is not None:
             # Report the query with the predicate.
             fault.executed[0], fault.executed[1] = fault.executed[1], fault.executed[0]

@@ -6,8 +6,8 @@ Its acyclic paths are its trails without a repeated node.
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import same
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -17,7 +17,7 @@ __all__ = ["PathModes"]
 _START = "MATCH walked = "
 
 
-def _all_differ(function: str) -> str:
+def _all_distinct(function: str) -> str:
     return f"FILTER all(x IN {function}(walked) WHERE single(y IN {function}(walked) WHERE x = y))"
 
 
@@ -30,13 +30,17 @@ class PathModes:
         )
         return Query([_START + path, "RETURN walked"], {"walked": "path"})
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
-        pattern, found, _ = query.text.partition("\nRETURN walked")
-        if not found or not pattern.startswith(_START):
-            raise NoVerdict
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+        pattern, separator, _ = query.text.partition("\nRETURN walked")
+        if not separator or not pattern.startswith(_START):
+            raise Inconclusive
         path = pattern.removeprefix(_START)
         if choices.chance(50):
             walks = f"MATCH REPEATABLE ELEMENTS walked = {path}"
-            return same(bench, query, [f"{walks} {_all_differ('relationships')} RETURN walked"])
+            return check_equivalent(
+                bench, query, [f"{walks} {_all_distinct('relationships')} RETURN walked"]
+            )
         acyclic = Query([f"{_START}ACYCLIC {path}", "RETURN walked"], query.columns)
-        return same(bench, acyclic, [f"{pattern} {_all_differ('nodes')} RETURN walked"])
+        return check_equivalent(
+            bench, acyclic, [f"{pattern} {_all_distinct('nodes')} RETURN walked"]
+        )

@@ -8,8 +8,8 @@ from __future__ import annotations
 import dataclasses
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -21,11 +21,11 @@ from samyama._cypher import ast
 __all__ = ["PermutedParts"]
 
 
-def _swapped(node: ast.Expr | None) -> ast.Expr | None:
+def _swap_operands(node: ast.Expr | None) -> ast.Expr | None:
     if isinstance(node, ast.Binary) and node.operator in ("AND", "OR", "XOR"):
-        left, right = _swapped(node.left), _swapped(node.right)
-        assert left is not None, "both sides are there"
-        assert right is not None, "both sides are there"
+        left, right = _swap_operands(node.left), _swap_operands(node.right)
+        assert left is not None, "both operands exist"
+        assert right is not None, "both operands exist"
         return dataclasses.replace(node, left=right, right=left)
     return node
 
@@ -45,7 +45,7 @@ class PermutedParts:
         text, columns, ordered = queries.projection("RETURN", after)
         return Query([*clauses, text], columns, ordered)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         found = False
 
         def shuffle(node: ast.Node) -> ast.Node | None:
@@ -58,9 +58,9 @@ class PermutedParts:
                 mixed.append(paths.pop(choices.below(len(paths))))
             if mixed == node.paths:
                 mixed.reverse()
-            return dataclasses.replace(node, paths=mixed, where=_swapped(node.where))
+            return dataclasses.replace(node, paths=mixed, where=_swap_operands(node.where))
 
         tree = replace(tree_of(query), shuffle)
         if not found:
-            raise NoVerdict
-        return same(bench, query, [unparse_query(tree, "\n")])
+            raise Inconclusive
+        return check_equivalent(bench, query, [unparse_query(tree, "\n")])

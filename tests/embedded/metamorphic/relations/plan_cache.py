@@ -10,7 +10,7 @@ from typing import Any
 
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
@@ -24,16 +24,16 @@ __all__ = ["PlanCache"]
 
 def _literals(node: ast.Node) -> list[ast.Literal]:
     """Literals that can become parameters, which excludes type names."""
-    found: list[ast.Literal] = []
+    result: list[ast.Literal] = []
     for child in children(node):
         if isinstance(node, ast.Call) and node.name == "is ::" and child is node.arguments[1]:
             continue
         if isinstance(child, ast.Literal):
             if child.value is not None and not isinstance(child.value, bool):
-                found.append(child)
+                result.append(child)
         else:
-            found += _literals(child)
-    return found
+            result += _literals(child)
+    return result
 
 
 class PlanCache:
@@ -42,7 +42,7 @@ class PlanCache:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         literals = _literals(tree)
         executed: list[tuple[str, QueryResult]] = [(query.text, bench.engine.run_query(query.text))]
@@ -57,15 +57,15 @@ class PlanCache:
             executed.append((query.text, bench.engine.run_query(query.text)))
         first = executed[0][1]
         if all(result.error for _, result in executed):
-            raise NoVerdict
+            raise Inconclusive
         for text, result in executed[1:]:
             if result.error or first.error:
                 if result.error != first.error:
-                    return Fault("error", [executed[0], (text, result)])
+                    return Violation("error", [executed[0], (text, result)])
             elif result.columns != first.columns and "$" not in text:
-                return Fault("columns", [executed[0], (text, result)])
+                return Violation("columns", [executed[0], (text, result)])
             elif differ(query, first, result, ordered=query.ordered):
-                return Fault("rows", [executed[0], (text, result)])
+                return Violation("rows", [executed[0], (text, result)])
         return None
 
     def _with_parameters(

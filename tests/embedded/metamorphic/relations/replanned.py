@@ -6,7 +6,7 @@ import re
 
 from tests.embedded.differential.compare import compare
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.other_plans import other_plans
 from tests.embedded.metamorphic.relations.indexed import Indexed
 from tests.support.generators.choices import Choices
@@ -16,7 +16,7 @@ from tests.support.generators.writes import generate_write
 
 from samyama._cypher.planner.rules import RULES
 
-__all__ = ["Replanned", "shaped"]
+__all__ = ["Replanned", "shaped_query"]
 
 
 #: Shapes that trigger rules but are rarely generated. Sort keys have one type, so that ties are identical.
@@ -134,7 +134,7 @@ SHAPES = (
 ARROWS = (("-", "->"), ("<-", "-"), ("-", "-"))
 
 
-def shaped(choices: Choices) -> Query:
+def shaped_query(choices: Choices) -> Query:
     match, result = choices.pick(SHAPES)
     before, after = choices.pick(ARROWS)
     key, other = choices.pick(KEYS), choices.pick(KEYS)
@@ -166,16 +166,16 @@ class Replanned:
     def make(self, choices: Choices) -> Query:
         """Generate writes to exercise Eager, and some reads that can use an index."""
         if choices.chance(40):
-            return shaped(choices)
+            return shaped_query(choices)
         if choices.chance(35):
             return generate_write(choices)
         return Indexed().make(choices) if choices.chance(20) else generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         # A third of the cases keep all rules, a third none, and the rest a subset.
-        kept = choices.below(3)
-        without = frozenset(
-            rule for rule in RULES if kept == 1 or (kept == 2 and choices.chance(50))
+        mode = choices.below(3)
+        disabled_rules = frozenset(
+            rule for rule in RULES if mode == 1 or (mode == 2 and choices.chance(50))
         )
         seed = choices.below(1 << 16)
         plain, other = (
@@ -183,12 +183,12 @@ class Replanned:
             for engine in (bench.engine, bench.replanned)
         )
         results = [plain(query.text)]
-        with other_plans(without, seed):
+        with other_plans(disabled_rules, seed):
             results.append(other(query.text))
         if all(result.error for result in results):
-            raise NoVerdict
+            raise Inconclusive
         difference = compare(query, results[1], results[0])
         if difference is None:
             return None
         executed = [(query.text, result) for result in reversed(results)]
-        return Fault(difference.what, executed)
+        return Violation(difference.kind, executed)

@@ -11,14 +11,14 @@ from dataclasses import dataclass, field
 
 from tests.embedded.differential.results import Engine, QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
-from tests.embedded.metamorphic.linear import same_from_both
+from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import GraphSpec, NodeSpec, RelationshipSpec
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.schema import KEYS, LABELS, TYPES
 
-__all__ = ["Restricted", "same_as_without_hidden"]
+__all__ = ["Restricted", "compare_with_visible"]
 
 ROLE = "restricted"
 ALL = "*"
@@ -53,7 +53,7 @@ class Rules:
     rules: list[Rule] = field(default_factory=list)
 
     def _allow(self, actions: set[str], entity: str, names: list[str], key: str = "") -> bool:
-        fitting = [
+        matching = [
             rule
             for rule in self.rules
             if rule.action in actions
@@ -61,9 +61,9 @@ class Rules:
             and rule.covers(names)
             and (not key or rule.keys == (ALL,) or key in rule.keys)
         ]
-        return bool(fitting) and not any(rule.denies for rule in fitting)
+        return bool(matching) and not any(rule.denies for rule in matching)
 
-    def sees(self, entity: str, names: list[str]) -> bool:
+    def can_see(self, entity: str, names: list[str]) -> bool:
         # GRANT MATCH contains TRAVERSE. DENY MATCH denies TRAVERSE only if it names all properties.
         rules = [
             rule
@@ -79,30 +79,30 @@ class Rules:
             if self._allow({"READ", "MATCH"}, entity, names, key)
         }
 
-    def remains(self, spec: GraphSpec) -> tuple[GraphSpec, list[int], list[int]]:
+    def visible_subgraph(self, spec: GraphSpec) -> tuple[GraphSpec, list[int], list[int]]:
         """Return the visible part of a graph, and the numbers that its nodes and relationships had."""
-        nodes = [at for at, node in enumerate(spec.nodes) if self.sees("NODES", node.labels)]
-        place = {old: new for new, old in enumerate(nodes)}
+        nodes = [i for i, node in enumerate(spec.nodes) if self.can_see("NODES", node.labels)]
+        new_index = {old: new for new, old in enumerate(nodes)}
         relationships = [
-            at
-            for at, relationship in enumerate(spec.relationships)
-            if relationship.start in place
-            and relationship.end in place
-            and self.sees("RELATIONSHIPS", [relationship.type])
+            i
+            for i, relationship in enumerate(spec.relationships)
+            if relationship.start in new_index
+            and relationship.end in new_index
+            and self.can_see("RELATIONSHIPS", [relationship.type])
         ]
-        rest = GraphSpec()
-        for at in nodes:
-            node = spec.nodes[at]
+        subgraph = GraphSpec()
+        for i in nodes:
+            node = spec.nodes[i]
             properties = self.readable("NODES", node.labels, node.properties)
-            rest.nodes.append(NodeSpec(node.labels, properties))
-        for at in relationships:
-            relationship = spec.relationships[at]
+            subgraph.nodes.append(NodeSpec(node.labels, properties))
+        for i in relationships:
+            relationship = spec.relationships[i]
             properties = self.readable(
                 "RELATIONSHIPS", [relationship.type], relationship.properties
             )
-            ends = place[relationship.start], place[relationship.end]
-            rest.relationships.append(RelationshipSpec(relationship.type, *ends, properties))
-        return rest, nodes, relationships
+            ends = new_index[relationship.start], new_index[relationship.end]
+            subgraph.relationships.append(RelationshipSpec(relationship.type, *ends, properties))
+        return subgraph, nodes, relationships
 
 
 def _rule(choices: Choices, *, denies: bool) -> Rule:
@@ -127,17 +127,17 @@ def draw_rules(choices: Choices) -> Rules:
 
 
 def visible(bench: Bench, rules: Rules) -> Engine:
-    """Return an engine with what the rules leave of the graph. Entities keep their numbers in the whole graph."""
-    rest, nodes, relationships = rules.remains(bench.spec)
-    other = bench.other(rest)
+    """Return an engine with the visible subgraph. Entities keep their numbers in the whole graph."""
+    subgraph, nodes, relationships = rules.visible_subgraph(bench.spec)
+    other = bench.other(subgraph)
     other.numbers = {
-        "node": {id: nodes[at] for id, at in other.numbers["node"].items()},
-        "relationship": {id: relationships[at] for id, at in other.numbers["relationship"].items()},
+        "node": {id: nodes[i] for id, i in other.numbers["node"].items()},
+        "relationship": {id: relationships[i] for id, i in other.numbers["relationship"].items()},
     }
     return other
 
 
-def same_as_without_hidden(
+def compare_with_visible(
     bench: Bench,
     query: Query,
     choices: Choices,
@@ -145,7 +145,7 @@ def same_as_without_hidden(
     set_role: Callable[[str, list[str]], None],
     run_query: Callable[..., QueryResult],
     indexes: Sequence[str] = (),
-) -> Fault | None:
+) -> Violation | None:
     """Compare a restricted user's result with the result on the visible subgraph.
 
     ``set_role`` and ``run_query`` belong to the database with the whole graph. ``indexes`` are made in the other one.
@@ -153,12 +153,12 @@ def same_as_without_hidden(
     rules = draw_rules(choices)
     set_role(ROLE, [rule.text for rule in rules.rules])
     if choices.chance(50):
-        # The plan that is cached now must not carry the rights of an administrator to the user.
+        # The plan that is cached now must not leak the privileges of an administrator to the user.
         run_query(query.text)
     result = run_query(query.text, user=ROLE)
-    rest = visible(bench, rules)
-    rest.prepare(indexes)
-    return same_from_both(query, rest.run_query(query.text), result)
+    subgraph = visible(bench, rules)
+    subgraph.prepare(indexes)
+    return compare_engines(query, subgraph.run_query(query.text), result)
 
 
 class Restricted:
@@ -167,8 +167,8 @@ class Restricted:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         engine = bench.engine
-        return same_as_without_hidden(
+        return compare_with_visible(
             bench, query, choices, set_role=engine.set_role, run_query=engine.run_query
         )

@@ -7,8 +7,8 @@ be equal as well: they depend on all documents, so they could leak hidden ones.
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
-from tests.embedded.metamorphic.relations.restricted import same_as_without_hidden
+from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.relations.restricted import compare_with_visible
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.schema import LABELS, TYPES
@@ -117,10 +117,10 @@ class RestrictedCalls:
     def make(self, choices: Choices) -> Query:
         return choices.weighted((50, _search), (15, _walk), (15, _run), (20, _table))(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         engine = bench.engine
         engine.prepare(SEARCHES)
-        return same_as_without_hidden(
+        return compare_with_visible(
             bench,
             query,
             choices,

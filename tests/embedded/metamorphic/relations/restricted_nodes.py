@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
-from tests.embedded.metamorphic.relations.restricted import same_as_without_hidden
+from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.relations.restricted import compare_with_visible
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 
@@ -19,8 +19,8 @@ class RestrictedNodes:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         nodes = bench.nodes
-        return same_as_without_hidden(
+        return compare_with_visible(
             bench, query, choices, set_role=nodes.set_role, run_query=nodes.query_follower
         )

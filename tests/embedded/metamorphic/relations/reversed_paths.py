@@ -8,8 +8,8 @@ from __future__ import annotations
 import dataclasses
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 from tests.support.generators.unparse import query as unparse_query
@@ -19,7 +19,7 @@ from samyama._cypher import ast
 
 __all__ = ["ReversedPaths", "reversed_path"]
 
-_TURNED = {"out": "in", "in": "out"}
+_OPPOSITE = {"out": "in", "in": "out"}
 
 
 def reversed_path(path: ast.PathPattern) -> ast.PathPattern | None:
@@ -31,7 +31,7 @@ def reversed_path(path: ast.PathPattern) -> ast.PathPattern | None:
         if isinstance(step, ast.Quantified) or (step.length and step.variable):
             return None
         steps.append(
-            dataclasses.replace(step, direction=_TURNED.get(step.direction, step.direction))
+            dataclasses.replace(step, direction=_OPPOSITE.get(step.direction, step.direction))
         )
     return dataclasses.replace(path, nodes=path.nodes[::-1], relationships=steps)
 
@@ -42,10 +42,10 @@ class ReversedPaths:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         found = False
 
-        def turn(node: ast.Node) -> ast.Node | None:
+        def reverse(node: ast.Node) -> ast.Node | None:
             nonlocal found
             if isinstance(node, ast.Quantified):
                 return node
@@ -53,7 +53,7 @@ class ReversedPaths:
             found = found or other is not None
             return other
 
-        tree = replace(tree_of(query), turn)
+        tree = replace(tree_of(query), reverse)
         if not found:
-            raise NoVerdict
-        return same(bench, query, [unparse_query(tree, "\n")])
+            raise Inconclusive
+        return check_equivalent(bench, query, [unparse_query(tree, "\n")])

@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.relations.replanned import shaped
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.relations.replanned import shaped_query
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
 
@@ -19,17 +19,17 @@ class Runtimes:
     name, weight = "runtimes", 16
 
     def make(self, choices: Choices) -> Query:
-        return shaped(choices) if choices.chance(30) else generate_query(choices)
+        return shaped_query(choices) if choices.chance(30) else generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         engine = bench.indexed if choices.chance(30) else bench.engine
         names = (choices.pick(("pipelined", "parallel")), "slotted")
         # Both queries must be new. A plan that was cached for an earlier graph may return the rows in another order.
-        texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
-        columns, rows = results = [engine.run_query(text) for text in texts]
+        queries = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
+        columns, rows = results = [engine.run_query(text) for text in queries]
         if rows.error:
             # The column runtime may skip work that cannot change the rows, and so miss an error.
-            raise NoVerdict
+            raise Inconclusive
         if columns.error is None and columns.rows == rows.rows:
             return None
-        return Fault("rows", list(zip(texts, results, strict=True)))
+        return Violation("rows", list(zip(queries, results, strict=True)))

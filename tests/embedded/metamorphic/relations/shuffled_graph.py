@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault
-from tests.embedded.metamorphic.linear import same_from_both
+from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import GraphSpec, RelationshipSpec
 from tests.support.generators.queries import Query, generate_query
@@ -12,7 +12,7 @@ from tests.support.generators.queries import Query, generate_query
 __all__ = ["ShuffledGraph"]
 
 
-def _shuffled(choices: Choices, size: int) -> list[int]:
+def _permutation(choices: Choices, size: int) -> list[int]:
     rest, order = list(range(size)), []
     while rest:
         order.append(rest.pop(choices.below(len(rest))))
@@ -25,25 +25,25 @@ class ShuffledGraph:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         spec = bench.spec
-        nodes = _shuffled(choices, len(spec.nodes))
-        relationships = _shuffled(choices, len(spec.relationships))
-        place = {old: new for new, old in enumerate(nodes)}
+        nodes = _permutation(choices, len(spec.nodes))
+        relationships = _permutation(choices, len(spec.relationships))
+        new_index = {old: new for new, old in enumerate(nodes)}
         moved = GraphSpec(
             [spec.nodes[old] for old in nodes],
             [
-                RelationshipSpec(r.type, place[r.start], place[r.end], r.properties)
+                RelationshipSpec(r.type, new_index[r.start], new_index[r.end], r.properties)
                 for r in (spec.relationships[old] for old in relationships)
             ],
         )
         other = bench.other(moved)
         # Entities are identified by their number in the first graph.
-        back = {"node": nodes, "relationship": relationships}
+        original = {"node": nodes, "relationship": relationships}
         other.numbers = {
-            kind: {id: back[kind][at] for id, at in numbers.items()}
+            kind: {id: original[kind][i] for id, i in numbers.items()}
             for kind, numbers in other.numbers.items()
         }
-        return same_from_both(
+        return compare_engines(
             query, bench.engine.run_query(query.text), other.run_query(query.text)
         )

@@ -6,7 +6,7 @@ import dataclasses
 from collections import Counter
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of, require_linear, run_all, tree_of
 from tests.embedded.metamorphic.relations.permuted_parts import PermutedParts
 from tests.support.generators.choices import Choices
@@ -24,30 +24,30 @@ class SplitMatch:
     def make(self, choices: Choices) -> Query:
         return PermutedParts().make(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         clauses = tree.parts[0].clauses
-        at = next((n for n, c in enumerate(clauses) if _is_several(c)), None)
-        if at is None:
-            raise NoVerdict
-        clause = clauses[at]
+        index = next((n for n, c in enumerate(clauses) if _has_multiple_paths(c)), None)
+        if index is None:
+            raise Inconclusive
+        clause = clauses[index]
         assert isinstance(clause, ast.Match), "checked above"
         first = dataclasses.replace(clause, paths=clause.paths[:1], where=None)
         rest = dataclasses.replace(clause, paths=clause.paths[1:])
-        tree.parts[0].clauses = [*clauses[:at], first, rest, *clauses[at + 1 :]]
-        texts = [query.text, unparse_query(tree, "\n")]
-        results = run_all(bench, texts)
-        executed = list(zip(texts, results, strict=True))
+        tree.parts[0].clauses = [*clauses[:index], first, rest, *clauses[index + 1 :]]
+        queries = [query.text, unparse_query(tree, "\n")]
+        results = run_all(bench, queries)
+        executed = list(zip(queries, results, strict=True))
         if any(result.error for result in results):
             # A part may refer to a variable of a later part.
-            raise NoVerdict
+            raise Inconclusive
         bags = any(kind.startswith("bag of") for kind in query.columns.values())
         if bags:
-            raise NoVerdict
+            raise Inconclusive
         missing = Counter(results[0].rows) - Counter(results[1].rows)
-        return Fault("rows", executed) if missing else None
+        return Violation("rows", executed) if missing else None
 
 
-def _is_several(clause: ast.Clause) -> bool:
+def _has_multiple_paths(clause: ast.Clause) -> bool:
     return isinstance(clause, ast.Match) and len(clause.paths) > 1 and not clause.optional

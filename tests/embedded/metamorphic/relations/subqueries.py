@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
-from tests.embedded.metamorphic.linear import same, tree_of
+from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope
@@ -19,14 +19,14 @@ __all__ = ["Subqueries"]
 def _exists_by_count(node: ast.Node) -> ast.Node | None:
     if isinstance(node, ast.PatternPredicate):
         match = ast.Match(0, 0, False, [node.path], None)
-        return ast.Subquery(0, 0, "exists", _alone(match))
+        return ast.Subquery(0, 0, "exists", _single_query(match))
     if isinstance(node, ast.Subquery) and node.kind == "exists":
         count = ast.Subquery(0, 0, "count", node.query)
         return ast.Comparison(0, 0, [count, ast.Literal(0, 0, 0)], [">"])
     return None
 
 
-def _alone(*clauses: ast.Clause) -> ast.Query:
+def _single_query(*clauses: ast.Clause) -> ast.Query:
     return ast.Query(0, 0, [ast.SingleQuery(0, 0, list(clauses))], [])
 
 
@@ -39,7 +39,9 @@ def _count_by_collect(node: ast.Node) -> ast.Node | None:
         return None
     item = ast.Item(0, 0, ast.Literal(0, 0, 1), "one", True)
     returned = ast.Projection(0, 0, True, False, False, [item], [], None, None, None)
-    return ast.Call(0, 0, "size", [ast.Subquery(0, 0, "collect", _alone(*clauses, returned))])
+    return ast.Call(
+        0, 0, "size", [ast.Subquery(0, 0, "collect", _single_query(*clauses, returned))]
+    )
 
 
 class Subqueries:
@@ -59,7 +61,7 @@ class Subqueries:
         returned, columns, ordered = queries.projection("RETURN", scope)
         return Query([text, f"WITH * WHERE {condition}", returned], columns, ordered)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
         tree = tree_of(query)
         others = [
             text
@@ -67,5 +69,5 @@ class Subqueries:
             if (text := unparse_query(replace(tree, rule), "\n")) != unparse_query(tree, "\n")
         ]
         if not others:
-            raise NoVerdict
-        return same(bench, query, others)
+            raise Inconclusive
+        return check_equivalent(bench, query, others)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of, differ, run_all, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
@@ -38,27 +38,27 @@ class Windows:
         returned = f"RETURN {distinct}{', '.join(items)}\nORDER BY {', '.join(order)}"
         return Query([*clauses, returned], columns, ordered=True)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         last = clauses_of(query)[-1]
         if not isinstance(last, ast.Projection) or not last.order or last.skip or last.limit:
-            raise NoVerdict
+            raise Inconclusive
         if len(last.order) < len(last.items):
-            raise NoVerdict
-        whole = bench.engine.run_query(query.text)
+            raise Inconclusive
+        full = bench.engine.run_query(query.text)
         size = choices.between(1, 4)
-        count = len(whole.rows) // size + 1
-        if whole.error or count > WINDOWS_MAX:
-            raise NoVerdict
-        texts = []
+        count = len(full.rows) // size + 1
+        if full.error or count > WINDOWS_MAX:
+            raise Inconclusive
+        queries = []
         for number in range(count):
             tree = tree_of(query)
             end = tree.parts[0].clauses[-1]
             assert isinstance(end, ast.Projection), "checked above"
             end.skip, end.limit = ast.Literal(0, 0, number * size), ast.Literal(0, 0, size)
-            texts.append(unparse_query(tree, "\n"))
-        results = run_all(bench, texts)
-        executed = [(query.text, whole), *zip(texts, results, strict=True)]
+            queries.append(unparse_query(tree, "\n"))
+        results = run_all(bench, queries)
+        executed = [(query.text, full), *zip(queries, results, strict=True)]
         if any(result.error for result in results):
-            return Fault("error", executed)
-        joined = QueryResult(whole.columns, [row for result in results for row in result.rows])
-        return Fault("order", executed) if differ(query, whole, joined, ordered=True) else None
+            return Violation("error", executed)
+        joined = QueryResult(full.columns, [row for result in results for row in result.rows])
+        return Violation("order", executed) if differ(query, full, joined, ordered=True) else None

@@ -10,8 +10,14 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
-from tests.long.campaign.access import attempt, check_access, expect_rejection, held_open, pull
-from tests.long.campaign.drawing import draw_batch, draw_write, new_batch
+from tests.long.campaign.access import (
+    attempt,
+    check_access,
+    expect_rejection,
+    keep_connections_open,
+    pull,
+)
+from tests.long.campaign.generators import draw_batch, draw_write, new_batch
 from tests.long.campaign.model import Database, Privilege, User
 from tests.long.campaign.operations.network import partition
 from tests.long.campaign.registry import operation
@@ -27,7 +33,7 @@ ACTIONS = {
     "impersonate": "IMPERSONATE ($target) ON DBMS",
     "create_role": "CREATE ROLE ON DBMS",
 }
-ON_DATABASES = ("access", "match", "write")
+DATABASE_ACTIONS = ("access", "match", "write")
 
 
 def _command(run: Run, query: str, **parameters: Any) -> None:
@@ -64,7 +70,7 @@ def _create_role(run: Run) -> str:
     role, target = f"role{run.model.number()}", run.pick(["*", *run.model.writable()])
     _command(run, "CREATE ROLE $role IF NOT EXISTS", role=role)
     run.model.roles[role] = []
-    for action in ON_DATABASES:
+    for action in DATABASE_ACTIONS:
         _set(run, role, Privilege(action, target))
     return role
 
@@ -74,27 +80,27 @@ def _assign(run: Run, user: User, role: str) -> None:
     user.roles.add(role)
 
 
-def _set(run: Run, role: str, privilege: Privilege, *, is_held: bool = True) -> None:
+def _set(run: Run, role: str, privilege: Privilege, *, is_assigned: bool = True) -> None:
     """Grant or deny a privilege, or revoke that."""
     words = f"{'DENY' if privilege.is_denied else 'GRANT'} {ACTIONS[privilege.action]}"
     words = words.replace("$target", "*") if privilege.target == "*" else words
-    query = f"{words} TO $role" if is_held else f"REVOKE {words} FROM $role"
+    query = f"{words} TO $role" if is_assigned else f"REVOKE {words} FROM $role"
     _command(run, query, role=role, target=privilege.target_name)
     others = [item for item in run.model.roles[role] if item != privilege]
-    run.model.roles[role] = others + [privilege] * is_held
+    run.model.roles[role] = others + [privilege] * is_assigned
 
 
 @contextmanager
-def _changing(run: Run) -> Iterator[tuple[User, Database]]:
+def _account_change(run: Run) -> Iterator[tuple[User, Database]]:
     """Yield a user with open connections in a database. Afterwards check the old connections and password, and new
     ones.
     """
     model, user = run.model, _user(run)
     _role(run, user)
-    usable = [db for db in model.writable() if model.may_write(user, db)]
+    usable = [db for db in model.writable() if model.can_write(user, db)]
     database, before = run.pick(usable * 5 + model.writable()), replace(user)
     is_partitioned = run.random.random() < 0.3 and run.cluster.has_links and not run.has_fault
-    with held_open(run, user, database, expects_fault=is_partitioned):
+    with keep_connections_open(run, user, database, expects_fault=is_partitioned):
         if is_partitioned:
             with suppress(Skip):
                 partition(run)
@@ -134,7 +140,7 @@ def _drop(run: Run, user: User) -> None:
 @operation()
 def drop_user(run: Run) -> None:
     """Another user may get the name."""
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         _drop(run, user)
         if run.pick([False, True]):
             create_user(run, user.name)
@@ -142,7 +148,7 @@ def drop_user(run: Run) -> None:
 
 @operation(0.5)
 def replace_user(run: Run) -> None:
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         new = User(user.name, _password(run))
         query = "CREATE OR REPLACE USER $name SET PASSWORD $password CHANGE NOT REQUIRED"
         _command(run, query, name=new.name, password=new.password)
@@ -155,7 +161,7 @@ def replace_user(run: Run) -> None:
 @operation(0.5)
 def rename_user(run: Run) -> None:
     """The user may get the old name back."""
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         for name in [f"user{run.model.number()}", *run.pick([[], [user.name]])]:
             _command(run, "RENAME USER $old IF EXISTS TO $new", old=user.name, new=name)
             run.model.rename(user, name)
@@ -164,7 +170,7 @@ def rename_user(run: Run) -> None:
 @operation()
 def suspend_user(run: Run) -> None:
     """A suspended user may be reactivated, possibly immediately."""
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         _command(run, "ALTER USER $name SET STATUS SUSPENDED", name=user.name)
         user.is_suspended = True
         user.generation += 1
@@ -177,7 +183,7 @@ def suspend_user(run: Run) -> None:
 @operation()
 def change_password(run: Run) -> None:
     """Either the user or the administrator changes it."""
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         new, status = _password(run), "rejected"
         if run.pick([False, True]) and not run.has_fault:
             query = "ALTER CURRENT USER SET PASSWORD FROM $old TO $new"
@@ -201,7 +207,7 @@ def change_home(run: Run) -> None:
     # The operator's node must not be one that is down.
     run.recover()
     status = "rejected"
-    if database in run.model.writable() and run.model.may_write(user, database):
+    if database in run.model.writable() and run.model.can_write(user, database):
         write = new_batch(run, database, draw_batch(run, database), ("", {}))
         node = run.pick(run.cluster.nodes)
 
@@ -222,25 +228,25 @@ def change_home(run: Run) -> None:
 
 @operation(4)
 def change_privileges(run: Run) -> None:
-    with _changing(run) as (user, database):
+    with _account_change(run) as (user, database):
         role, verb = _role(run, user), run.pick(["GRANT", "GRANT", "DENY", "REVOKE", "REVOKE"])
         target = run.pick(["*", database, database, *run.model.databases.values()])
         if verb == "REVOKE":
-            held = run.model.privileges([role])
+            assigned = run.model.privileges([role])
             _set(
                 run,
                 role,
-                run.pick([privilege for privilege in held if privilege.is_denied] or held),
-                is_held=False,
+                run.pick([privilege for privilege in assigned if privilege.is_denied] or assigned),
+                is_assigned=False,
             )
         else:
-            for action in ON_DATABASES if verb == "GRANT" else [run.pick(ON_DATABASES)]:
+            for action in DATABASE_ACTIONS if verb == "GRANT" else [run.pick(DATABASE_ACTIONS)]:
                 _set(run, role, Privilege(action, target, is_denied=verb == "DENY"))
 
 
 @operation(2)
 def change_roles(run: Run) -> None:
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         role = run.pick([None, *run.model.roles]) or _create_role(run)
         if role in user.roles:
             _command(run, "REVOKE ROLE $role FROM $name", role=role, name=user.name)
@@ -252,7 +258,7 @@ def change_roles(run: Run) -> None:
 @operation(0.5)
 def drop_role(run: Run) -> None:
     """A copy of it stays, without its users."""
-    with _changing(run) as (user, _):
+    with _account_change(run) as (user, _):
         role, copy = _role(run, user), f"role{run.model.number()}"
         _command(run, "CREATE ROLE $copy IF NOT EXISTS AS COPY OF $role", copy=copy, role=role)
         run.model.roles[copy] = run.model.privileges([role])
@@ -292,7 +298,7 @@ def write_as_a_user(run: Run) -> None:
     """The user names no database, and so writes to their home database."""
     model, user = run.model, _user(run)
     database = model.resolve(user.home)
-    is_allowed = all(model.may(user, action, database) for action in ON_DATABASES)
+    is_allowed = all(model.is_allowed(user, action, database) for action in DATABASE_ACTIONS)
     # On a member that has missed a GRANT MATCH, an update would find no nodes and succeed.
     if database not in model.writable() or not is_allowed or run.unconfirmed:
         raise Skip
@@ -318,12 +324,12 @@ def run_a_command_as_a_user(run: Run) -> None:
     run.recover()
     user, role = _user(run), f"role{run.model.number()}"
     query, actor = "CREATE ROLE $role IF NOT EXISTS", _user(run, other_than=user)
-    _set(run, _role(run, user), Privilege("create_role"), is_held=run.pick([False, True, True]))
+    _set(run, _role(run, user), Privilege("create_role"), is_assigned=run.pick([False, True, True]))
     _set(run, _role(run, actor), Privilege("impersonate", user.name))
     action = run.statement(query, {"role": role}, db="system", imp_user=user.name)
     expect_rejection(run, actor, "run a command under impersonation", action)
     action = run.statement(query, {"role": role}, db="system")
-    if not run.model.may(user, "create_role"):
+    if not run.model.is_allowed(user, "create_role"):
         expect_rejection(run, user, "create a role", action)
     elif run.send(action, user=user).status != "rejected":
         _command(run, query, may_be_done=True, role=role)

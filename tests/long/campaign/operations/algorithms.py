@@ -1,6 +1,6 @@
 """Graph algorithms. Each call goes to another member, and the leader may change between two of them.
 
-Each node of a batch has one relationship, to itself, so it is a component of its own.
+Each node of a batch has one relationship, to itself, so it is its own component.
 """
 
 from __future__ import annotations
@@ -55,14 +55,14 @@ def _expect_node_count(
     run: Run, database: Database, name: str, batch: Batch, *queries: str
 ) -> None:
     for query in queries:
-        if (found := _call(run, query, name, db=database.name, **LINEARIZABLE)) != [[batch.nodes]]:
-            raise Finding("wrong algorithm", f"{query} gives {found} for {batch}")
+        if (result := _call(run, query, name, db=database.name, **LINEARIZABLE)) != [[batch.nodes]]:
+            raise Finding("wrong algorithm", f"{query} gives {result} for {batch}")
 
 
 @operation()
 def run_an_algorithm(run: Run) -> None:
     database = run.pick(run.model.started())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     name, algorithm = _project(run, database, number), run.pick(["wcc", "scc"])
     count = (
         f"CALL gds.{algorithm}.stream($name) YIELD componentId RETURN count(DISTINCT componentId)"
@@ -74,7 +74,7 @@ def run_an_algorithm(run: Run) -> None:
 def mutate_a_projection(run: Run) -> None:
     """A later call finds the property that `mutate` has added, and the database does not get it."""
     database = run.pick(run.model.started())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     name, algorithm = _project(run, database, number), run.pick(["wcc", "scc", "labelPropagation"])
     mutate = f"CALL gds.{algorithm}.mutate($name, {{mutateProperty: 'part'}}) YIELD nodePropertiesWritten"
     count = """
@@ -89,14 +89,14 @@ def write_a_result(run: Run) -> None:
     """The id of a component is its seed, and that is the next version. So the model sees an ordinary update."""
     database = run.pick(run.model.writable())
     number, batch = run.pick(
-        batch for batch in database.certain().items() if batch[1].nodes <= WRITTEN_NODES_MAX
+        batch for batch in database.known_batches().items() if batch[1].nodes <= WRITTEN_NODES_MAX
     )
     name, after = _project(run, database, number), replace(batch, version=batch.version + 1)
     query = "CALL gds.wcc.write($name, {seedProperty: 'next', writeProperty: 'version'}) YIELD nodePropertiesWritten"
     # The procedure commits by itself, so after any error the values may have been written.
     write = Write(database, number, batch, after, query, {"name": name}, {"db": database.name})
-    if (found := _call(run, query, name, **write.extra)) != [[batch.nodes]]:
-        raise Finding("wrong algorithm", f"{query} gives {found} for {batch}")
+    if (result := _call(run, query, name, **write.extra)) != [[batch.nodes]]:
+        raise Finding("wrong algorithm", f"{query} gives {result} for {batch}")
     write.record("acknowledged")
     _expect_node_count(run, database, name, batch, DROP)
 
@@ -113,27 +113,27 @@ def project_a_new_node(run: Run) -> None:
 def rank_without_a_projection(run: Run) -> None:
     """A source passes its score only to itself, so that score is the sum of a geometric series."""
     database = run.pick(run.model.started())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     sources, iterations = run.magnitude(1, batch.nodes), run.random.randint(1, 20)
     query = """
         MATCH (n:Item {batch: $batch}) WITH n LIMIT $sources WITH collect(n) AS sources
         CALL samyama.personalizedPageRank(sources, {maxIterations: $iterations}) YIELD node, score
         RETURN node.batch, count(*), min(score), max(score)"""
     parameters = {"batch": number, "sources": sources, "iterations": iterations}
-    found = run.read(query, parameters, db=database.name)
-    if [row[:2] for row in found] != [[number, sources]] or not all(
-        math.isclose(score, 1 - 0.85**iterations, rel_tol=1e-6) for score in found[0][2:]
+    result = run.read(query, parameters, db=database.name)
+    if [row[:2] for row in result] != [[number, sources]] or not all(
+        math.isclose(score, 1 - 0.85**iterations, rel_tol=1e-6) for score in result[0][2:]
     ):
-        raise Finding("wrong algorithm", f"the scores for {parameters} are {found}")
+        raise Finding("wrong algorithm", f"the scores for {parameters} are {result}")
 
 
 @operation()
 def project_a_database(run: Run) -> None:
     """A projection has each certain batch with all its relationships."""
     database = run.pick(run.model.started())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     query = """
         CALL gds.degree.stream({nodeProjection: 'Item', relationshipProjection: '*'}) YIELD nodeId, score
         WHERE gds.util.asNode(nodeId).batch = $batch RETURN toInteger(sum(score))"""
-    if (found := run.read(query, {"batch": number}, db=database.name)) != [[batch.nodes]]:
-        raise Finding("wrong algorithm", f"the degrees of batch {number} are {found}: {batch}")
+    if (result := run.read(query, {"batch": number}, db=database.name)) != [[batch.nodes]]:
+        raise Finding("wrong algorithm", f"the degrees of batch {number} are {result}: {batch}")

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.long.campaign.check import check_rows
-from tests.long.campaign.drawing import draw_use, draw_write
+from tests.long.campaign.generators import draw_use, draw_write
 from tests.long.campaign.model import CONTENT
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Finding, Run, Skip
@@ -45,9 +45,9 @@ def move_alias_during_a_write(run: Run) -> None:
     name, is_explicit = f"alias{run.model.number()}", run.random.random() < 0.7
     write = draw_write(run, database, draw_use(run, name))
 
-    def point_to(to: str) -> None:
-        run.administer("CREATE OR REPLACE ALIAS $name FOR DATABASE $to", name=name, to=to)
-        run.model.aliases[name] = to
+    def point_to(destination: str) -> None:
+        run.administer("CREATE OR REPLACE ALIAS $name FOR DATABASE $to", name=name, to=destination)
+        run.model.aliases[name] = destination
 
     def action(connection: BoltConnection) -> None:
         point_to(database.name)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import closing
 from dataclasses import replace
 
-from tests.long.campaign.check import check_everything
+from tests.long.campaign.check import check_all
 from tests.long.campaign.model import ADMIN, Database, Model
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
@@ -46,9 +46,11 @@ def restore_under_a_new_name(run: Run) -> None:
         run.administer("DROP DATABASE $name IF EXISTS", name=copy.name)
         raise Skip
     run.model.databases[copy.name] = copy
-    for held in run.model.roles.values():
-        held += [
-            replace(item, target=copy) for item in held if item.is_denied and item.target is source
+    for assigned in run.model.roles.values():
+        assigned += [
+            replace(item, target=copy)
+            for item in assigned
+            if item.is_denied and item.target is source
         ]
     run.wait_caught_up()
 
@@ -84,8 +86,8 @@ def restore_a_new_cluster(run: Run) -> None:
         restored.wait_caught_up()
         if not restored.command("restore", directory, "--to", cluster.uri):
             raise Skip
-        check_everything(restored)
+        check_all(restored)
         for database in model.stopped():
             restored.administer("START DATABASE $name", name=database.name)
             database.is_stopped = False
-        check_everything(restored)
+        check_all(restored)

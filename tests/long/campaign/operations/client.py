@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from tests.long.campaign.drawing import draw_batch, new_batch
+from tests.long.campaign.generators import draw_batch, new_batch
 from tests.long.campaign.model import ADMIN, Database
 from tests.long.campaign.operations.tables import server_for
 from tests.long.campaign.registry import operation

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.long.campaign.drawing import draw_address, draw_batch, draw_write, new_batch
+from tests.long.campaign.generators import draw_address, draw_batch, draw_write, new_batch
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run
 
@@ -68,13 +68,13 @@ def leave_a_large_result(run: Run) -> None:
     use, extra = draw_address(run, run.pick(run.model.started()))
     query = use + "UNWIND range(1, 100000) AS i UNWIND range(1, 100000) AS k RETURN i, k"
 
-    def read_a_little(connection: BoltConnection) -> None:
+    def read_partially(connection: BoltConnection) -> None:
         connection.send((RUN, query, {}, extra), (PULL, {"n": 10}))
         connection.summary()
         connection.summary([])
 
     run.trace(f"{query} {extra}")
-    run.send(read_a_little)
+    run.send(read_partially)
 
 
 def _is_executed(connection: BoltConnection) -> bool:

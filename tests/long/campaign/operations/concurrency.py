@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.long.campaign.drawing import UPDATES, draw_batch, new_batch
+from tests.long.campaign.generators import UPDATES, draw_batch, new_batch
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Finding, Run, Skip
 
@@ -19,17 +19,17 @@ def interleave_disjoint_transactions(run: Run) -> None:
         raise Skip
     database = run.pick(run.model.writable())
     address = ("", {"db": database.name})
-    own = new_batch(run, database, draw_batch(run, database), address)
-    update = run.statement(run.pick(UPDATES), {"batch": own.batch})
+    batch_write = new_batch(run, database, draw_batch(run, database), address)
+    update = run.statement(run.pick(UPDATES), {"batch": batch_write.batch})
     lock = "MATCH (n:Item {batch: $batch}) CALL apoc.lock.nodes([n]) SET n.version = 0"
 
     def transaction(connection: BoltConnection) -> None:
-        connection.begin(**own.extra)
+        connection.begin(**batch_write.extra)
         try:
             for step in (
-                run.statement(own.query, own.parameters),
+                run.statement(batch_write.query, batch_write.parameters),
                 update,
-                run.statement(lock, own.parameters),
+                run.statement(lock, batch_write.parameters),
             ):
                 step(connection)
                 run.write(new_batch(run, database, draw_batch(run, database), address))
@@ -42,7 +42,7 @@ def interleave_disjoint_transactions(run: Run) -> None:
                 raise Finding("needless abort", str(error)) from None
             raise
 
-    own.record(run.send(transaction).status)
+    batch_write.record(run.send(transaction).status)
 
 
 @operation(0.5)

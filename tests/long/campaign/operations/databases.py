@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from contextlib import suppress
 
-from tests.long.campaign.check import check_everything
-from tests.long.campaign.drawing import draw_batch, draw_write, new_batch
+from tests.long.campaign.check import check_all
+from tests.long.campaign.generators import draw_batch, draw_write, new_batch
 from tests.long.campaign.model import DEFAULT, Database
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run
@@ -66,7 +66,9 @@ def drop_database(run: Run) -> None:
 def _drop(run: Run, name: str, wait: str) -> None:
     run.administer("DROP DATABASE $name IF EXISTS CASCADE ALIASES" + wait, name=name)
     del run.model.databases[name]
-    run.model.aliases = {alias: to for alias, to in run.model.aliases.items() if to != name}
+    run.model.aliases = {
+        alias: target for alias, target in run.model.aliases.items() if target != name
+    }
 
 
 @operation(0.5)
@@ -120,7 +122,7 @@ def change_topology(run: Run) -> None:
     run.administer(query + _wait(run), name=database.name, **topology)
     database.topology = (topology["primaries"], topology["secondaries"])
     if run.pick([False, True]):
-        check_everything(run)
+        check_all(run)
 
 
 @operation(1.5)

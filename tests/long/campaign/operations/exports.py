@@ -14,11 +14,11 @@ NODES_MAX = 5_000
 CHARACTERS_MAX = 4 << 20
 BATCH = "MATCH (n:Item {batch: $batch})-[r:OF]->()"
 #: These formats do not preserve the types of these properties. The JSON import splits a point into several.
-TIDY = """YIELD nodes MATCH (n:Item {batch: $batch})
+NORMALIZE = """YIELD nodes MATCH (n:Item {batch: $batch})
     SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding, n.`at.crs`, n.`at.x`, n.`at.y`, n.`at.z`"""
 IMPORTS = {
-    "json": f"CALL apoc.import.json($data, {{cleanup: true}}) {TIDY}",
-    "graphml": f"CALL apoc.import.graphml($data, {{readLabels: true}}) {TIDY}",
+    "json": f"CALL apoc.import.json($data, {{cleanup: true}}) {NORMALIZE}",
+    "graphml": f"CALL apoc.import.graphml($data, {{readLabels: true}}) {NORMALIZE}",
 }
 
 
@@ -26,7 +26,7 @@ def _pick_batch(run: Run) -> tuple[Database, int, Batch]:
     return run.pick(
         (database, number, batch)
         for database in run.model.started()
-        for number, batch in database.certain().items()
+        for number, batch in database.known_batches().items()
         if batch.nodes <= NODES_MAX and batch.nodes * batch.characters <= CHARACTERS_MAX
     )
 
@@ -37,9 +37,9 @@ def _export(run: Run, source: Database, form: str, query: str, keys: dict[str, A
     return "".join(data for [data] in rows)
 
 
-def _import(run: Run, number: int, batch: Batch, query: str, **texts: str) -> None:
+def _import(run: Run, number: int, batch: Batch, query: str, **strings: str) -> None:
     target = run.pick(run.model.writable())
-    parameters = {"batch": number} | {name: text.encode() for name, text in texts.items()}
+    parameters = {"batch": number} | {name: text.encode() for name, text in strings.items()}
     run.write(Write(target, number, None, batch, query, parameters, {"db": target.name}))
 
 
@@ -74,4 +74,4 @@ def export_and_import_tables(run: Run) -> None:
     query = (
         "CALL apoc.import.csv([{data: $items, labels: ['Item']}], [{data: $loops, type: 'OF'}], {})"
     )
-    _import(run, new, batch, f"{query} {TIDY}", items=items, loops=loops)
+    _import(run, new, batch, f"{query} {NORMALIZE}", items=items, loops=loops)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from tests.long.campaign.drawing import draw_batch
+from tests.long.campaign.generators import draw_batch
 from tests.long.campaign.model import DEFAULT, Database
 from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation

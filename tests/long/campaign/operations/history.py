@@ -55,8 +55,8 @@ def _state(run: Run) -> State:
     if "history" not in run.state:
         run.state["history"] = state = State()
         run.cleanup.enter_context(state.archiver)
-        run.last_checks.append(lambda: _check_everything(run))
-        _archive_everything(run)
+        run.last_checks.append(lambda: _check_all(run))
+        _archive_all(run)
         _start_archiver(run, state)
     return run.state["history"]
 
@@ -77,7 +77,7 @@ def _start_archiver(run: Run, state: State) -> None:
     )
 
 
-def _archive_everything(run: Run) -> None:
+def _archive_all(run: Run) -> None:
     run.recover()
     if not run.command(
         "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
@@ -89,7 +89,7 @@ def _may_be_evicted(run: Run) -> bool:
     return bool(LIMITS & run.settings.keys())
 
 
-def _existing(run: Run) -> list[Checkpoint]:
+def _live_checkpoints(run: Run) -> list[Checkpoint]:
     return [
         checkpoint
         for checkpoint in _state(run).checkpoints
@@ -133,9 +133,11 @@ def record_a_checkpoint(run: Run) -> None:
             replica.name: replica.group
             for replica in run.pick(run.cluster).status(database="system").listed
         }
-        own = (database.name, groups.get(database.name))
+        identity = (database.name, groups.get(database.name))
         progress = {
-            entry: done for entry, done in layout.read_status(_store(run)).items() if entry == own
+            entry: done
+            for entry, done in layout.read_status(_store(run)).items()
+            if entry == identity
         }
 
     def read(connection: BoltConnection) -> Any:
@@ -187,21 +189,22 @@ def _plain(graph: Any) -> Any:
     }
 
 
-def _compare(found: Any, expected: Any, what: str) -> None:
-    found, expected = _plain(found), _plain(expected)
-    if found != expected:
-        wrong = [
-            key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)
+def _compare(actual: Any, expected: Any, description: str) -> None:
+    actual, expected = _plain(actual), _plain(expected)
+    if actual != expected:
+        mismatches = [
+            key for key in actual.keys() | expected.keys() if actual.get(key) != expected.get(key)
         ]
         raise Finding(
-            "wrong content", f"{what}: {len(wrong)} entities differ, such as {sorted(wrong)[:5]}"
+            "wrong content",
+            f"{description}: {len(mismatches)} entities differ, such as {sorted(mismatches)[:5]}",
         )
 
 
 @operation(4)
 def read_a_checkpoint(run: Run) -> None:
     checkpoint = run.pick(
-        checkpoint for checkpoint in _existing(run) if not checkpoint.database.is_stopped
+        checkpoint for checkpoint in _live_checkpoints(run) if not checkpoint.database.is_stopped
     )
     _compare(
         _graph_at(run, checkpoint.database.name, checkpoint.number),
@@ -225,7 +228,7 @@ def _check_and_drop(run: Run, name: str, checkpoint: Checkpoint) -> None:
 def copy_a_checkpoint(run: Run) -> None:
     checkpoint = run.pick(
         checkpoint
-        for checkpoint in _existing(run)
+        for checkpoint in _live_checkpoints(run)
         if not checkpoint.database.is_stopped and not checkpoint.database.topology
     )
     run.recover()
@@ -252,7 +255,7 @@ def copy_a_checkpoint(run: Run) -> None:
 @operation(2)
 def restore_a_checkpoint(run: Run) -> None:
     run.pick(checkpoint for checkpoint in _state(run).checkpoints if checkpoint.archived)
-    _archive_everything(run)
+    _archive_all(run)
     checkpoint, name = run.pick(_restorable(run)), f"past{run.model.number()}"
     run.command("history", ARCHIVE, "--database", checkpoint.database.name)
     arguments = (
@@ -382,14 +385,14 @@ def print_changes(run: Run) -> None:
     )
 
 
-def _check_everything(run: Run) -> None:
+def _check_all(run: Run) -> None:
     """The archive has the fingerprint of every checkpoint, and every copy from the feed is up to date."""
     state = _state(run)
     if state.process is not None and state.process.poll() == 70:
         raise Finding("archiver exited", (run.directory / "archiver.log").read_text()[-2_000:])
     state.archiver.close()
     run.last_checks = []
-    _archive_everything(run)
+    _archive_all(run)
     run.command("backup verify", ARCHIVE, may_reject=_may_be_evicted(run))
     archive = Archive(_store(run), lambda _: None)
     for checkpoint in (checkpoint for checkpoint in _restorable(run) if checkpoint.fingerprint):

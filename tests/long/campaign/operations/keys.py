@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from tests.long.campaign.drawing import draw_write
+from tests.long.campaign.generators import draw_write
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
 
@@ -25,21 +25,21 @@ def write_with_a_key(run: Run) -> None:
     database = run.pick(run.model.writable())
     write = draw_write(run, database, ("", {"db": database.name}), is_large=run.magnitude(1, 9) > 6)
     write.extra["tx_metadata"] = _key(run)
-    began = time.monotonic()
+    started = time.monotonic()
     status = run.write(write, expected=FULL).status
     if status == "unknown":
         run.recover()
-        is_in_time = time.monotonic() - began < REPEAT_WITHIN_S
-        status = run.write(write, expected=FULL).status if is_in_time else status
+        within_retention = time.monotonic() - started < REPEAT_WITHIN_S
+        status = run.write(write, expected=FULL).status if within_retention else status
         write.record(status if status == "acknowledged" else "unknown")
     if status == "acknowledged":
-        run.model.keyed.append((write, began))
+        run.model.keyed.append((write, started))
 
 
 @operation(3)
 def repeat_a_key(run: Run) -> None:
     """Nothing changes, whatever has happened since the key was used."""
-    recent = [w for w, began in run.model.keyed if time.monotonic() - began < REPEAT_WITHIN_S]
+    recent = [w for w, started in run.model.keyed if time.monotonic() - started < REPEAT_WITHIN_S]
     write = run.pick(entry for entry in recent if entry.database in run.model.writable())
     action = run.statement(write.query, write.parameters, **write.extra)
     if run.send(action).status != "acknowledged":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 
-from tests.long.campaign.check import check_everything
+from tests.long.campaign.check import check_all
 from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
@@ -60,7 +60,7 @@ def replace_member(run: Run) -> None:
     _refresh_members(run)
 
 
-def _can_be_lost(run: Run, node: Node) -> bool:
+def _is_expendable(run: Run, node: Node) -> bool:
     """Return whether every database has a majority of voters without the node."""
     for name in ["system", *run.model.databases]:
         members = run.cluster.leader(run.timeout_s, database=name).status(name).members
@@ -73,10 +73,10 @@ def _can_be_lost(run: Run, node: Node) -> bool:
 @operation()
 def wipe_member(run: Run) -> None:
     """The node is started under its old id on an empty disk. It must be rejected, and is then replaced."""
-    check_everything(run)
+    check_all(run)
     old = run.pick(run.cluster)
     data = old.directory / "data"
-    if _has_stopped(run) or data.is_mount() or not _can_be_lost(run, old):
+    if _has_stopped(run) or data.is_mount() or not _is_expendable(run, old):
         raise Skip
     new = _start_spare(run)
     run.trace(f"the disk of node {old.id} is wiped")
@@ -113,8 +113,8 @@ def remove_member(run: Run) -> None:
 @operation()
 def transfer_leader(run: Run) -> None:
     """Rejected if the member already leads, or an election intervenes."""
-    node, which = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
-    run.command("cluster transfer-leader", node.id, *which, *_addresses(run), may_reject=True)
+    node, options = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
+    run.command("cluster transfer-leader", node.id, *options, *_addresses(run), may_reject=True)
 
 
 @operation()
@@ -141,7 +141,7 @@ def rebuild_a_healthy_replica(run: Run) -> None:
 @operation()
 def check_health_commands(run: Run) -> None:
     """The commands must agree with the campaign that a cluster is healthy, unless the machine is too slow."""
-    check_everything(run)
+    check_all(run)
     nodes = _addresses(run)
     verdict = run.pick(
         [

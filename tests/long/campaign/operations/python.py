@@ -22,7 +22,7 @@ RAISES = [
 
 def _raise(run: Run, query: str) -> Write:
     database = run.pick(run.model.writable())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     after = replace(batch, version=batch.version + 1)
     return Write(database, number, batch, after, query, {"batch": number}, {"db": database.name})
 
@@ -49,7 +49,7 @@ def discard_one_of_two_python_results(run: Run) -> None:
         UNWIND range(1, {row_count}) AS i
         RETURN CASE WHEN i = {row_count} THEN campaign.delayed(i, 0.3) ELSE i END"""
 
-    def read_the_second(connection: BoltConnection) -> list[int]:
+    def read_second(connection: BoltConnection) -> list[int]:
         connection.begin(mode="r", db=database.name)
         rows: list[list[int]] = []
         for received in ([], rows):
@@ -64,7 +64,7 @@ def discard_one_of_two_python_results(run: Run) -> None:
         return [value for (value,) in rows]
 
     run.trace(f"two open results on {database.name}: {query}")
-    outcome = run.send(read_the_second)
+    outcome = run.send(read_second)
     if outcome.status != "acknowledged":
         raise Skip
     if outcome.value != list(range(1, row_count + 1)):
@@ -74,7 +74,7 @@ def discard_one_of_two_python_results(run: Run) -> None:
 @operation()
 def read_a_projection_in_python(run: Run) -> None:
     database = run.pick(run.model.started())
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     query = """
         MATCH (n:Item {batch: $batch})-[:OF]->(m) WITH collect([n, m]) AS all WITH all, randomUUID() AS name
         UNWIND all AS one WITH gds.graph.project(name, one[0], one[1]).graphName AS name

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.long.campaign.drawing import draw_address, draw_write, new_batch
+from tests.long.campaign.generators import draw_address, draw_write, new_batch
 from tests.long.campaign.model import Batch, Database
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run
@@ -35,8 +35,8 @@ def _create(run: Run, name: str, database: Database | None = None) -> Database:
 
 def _database_with_index(run: Run, index: str) -> Database:
     """Return a database with this index, which is created if none has it."""
-    having = [database for database in run.model.started() if index in database.schema]
-    return run.pick(having) if having else _create(run, index)
+    candidates = [database for database in run.model.started() if index in database.schema]
+    return run.pick(candidates) if candidates else _create(run, index)
 
 
 @operation()
@@ -85,7 +85,7 @@ def drop_from_schema(run: Run) -> None:
 def _search_batch(run: Run, index: str, query: str) -> None:
     """The query counts all nodes of a batch."""
     database = _database_with_index(run, index)
-    number, batch = run.pick(database.certain().items())
+    number, batch = run.pick(database.known_batches().items())
     use, extra = draw_address(run, database)
     rows = run.read(use + query, {"text": f"batch{number}", "batch": number}, **extra)
     if rows != [[batch.nodes]]:
@@ -117,8 +117,8 @@ def search_paths(run: Run) -> None:
 def search_anything(run: Run) -> None:
     """Arbitrary search input must return rows or an error."""
     name = _database_with_index(run, "words").name
-    for piece in SEARCH_FRAGMENTS:
-        text = (piece + run.pick(["", "", run.pick(SEARCH_FRAGMENTS)])) * run.pick(
+    for part in SEARCH_FRAGMENTS:
+        text = (part + run.pick(["", "", run.pick(SEARCH_FRAGMENTS)])) * run.pick(
             [1, 30, 1_000, 20_000]
         )
         action = run.statement(WORDS, {"text": text + "a"}, db=name, **LINEARIZABLE)
@@ -130,8 +130,8 @@ def search_anything(run: Run) -> None:
 def search_vectors(run: Run) -> None:
     """The vector index finds no node that was deleted."""
     database = _database_with_index(run, "near")
-    gone = {number for number, states in database.batches.copy().items() if states == {None}}
+    deleted = {number for number, states in database.batches.copy().items() if states == {None}}
     query = "CALL db.index.vector.queryNodes('near', 50, [1.0, 2.0]) YIELD node RETURN node.batch"
-    found = {number for [number] in run.read(query, db=database.name)}
-    if wrong := found & gone | found - database.batches.copy().keys():
-        raise Finding("wrong search", f"{database.name} does not have the batches {wrong}")
+    result = {number for [number] in run.read(query, db=database.name)}
+    if unexpected := result & deleted | result - database.batches.copy().keys():
+        raise Finding("wrong search", f"{database.name} does not have the batches {unexpected}")

@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pyarrow as pa
 from tests.long.campaign.check import check_rows
-from tests.long.campaign.drawing import CREATE, draw_batch, new_batch
+from tests.long.campaign.generators import CREATE, draw_batch, new_batch
 from tests.long.campaign.model import ADMIN, Database
 from tests.long.campaign.operations.files import keep_or_drop
 from tests.long.campaign.registry import operation
@@ -42,7 +42,7 @@ def server_for(run: Run, database: Database) -> Iterator[Server]:
         raise Finding(f"unexpected {word or type(error).__name__}", str(error)) from None
 
 
-def _since(before: Database, database: Database) -> Database:
+def _allowed_states(before: Database, database: Database) -> Database:
     """Return what a read may show, if writes in the background have begun or ended since ``before``."""
     after = database.batches.copy()
     batches = {n: states | before.batches.get(n, {None}) for n, states in after.items()}
@@ -58,7 +58,9 @@ def export_and_import(run: Run) -> None:
     uri = run.pick(run.cluster).neo4j_uri
     if not run.command("export", uri, "--database", source.name, "--to", name):
         raise Skip
-    copy = Database(name, batches=_since(before, source).batches, schema=dict(source.schema))
+    copy = Database(
+        name, batches=_allowed_states(before, source).batches, schema=dict(source.schema)
+    )
     keep_or_drop(run, copy, run.command("import", "--from", name, "--to", uri, "--database", name))
 
 
@@ -84,8 +86,8 @@ def read_in_partitions(run: Run) -> None:
         state = node["batch"], len(str(node["text"])), node["version"]
         counts[state] += 1
         loops[state] += degrees[node[":ID"]]
-    found = [[state[0], counts[state], *state[1:], loops[state]] for state in counts]
-    check_rows(_since(before, database), found, "in partitions")
+    result = [[state[0], counts[state], *state[1:], loops[state]] for state in counts]
+    check_rows(_allowed_states(before, database), result, "in partitions")
 
 
 @operation(2)

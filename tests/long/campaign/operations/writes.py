@@ -9,8 +9,8 @@ from dataclasses import replace
 from neo4j.exceptions import DriverError, Neo4jError
 from tests.cluster.query_api.client import QueryConnection
 from tests.cluster.sockets.web_socket import WebConnection
-from tests.long.campaign.check import check_everything, check_rows
-from tests.long.campaign.drawing import CREATE, draw_address, draw_batch, draw_write, new_batch
+from tests.long.campaign.check import check_all, check_rows
+from tests.long.campaign.generators import CREATE, draw_address, draw_batch, draw_write, new_batch
 from tests.long.campaign.model import ADMIN, CONTENT, Batch, Write
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
@@ -25,7 +25,7 @@ def write(run: Run) -> None:
 
 
 @operation(2)
-def write_much(run: Run) -> None:
+def write_large(run: Run) -> None:
     run.write(draw_write(run, is_large=True))
 
 
@@ -93,12 +93,12 @@ def write_in_batches(run: Run) -> None:
     write = f"CALL (batch) {{ WITH batch WHERE NOT EXISTS {{ (:Item {{batch: batch}}) }} {inner} }}"
     batched = f"{write} IN TRANSACTIONS OF 1 ROW" + run.pick(["", " ON ERROR RETRY FOR 1 SECOND"])
     # The first stage writes one batch, and the second one finds it and writes the others.
-    rest = "WITH count(*) AS done UNWIND $batches AS batch"
+    tail = "WITH count(*) AS done UNWIND $batches AS batch"
     query = run.pick(
         [
             f"UNWIND $batches AS batch {batched}",
-            f"WITH $batches[0] AS batch {batched} {rest} {batched}",
-            f"WITH $batches[0] AS batch {write} {rest} {batched}",
+            f"WITH $batches[0] AS batch {batched} {tail} {batched}",
+            f"WITH $batches[0] AS batch {write} {tail} {batched}",
         ]
     )
     parameters = writes[0].parameters | {"batches": [pending.batch for pending in writes]}
@@ -172,18 +172,18 @@ def write_with_the_driver(run: Run) -> None:
 @operation()
 def write_in_the_background(run: Run) -> None:
     """Another client creates batches during the next steps, whatever they do to its database."""
-    database, is_over = run.pick(run.model.writable()), threading.Event()
+    database, stop = run.pick(run.model.writable()), threading.Event()
     # As during a fault, this client tolerates any error and nodes that exit.
     other = replace(run, has_fault=True, may_be_down=set(range(100)), trace=lambda _: None)
 
     def keep_writing() -> None:
-        while not is_over.wait(0.03):
+        while not stop.wait(0.03):
             other.write(new_batch(other, database, Batch(2, 10), ("", {"db": database.name})))
 
     thread = run.cleanup.enter_context(ThreadPoolExecutor(1))
-    run.cleanup.callback(is_over.set)
-    writing = thread.submit(keep_writing)
-    run.keep_active(lambda: (is_over.set(), writing.result()))
+    run.cleanup.callback(stop.set)
+    write_future = thread.submit(keep_writing)
+    run.keep_active(lambda: (stop.set(), write_future.result()))
 
 
 @operation()
@@ -201,4 +201,4 @@ def read(run: Run) -> None:
 
 @operation()
 def check(run: Run) -> None:
-    check_everything(run)
+    check_all(run)

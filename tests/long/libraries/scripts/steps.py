@@ -35,5 +35,5 @@ def unordered(value: object) -> object:
 
 
 def embed(text: str, words: Iterable[str]) -> list[float]:
-    """A fake embedding: it counts ``words``, each with a weight of its own, so that few scores are equal."""
+    """A fake embedding: it counts ``words``, each with a distinct weight, so that few scores are equal."""
     return [0.01 + (1 + i / 10) * text.lower().count(word) for i, word in enumerate(words)]

@@ -79,7 +79,7 @@ def day(number: int) -> datetime:
     return datetime(2024, 1, 1 + number, tzinfo=UTC)
 
 
-def found(results: Any) -> dict[str, list[str]]:
+def summarize(results: Any) -> dict[str, list[str]]:
     """Return the search results. The order is left out, because ties are broken by random identifiers."""
     return {
         "edges": sorted(edge.fact for edge in results.edges),
@@ -128,7 +128,9 @@ async def search(graphiti: Graphiti) -> None:
         if "_HYBRID_SEARCH_" in name:
             with step(f"search by {name}") as report:
                 report(
-                    found(await graphiti.search_("Alice knows", recipe, [GROUP], alice, [alice]))
+                    summarize(
+                        await graphiti.search_("Alice knows", recipe, [GROUP], alice, [alice])
+                    )
                 )
     for operator in (ComparisonOperator.less_than, ComparisonOperator.greater_than):
         with step(f"search for facts that became valid {operator.value} 2024") as report:

@@ -142,8 +142,8 @@ for (const [name, source] of Object.entries(OPERATIONS)) {
   });
 }
 for (const [name, source] of Object.entries(REFUSED)) {
-  // The library words these errors itself, after it has recognised those of the server.
-  await step(`refused: ${name}`, async () => (await execute(source)).errors[0].message);
+  // The library translates these server errors into its own.
+  await step(`rejected: ${name}`, async () => (await execute(source)).errors[0].message);
 }
-await step("nothing of the refused mutations is left", () => execute("{ notes { owner } movies { year } }"));
+await step("the rejected mutations have no effect", () => execute("{ notes { owner } movies { year } }"));
 await driver.close();

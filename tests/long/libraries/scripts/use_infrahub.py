@@ -56,7 +56,7 @@ def free_port() -> int:
 
 
 @contextmanager
-def listening(port: int, *command: str) -> Iterator[None]:
+def run_server(port: int, *command: str) -> Iterator[None]:
     """Run a program, and wait until it accepts connections."""
     process = subprocess.Popen(command)
     try:
@@ -80,7 +80,7 @@ def api_server(port: int) -> Iterator[httpx.Client]:
     command = (str(PROGRAMS / "uvicorn"), "infrahub.server:app", "--port", str(port))
     options = {"headers": {"X-INFRAHUB-KEY": TOKEN}, "timeout": 600}
     with (
-        listening(port, *command),
+        run_server(port, *command),
         httpx.Client(base_url=f"http://127.0.0.1:{port}", **options) as client,
     ):
         yield client
@@ -162,8 +162,8 @@ def main() -> None:
         PREFECT_SERVER_API_MAX_PARAMETER_SIZE="0",
     )
     with (
-        listening(cache, "redis-server", "--bind", "127.0.0.1", "--port", str(cache)),
-        listening(broker, "nats-server", "-a", "127.0.0.1", "-p", str(broker), "-js", "-sd", "."),
+        run_server(cache, "redis-server", "--bind", "127.0.0.1", "--port", str(cache)),
+        run_server(broker, "nats-server", "-a", "127.0.0.1", "-p", str(broker), "-js", "-sd", "."),
     ):
         first_start(api)
         with step("the second start") as report, api_server(api) as client:

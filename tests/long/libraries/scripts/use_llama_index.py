@@ -32,7 +32,7 @@ LOGIN = {
     "username": os.environ["NEO4J_USER"],
     "password": os.environ["NEO4J_PASSWORD"],
 }
-TEXTS = (
+DOCUMENTS = (
     "Ada knows Babbage.",
     "Babbage built Engine.",
     "Ada programmed Engine.",
@@ -43,7 +43,7 @@ RECENT = MetadataFilters(filters=[MetadataFilter(key="year", value=1841, operato
 
 
 class FakeModel(CustomLLM):
-    """Answers the three prompts that are used here: for Cypher, for keywords, and for triples."""
+    """Handles the three prompts that are used here: for Cypher, for keywords, and for triples."""
 
     @property
     def metadata(self) -> LLMMetadata:
@@ -58,7 +58,7 @@ class FakeModel(CustomLLM):
             text = "turing^babbage"
         else:
             text = "\n".join(
-                f"({', '.join(text[:-1].split())})" for text in TEXTS if text in prompt
+                f"({', '.join(text[:-1].split())})" for text in DOCUMENTS if text in prompt
             )
         return CompletionResponse(text=text)
 
@@ -81,12 +81,12 @@ def documents() -> list[Document]:
     Settings.node_parser.id_func = lambda number, document: f"{document.id_} part {number}"
     return [
         Document(id_=f"text {i}", text=text, metadata={"year": 1840 + i})
-        for i, text in enumerate(TEXTS)
+        for i, text in enumerate(DOCUMENTS)
     ]
 
 
-def triples(found: list[Any]) -> list[tuple[str, str, str]]:
-    return sorted((source.id, relation.label, target.id) for source, relation, target in found)
+def triples(result: list[Any]) -> list[tuple[str, str, str]]:
+    return sorted((source.id, relation.label, target.id) for source, relation, target in result)
 
 
 def build_and_retrieve(store: Neo4jPropertyGraphStore) -> None:
@@ -112,10 +112,10 @@ def change_and_describe(store: Neo4jPropertyGraphStore) -> None:
     with step("property graph: upsert and get") as report:
         properties = {"people": 9, "area": 1.5, "rivers": ["Thames"], "capital": True}
         store.upsert_nodes([EntityNode(name="London", label="CITY", properties=properties)])
-        lives = Relation(
+        lives_in = Relation(
             label="IN", source_id="Ada", target_id="London", properties={"since": 1815}
         )
-        store.upsert_relations([lives])
+        store.upsert_relations([lives_in])
         report([(node.label, node.properties) for node in store.get(properties={"people": 9})])
         report(triples(store.get_triplets(relation_names=["IN"])))
     with step("property graph: paths") as report:
@@ -162,7 +162,7 @@ def use_vector_store(hybrid: bool) -> None:
 def use_triple_store() -> None:
     with step("triples: upsert and get") as report:
         store = Neo4jGraphStore(**LOGIN)
-        for text in TEXTS:
+        for text in DOCUMENTS:
             store.upsert_triplet(*text[:-1].split())
         report(sorted(store.get("Ada")))
         report({key: sorted(paths) for key, paths in store.get_rel_map(["Turing"]).items()})

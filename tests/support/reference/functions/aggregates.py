@@ -62,11 +62,11 @@ def average(values: list[Any]) -> Any:
     return math.fsum(numbers) / len(numbers)
 
 
-def least(values: list[Any]) -> Any:
+def minimum(values: list[Any]) -> Any:
     return min(values, key=sort_key, default=None)
 
 
-def greatest(values: list[Any]) -> Any:
+def maximum(values: list[Any]) -> Any:
     return max(values, key=sort_key, default=None)
 
 
@@ -101,14 +101,14 @@ def percentile_cont(values: list[Any], percentile: Any) -> Any:
     return ordered[low] * (high - position) + ordered[high] * (position - low)
 
 
-def _deviation(values: list[Any], less: int, name: str) -> float | None:
+def _deviation(values: list[Any], correction: int, name: str) -> float | None:
     numbers = [float(value) for value in _numbers(name, values)]
     if not numbers:
         return None
     if len(numbers) == 1:
         return 0.0
     mean = sum(numbers) / len(numbers)
-    return math.sqrt(sum((x - mean) ** 2 for x in numbers) / (len(numbers) - less))
+    return math.sqrt(sum((x - mean) ** 2 for x in numbers) / (len(numbers) - correction))
 
 
 AGGREGATES: dict[str, Callable[..., Any]] = {
@@ -116,8 +116,8 @@ AGGREGATES: dict[str, Callable[..., Any]] = {
     "collect": collect,
     "sum": total,
     "avg": average,
-    "min": least,
-    "max": greatest,
+    "min": minimum,
+    "max": maximum,
     "percentiledisc": percentile_disc,
     "percentilecont": percentile_cont,
     "stdev": lambda values: _deviation(values, 1, "stDev"),

@@ -68,8 +68,8 @@ def to_float(value: Any) -> float | None:
     if is_number(value):
         return float(value)
     if isinstance(value, str):
-        found = _FLOAT.match(value)
-        return None if found is None else float(found[1])
+        match = _FLOAT.match(value)
+        return None if match is None else float(match[1])
     _type_error("toFloat", value)
 
 

@@ -41,8 +41,8 @@ def keys(value: Any) -> list[str]:
 def properties(value: Any) -> dict[str, Any]:
     if isinstance(value, Node | Relationship):
         return dict(require_live(value).properties)
-    found: dict[str, Any] = _expect(dict, "properties", value)
-    return found
+    result: dict[str, Any] = _expect(dict, "properties", value)
+    return result
 
 
 def labels(value: Any) -> list[str]:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any
 
-from tests.support.reference.arithmetic import checked
+from tests.support.reference.arithmetic import check_overflow
 from tests.support.reference.errors import fail
 from tests.support.reference.kinds import is_number, kind, truncate_float
 
@@ -28,8 +28,8 @@ _MODES = {
 def number(name: str, value: Any) -> int | float:
     if not is_number(value):
         fail("TypeError", "InvalidArgumentValue", f"{name}({kind(value)})")
-    found: int | float = value
-    return found
+    result: int | float = value
+    return result
 
 
 def _float_function(name: str, function: Callable[[float], float]) -> Callable[[Any], float]:
@@ -48,8 +48,8 @@ def _float_function(name: str, function: Callable[[float], float]) -> Callable[[
 
 
 def absolute(value: Any) -> int | float:
-    found = number("abs", value)
-    return checked(abs(found)) if isinstance(found, int) else abs(found)
+    result = number("abs", value)
+    return check_overflow(abs(result)) if isinstance(result, int) else abs(result)
 
 
 def _rounding_function(rounding: Callable[[float], int]) -> Callable[[float], float]:
@@ -62,24 +62,24 @@ def _rounding_function(rounding: Callable[[float], int]) -> Callable[[float], fl
 
 
 def sign(value: Any) -> int:
-    found = number("sign", value)
-    return (found > 0) - (found < 0)
+    result = number("sign", value)
+    return (result > 0) - (result < 0)
 
 
 def round_number(value: Any, precision: Any = ..., mode: Any = ...) -> float:
     """Without a precision, ties round up. With one, the mode applies, and ties default to away from zero."""
-    found = float(number("round", value))
-    if not math.isfinite(found):
-        return found
+    result = float(number("round", value))
+    if not math.isfinite(result):
+        return result
     digits = 0 if precision is ... else int(truncate_float(number("round", precision)))
     if mode is ... and digits == 0:
-        return math.copysign(float(math.floor(Decimal(found) + Decimal("0.5"))), found)
+        return math.copysign(float(math.floor(Decimal(result) + Decimal("0.5"))), result)
     rounding = _MODES.get("HALF_UP" if mode is ... else str(mode).upper())
     if rounding is None or digits < 0:
         fail("ArgumentError", "InvalidArgumentValue", f"round(_, {digits}, {mode})")
     with decimal.localcontext() as context:
         context.prec = 2000
-        return float(Decimal(repr(found)).quantize(Decimal(1).scaleb(-digits), rounding=rounding))
+        return float(Decimal(repr(result)).quantize(Decimal(1).scaleb(-digits), rounding=rounding))
 
 
 def _log(value: float) -> float:

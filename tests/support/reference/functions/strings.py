@@ -48,8 +48,10 @@ def substring(text: Any, start: Any, length: Any = ...) -> str:
     return _string("substring", text)[begin:end]
 
 
-def replace(text: Any, search: Any, by: Any) -> str:
-    return _string("replace", text).replace(_string("replace", search), _string("replace", by))
+def replace(text: Any, search: Any, replacement: Any) -> str:
+    return _string("replace", text).replace(
+        _string("replace", search), _string("replace", replacement)
+    )
 
 
 def split(text: Any, delimiters: Any) -> list[str] | None:
@@ -62,29 +64,33 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
         expected
     ):
         return None
-    parts, begin, at = [], 0, 0
-    while at < len(text):
-        found = next(
-            (delimiter for delimiter in expected if delimiter and text.startswith(delimiter, at)),
+    parts, begin, offset = [], 0, 0
+    while offset < len(text):
+        separator = next(
+            (
+                delimiter
+                for delimiter in expected
+                if delimiter and text.startswith(delimiter, offset)
+            ),
             None,
         )
-        if found is None:
-            at += 1
+        if separator is None:
+            offset += 1
         else:
-            parts.append(text[begin:at])
-            begin = at = at + len(found)
+            parts.append(text[begin:offset])
+            begin = offset = offset + len(separator)
     parts.append(text[begin:])
     return list("".join(parts)) if "" in expected else parts
 
 
-def _trimmer(name: str, *, front: bool, back: bool) -> Any:
+def _trimmer(name: str, *, leading: bool, trailing: bool) -> Any:
     def trim(text: Any, characters: Any = _WHITE_SPACE) -> str:
         _string(name, text)
         chars = _string(name, characters)
         result: str = text
-        if front:
+        if leading:
             result = result.lstrip(chars)
-        return result.rstrip(chars) if back else result
+        return result.rstrip(chars) if trailing else result
 
     return trim
 
@@ -118,9 +124,9 @@ FUNCTIONS = {
     "substring": substring,
     "replace": replace,
     "split": split,
-    "ltrim": _trimmer("ltrim", front=True, back=False),
-    "rtrim": _trimmer("rtrim", front=False, back=True),
-    "btrim": _trimmer("btrim", front=True, back=True),
+    "ltrim": _trimmer("ltrim", leading=True, trailing=False),
+    "rtrim": _trimmer("rtrim", leading=False, trailing=True),
+    "btrim": _trimmer("btrim", leading=True, trailing=True),
     "trim": lambda text: _string("trim", text).strip(_WHITE_SPACE),
     "tolower": _lower,
     "lower": _lower,

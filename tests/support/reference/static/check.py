@@ -4,11 +4,18 @@ from __future__ import annotations
 
 from tests.support.reference.context import Context
 from tests.support.reference.errors import fail_static
-from tests.support.reference.procedures import find, yielded
+from tests.support.reference.procedures import find, yielded_columns
 from tests.support.reference.static.expressions import Checker, check_label_value
 from tests.support.reference.static.patterns import check_created, check_matched
 from tests.support.reference.static.projection import check_projection
-from tests.support.reference.static.scope import Scope, Type, declare, element_of, is_a, look_up
+from tests.support.reference.static.scope import (
+    Scope,
+    Type,
+    declare,
+    element_of,
+    is_compatible,
+    look_up,
+)
 
 from samyama._cypher import ast
 
@@ -38,12 +45,12 @@ class Statement:
 
     def query(self, query: ast.Query, scope: Scope, outer: Scope, *, top: bool) -> Scope:
         """The columns of a query, in order, with their types."""
-        found = [self.part(part, dict(scope), outer, top=top) for part in query.parts]
+        result = [self.part(part, dict(scope), outer, top=top) for part in query.parts]
         if len(set(query.all)) > 1:
             fail_static("InvalidClauseComposition", "UNION and UNION ALL")
-        if any(list(columns) != list(found[0]) for columns in found):
+        if any(list(columns) != list(result[0]) for columns in result):
             fail_static("DifferentColumnsInUnion")
-        return found[0]
+        return result[0]
 
     def expression_subquery(self, query: ast.Query, scope: Scope) -> Scope:
         """EXISTS, COUNT and COLLECT are read-only and see all enclosing variables."""
@@ -73,13 +80,13 @@ class Statement:
                 continue
             if ended:
                 fail_static("InvalidClauseComposition", "a clause after RETURN")
-            alone = top and len(part.clauses) == 1
-            scope = self.clause(clause, scope, outer, alone=alone)
+            standalone = top and len(part.clauses) == 1
+            scope = self.clause(clause, scope, outer, standalone=standalone)
             if isinstance(clause, ast.Projection) and clause.is_return:
                 columns, ended = {k: v for k, v in scope.items() if k not in outer}, True
             elif isinstance(clause, ast.Finish):
                 ended = True
-            elif alone and isinstance(clause, ast.ProcedureCall):
+            elif standalone and isinstance(clause, ast.ProcedureCall):
                 columns, ended = scope, True
         last = part.clauses[-1]
         may_end = (*_WRITES, ast.ProcedureCall, ast.CallSubquery)
@@ -87,7 +94,7 @@ class Statement:
             fail_static("UnexpectedSyntax", "a query ends with RETURN or a clause that writes")
         return columns
 
-    def clause(self, clause: ast.Clause, scope: Scope, outer: Scope, *, alone: bool) -> Scope:
+    def clause(self, clause: ast.Clause, scope: Scope, outer: Scope, *, standalone: bool) -> Scope:
         check = self.checker(scope)
         match clause:
             case ast.Match():
@@ -115,9 +122,9 @@ class Statement:
                 element = element_of(check.type_of(clause.list))
                 inner = {**scope, clause.variable: element}
                 for update in clause.body:
-                    inner = self.clause(update, inner, {}, alone=False)
+                    inner = self.clause(update, inner, {}, standalone=False)
             case ast.ProcedureCall():
-                scope = self.procedure(clause, check, alone=alone)
+                scope = self.procedure(clause, check, standalone=standalone)
             case ast.CallSubquery():
                 scope = self.call(clause, scope)
         return scope
@@ -128,7 +135,7 @@ class Statement:
         check = self.checker(scope)
         for item in items:
             entity: ast.Expr = item.entity  # type: ignore[attr-defined]
-            if not is_a(check.type_of(entity), "node", "relationship", "map"):
+            if not is_compatible(check.type_of(entity), "node", "relationship", "map"):
                 fail_static("InvalidArgumentType", "SET on a non-entity")
             if isinstance(item, ast.SetProperty | ast.SetProperties):
                 check.type_of(item.value)
@@ -140,12 +147,12 @@ class Statement:
         for target in clause.targets:
             if isinstance(target, ast.HasLabels):
                 fail_static("InvalidDelete", "a label is removed by REMOVE")
-            if not is_a(check.type_of(target), "node", "relationship", "path"):
+            if not is_compatible(check.type_of(target), "node", "relationship", "path"):
                 fail_static("InvalidArgumentType", "DELETE of a non-entity")
 
-    def procedure(self, clause: ast.ProcedureCall, check: Checker, *, alone: bool) -> Scope:
+    def procedure(self, clause: ast.ProcedureCall, check: Checker, *, standalone: bool) -> Scope:
         procedure = find(self.context, clause.name)
-        if clause.arguments is None and (not alone or clause.yields is not None):
+        if clause.arguments is None and (not standalone or clause.yields is not None):
             fail_static("InvalidArgumentPassingMode", clause.name)
         if clause.arguments is None:
             for name, _ in procedure.inputs:
@@ -155,17 +162,17 @@ class Statement:
             fail_static("InvalidNumberOfArguments", clause.name)
         for argument, (_, kind) in zip(clause.arguments or (), procedure.inputs, strict=False):
             expected = _TYPES[kind.rstrip("?")]
-            given = check.type_of(argument)
-            takes = (
+            actual_type = check.type_of(argument)
+            accepted = (
                 (expected, "integer", "float") if expected in ("float", "number") else (expected,)
             )
-            if not is_a(given, *takes):
-                fail_static("InvalidArgumentType", f"{clause.name}({given.name})")
-        if clause.star and not alone:
+            if not is_compatible(actual_type, *accepted):
+                fail_static("InvalidArgumentType", f"{clause.name}({actual_type.name})")
+        if clause.star and not standalone:
             fail_static("UnexpectedSyntax", "YIELD * within a query")
         scope = dict(check.scope)
         outputs = {name: Type(_TYPES[kind.rstrip("?")]) for name, kind in procedure.outputs}
-        for column, variable in yielded(clause, procedure, alone=alone):
+        for column, variable in yielded_columns(clause, procedure, standalone=standalone):
             if column not in outputs:
                 fail_static("UndefinedVariable", column)
             declare(scope, variable, outputs[column])
@@ -178,10 +185,10 @@ class Statement:
             inner = {name: look_up(scope, name) for name in names}
             columns = self.query(clause.query, inner, inner, top=False)
         else:
-            found = [self._legacy_part(part, scope) for part in clause.query.parts]
-            if any(list(item) != list(found[0]) for item in found):
+            result = [self._legacy_part(part, scope) for part in clause.query.parts]
+            if any(list(item) != list(result[0]) for item in result):
                 fail_static("DifferentColumnsInUnion")
-            columns = found[0]
+            columns = result[0]
         scope = dict(scope)
         for name, kind in columns.items():
             declare(scope, name, kind)

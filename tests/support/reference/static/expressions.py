@@ -13,7 +13,7 @@ from tests.support.reference.static.scope import (
     Scope,
     Type,
     element_of,
-    is_a,
+    is_compatible,
     list_of,
     look_up,
 )
@@ -54,9 +54,9 @@ class Checker:
 
 
 def predicate_type(node: ast.Expr, check: Checker) -> None:
-    found = type_of(node, replace(check, pattern=True))
-    if not is_a(found, "boolean"):
-        fail_static("InvalidArgumentType", f"{found.name} is not a predicate")
+    result = type_of(node, replace(check, pattern=True))
+    if not is_compatible(result, "boolean"):
+        fail_static("InvalidArgumentType", f"{result.name} is not a predicate")
 
 
 def type_of(node: ast.Expr, check: Checker) -> Type:
@@ -78,7 +78,7 @@ def _variable(node: ast.Variable, check: Checker) -> Type:
 
 def _property(node: ast.Property, check: Checker) -> Type:
     entity = _plain(check).type_of(node.entity)
-    if not is_a(entity, *_HAVE_COMPONENTS):
+    if not is_compatible(entity, *_HAVE_COMPONENTS):
         fail_static(
             "InvalidArgumentType",
             f"{entity.name}.{node.key}",
@@ -113,13 +113,13 @@ def _map(node: ast.MapLiteral, check: Checker) -> Type:
 
 def _unary(node: ast.Unary, check: Checker) -> Type:
     if node.operator == "NOT":
-        if not is_a(check.type_of(node.operand), "boolean"):
-            fail_static("InvalidArgumentType", "NOT of what is not boolean")
+        if not is_compatible(check.type_of(node.operand), "boolean"):
+            fail_static("InvalidArgumentType", "NOT of a non-boolean")
         return BOOLEAN
     kind = _plain(check).type_of(node.operand)
     if node.operator.startswith("IS"):
         return BOOLEAN
-    if not is_a(kind, "number", "integer", "float", "duration"):
+    if not is_compatible(kind, "number", "integer", "float", "duration"):
         fail_static("InvalidArgumentType", f"{node.operator} {kind.name}")
     return kind
 
@@ -129,12 +129,12 @@ def _binary(node: ast.Binary, check: Checker) -> Type:
     if operator in ("AND", "OR", "XOR"):
         for side in (node.left, node.right):
             kind = check.type_of(side)
-            if not is_a(kind, "boolean"):
+            if not is_compatible(kind, "boolean"):
                 fail_static("InvalidArgumentType", f"{operator} of {kind.name}")
         return BOOLEAN
     left, right = _plain(check).type_of(node.left), _plain(check).type_of(node.right)
     if operator == "IN":
-        if not is_a(right, "list"):
+        if not is_compatible(right, "list"):
             fail_static("InvalidArgumentType", f"IN {right.name}")
         return BOOLEAN
     if operator in ("=~", "STARTS WITH", "ENDS WITH", "CONTAINS"):
@@ -156,7 +156,7 @@ def _arithmetic(operator: str, left: Type, right: Type) -> Type:
     # Any value can be appended to a list.
     if not (operator == "+" and "list" in (left.name, right.name)):
         for kind in (left, right):
-            if not is_a(kind, *_OPERANDS[operator]):
+            if not is_compatible(kind, *_OPERANDS[operator]):
                 fail_static("InvalidArgumentType", f"{left.name} {operator} {right.name}")
     names = {left.name, right.name}
     if operator == "+" and "list" in names:
@@ -177,8 +177,8 @@ def _comparison(node: ast.Comparison, check: Checker) -> Type:
 
 
 def _has_labels(node: ast.HasLabels, check: Checker) -> Type:
-    if not is_a(_plain(check).type_of(node.entity), "node", "relationship"):
-        fail_static("InvalidArgumentType", "labels of what has none")
+    if not is_compatible(_plain(check).type_of(node.entity), "node", "relationship"):
+        fail_static("InvalidArgumentType", "labels of a non-entity")
     check_label_values(node.labels, check)
     return BOOLEAN
 
@@ -191,7 +191,7 @@ def check_label_values(labels: ast.LabelExpr | None, check: Checker) -> None:
 
 
 def check_label_value(value: ast.Expr, check: Checker) -> None:
-    if not is_a(_plain(check).type_of(value), "string", "list"):
+    if not is_compatible(_plain(check).type_of(value), "string", "list"):
         fail_static("InvalidArgumentType", "no label")
 
 
@@ -200,14 +200,14 @@ def _call(node: ast.Call, check: Checker) -> Type:
     if is_aggregate(node):
         if not check.aggregates:
             fail_static("InvalidAggregation", node.name)
-        inside = replace(check, aggregates=False)
+        inner = replace(check, aggregates=False)
         for argument in node.arguments:
             if aggregates_in(argument):
                 fail_static("NestedAggregation", node.name)
             for part in walk(argument):
                 if isinstance(part, ast.Call) and part.name.lower() == "rand":
                     fail_static("NonConstantExpression", "rand() inside an aggregate")
-        return result_of(node, [inside.type_of(argument) for argument in node.arguments])
+        return result_of(node, [inner.type_of(argument) for argument in node.arguments])
     return result_of(node, [check.type_of(argument) for argument in node.arguments])
 
 
@@ -229,7 +229,7 @@ def _case(node: ast.Case, check: Checker) -> Type:
 
 def _element(node: ast.Expr, check: Checker) -> Type:
     kind = _plain(check).type_of(node)
-    if not is_a(kind, "list"):
+    if not is_compatible(kind, "list"):
         fail_static("InvalidArgumentType", f"a {kind.name} where a list is needed")
     return element_of(kind)
 
@@ -283,7 +283,7 @@ def _subquery(node: ast.Subquery, check: Checker) -> Type:
 
 def _map_projection(node: ast.MapProjection, check: Checker) -> Type:
     subject = _plain(check).type_of(node.subject)
-    if not is_a(subject, "node", "relationship", "map"):
+    if not is_compatible(subject, "node", "relationship", "map"):
         fail_static("InvalidArgumentType", f"a map projection of a {subject.name}")
     for _, value in node.items:
         _plain(check).type_of(value)

@@ -6,7 +6,7 @@ import inspect
 
 from tests.support.reference.errors import fail_static
 from tests.support.reference.functions import lists, registry
-from tests.support.reference.static.scope import ANY, Type, element_of, is_a, list_of
+from tests.support.reference.static.scope import ANY, Type, element_of, is_compatible, list_of
 from tests.support.reference.tree import AGGREGATES
 
 from samyama._cypher import ast
@@ -98,10 +98,10 @@ def result_of(call: ast.Call, arguments: list[Type]) -> Type:
     name = call.name.lower()
     if name not in AGGREGATES and not registry.is_known(name):
         fail_static("UnknownFunction", call.name)
-    least, most = _arity(name)
-    if not call.star and not least <= len(arguments) <= most:
+    min_arity, max_arity = _arity(name)
+    if not call.star and not min_arity <= len(arguments) <= max_arity:
         fail_static("InvalidNumberOfArguments", call.name)
-    if name in _ARGUMENT_TYPES and not is_a(arguments[0], *_ARGUMENT_TYPES[name]):
+    if name in _ARGUMENT_TYPES and not is_compatible(arguments[0], *_ARGUMENT_TYPES[name]):
         fail_static("InvalidArgumentType", f"{call.name}({arguments[0].name})")
     if name == "collect":
         return list_of(arguments[0])

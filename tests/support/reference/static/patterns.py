@@ -9,7 +9,7 @@ from dataclasses import replace
 
 from tests.support.reference.errors import fail_static
 from tests.support.reference.static.expressions import Checker, check_label_values
-from tests.support.reference.static.scope import Scope, Type, is_a, list_of
+from tests.support.reference.static.scope import Scope, Type, is_compatible, list_of
 
 from samyama._cypher import ast
 
@@ -17,23 +17,23 @@ __all__ = ["check_created", "check_matched"]
 
 NODE, RELATIONSHIP, PATH = Type("node"), Type("relationship"), Type("path")
 #: A variable that is not a value yet, while the pattern is read.
-Found = dict[str, Type]
+Bindings = dict[str, Type]
 
 
 def check_matched(
     paths: list[ast.PathPattern], scope: Scope, check: Checker, *, merges: bool = False
 ) -> Scope:
     """The scope with the variables of the pattern."""
-    found: Found = {}
+    bindings: Bindings = {}
     single: set[str] = set()
     for path in paths:
-        _read(path, scope, found, single)
+        _read(path, scope, bindings, single)
         # A path comes after its own parts, and before the next path.
         if path.variable is not None:
-            if path.variable in found or path.variable in scope:
+            if path.variable in bindings or path.variable in scope:
                 fail_static("VariableAlreadyBound", path.variable)
-            found[path.variable] = PATH
-    inner = replace(check, scope={**scope, **found}, aggregates=False)
+            bindings[path.variable] = PATH
+    inner = replace(check, scope={**scope, **bindings}, aggregates=False)
     for path in paths:
         _predicates(path, inner, scope, merges=merges)
         if path.where is not None:
@@ -41,54 +41,54 @@ def check_matched(
     return inner.scope
 
 
-def _bind(name: str | None, kind: Type, scope: Scope, found: Found) -> None:
+def _bind(name: str | None, kind: Type, scope: Scope, bindings: Bindings) -> None:
     if name is None:
         return
-    known = found.get(name, scope.get(name))
-    if known is not None and not is_a(known, kind.name):
+    known = bindings.get(name, scope.get(name))
+    if known is not None and not is_compatible(known, kind.name):
         fail_static("VariableTypeConflict", f"{name} is a {known.name}, not a {kind.name}")
     if kind.name == "list" and known is not None and known.name == "list":
         inner = known.inner
-        if inner is not None and not is_a(inner, "relationship"):
+        if inner is not None and not is_compatible(inner, "relationship"):
             fail_static("VariableTypeConflict", f"{name} is a list of {inner.name}")
-    found.setdefault(name, kind)
+    bindings.setdefault(name, kind)
 
 
-def _read(path: ast.PathPattern, scope: Scope, found: Found, single: set[str]) -> None:
-    for at, node in enumerate(path.nodes):
-        _bind(node.variable, NODE, scope, found)
-        if at == len(path.relationships):
+def _read(path: ast.PathPattern, scope: Scope, bindings: Bindings, single: set[str]) -> None:
+    for i, node in enumerate(path.nodes):
+        _bind(node.variable, NODE, scope, bindings)
+        if i == len(path.relationships):
             break
-        step = path.relationships[at]
+        step = path.relationships[i]
         if isinstance(step, ast.Quantified):
-            _read_quantified(step, scope, found)
+            _read_quantified(step, scope, bindings)
             continue
         kind = RELATIONSHIP if step.length is None else list_of(RELATIONSHIP)
-        _bind(step.variable, kind, scope, found)
+        _bind(step.variable, kind, scope, bindings)
         if step.variable is not None:
             if step.variable in single:
                 fail_static("RelationshipUniquenessViolation", step.variable)
             single.add(step.variable)
 
 
-def _read_quantified(step: ast.Quantified, scope: Scope, found: Found) -> None:
-    inner: Found = {}
+def _read_quantified(step: ast.Quantified, scope: Scope, bindings: Bindings) -> None:
+    inner: Bindings = {}
     _read(step.path, {}, inner, set())
     for name, kind in inner.items():
-        if name in found or name in scope:
+        if name in bindings or name in scope:
             fail_static("VariableAlreadyBound", name)
-        found[name] = list_of(kind)
+        bindings[name] = list_of(kind)
 
 
 def _predicates(path: ast.PathPattern, check: Checker, earlier: Scope, *, merges: bool) -> None:
     """``earlier`` holds the variables bound before the clause, which a quantified pattern may reference."""
     for part in (*path.nodes, *path.relationships):
         if isinstance(part, ast.Quantified):
-            inner: Found = {}
+            inner: Bindings = {}
             _read(part.path, {}, inner, set())
-            within = replace(check, scope={**earlier, **inner})
-            _predicates(part.path, within, earlier, merges=merges)
-            within.boolean(part.where)
+            inner_check = replace(check, scope={**earlier, **inner})
+            _predicates(part.path, inner_check, earlier, merges=merges)
+            inner_check.boolean(part.where)
             continue
         if isinstance(part.properties, ast.Parameter):
             fail_static("InvalidParameterUse", part.properties.name)
@@ -153,7 +153,7 @@ def _check_created_node(
 ) -> None:
     name = node.variable
     if name is not None and name in scope:
-        if not is_a(scope[name], "node"):
+        if not is_compatible(scope[name], "node"):
             fail_static("VariableTypeConflict", name)
         is_bare = node.labels is None and node.properties is None
         if not is_bare or not path.relationships:

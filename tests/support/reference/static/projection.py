@@ -7,7 +7,7 @@ from dataclasses import replace
 from tests.support.reference.errors import fail_static
 from tests.support.reference.projection import alias_substitution, expand_star, usable_in_where
 from tests.support.reference.static.expressions import Checker
-from tests.support.reference.static.scope import Scope, Type, is_a
+from tests.support.reference.static.scope import Scope, Type, is_compatible
 from tests.support.reference.tree import (
     aggregates_in,
     children,
@@ -124,5 +124,5 @@ def _check_count(node: ast.Expr | None, check: Checker) -> None:
     kind = replace(check, aggregates=False).type_of(node)
     if isinstance(node, ast.Unary) and node.operator == "-" and kind == Type("integer"):
         fail_static("NegativeIntegerArgument")
-    if not is_a(kind, "integer") and isinstance(node, ast.Literal | ast.Unary):
+    if not is_compatible(kind, "integer") and isinstance(node, ast.Literal | ast.Unary):
         fail_static("InvalidArgumentType", kind.name)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 
 from tests.support.reference.errors import fail_static
 
-__all__ = ["ANY", "Scope", "Type", "element_of", "is_a", "list_of"]
+__all__ = ["ANY", "Scope", "Type", "element_of", "is_compatible", "list_of"]
 
 
 @dataclass(frozen=True)
@@ -31,7 +31,7 @@ def element_of(kind: Type) -> Type:
     return (kind.inner or ANY) if kind.name == "list" else ANY
 
 
-def is_a(kind: Type, *names: str) -> bool:
+def is_compatible(kind: Type, *names: str) -> bool:
     """Return whether the type is compatible with one of these. Null is compatible with all."""
     if kind.name in ("any", "null"):
         return True

@@ -45,10 +45,10 @@ def add(value: Temporal, duration: Duration) -> Temporal:
         case Time():
             return Time((value.ns + clock) % DAY_NS, value.offset)
         case LocalDateTime():
-            days, rest = divmod(value.ns, DAY_NS)
-            return LocalDateTime(_shift(days, duration) * DAY_NS + rest + clock)
+            days, remainder = divmod(value.ns, DAY_NS)
+            return LocalDateTime(_shift(days, duration) * DAY_NS + remainder + clock)
         case DateTime():
-            days, rest = divmod(value.ns, DAY_NS)
+            days, remainder = divmod(value.ns, DAY_NS)
             zone = zone_of(value)
-            moved = in_zone(_shift(days, duration) * DAY_NS + rest, zone)
+            moved = in_zone(_shift(days, duration) * DAY_NS + remainder, zone)
             return convert(DateTime(moved.ns + clock, moved.offset), zone)

@@ -37,7 +37,7 @@ def _align(a: Any, b: Any) -> tuple[DateTime, DateTime, Zone]:
     return first, second, shared
 
 
-def _reached(first: DateTime, second: DateTime) -> int:
+def _last_full_day(first: DateTime, second: DateTime) -> int:
     """Return the last complete day: the second's date, unless its time of day has not reached the first's."""
     (day_a, clock_a), (day_b, clock_b) = divmod(first.ns, DAY_NS), divmod(second.ns, DAY_NS)
     if day_b > day_a:
@@ -62,11 +62,11 @@ def _split(first: DateTime, second: DateTime, zone: Zone, group: str) -> Duratio
 
     months = 0
     if group in ("between", "months"):
-        months = _whole_months(first.ns // DAY_NS, _reached(first, second))
+        months = _whole_months(first.ns // DAY_NS, _last_full_day(first, second))
     days = 0
     if group in ("between", "days"):
         moved = reach(months, 0)
-        days = _reached(moved, second) - moved.ns // DAY_NS
+        days = _last_full_day(moved, second) - moved.ns // DAY_NS
     if group == "months":
         return Duration(months)
     if group == "days":

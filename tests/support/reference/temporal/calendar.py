@@ -33,8 +33,8 @@ def days_in_month(year: int, month: int) -> int:
 
 def _days_before_year(year: int) -> int:
     """Days from 0001-01-01 to the first of January of ``year``; negative before."""
-    past = year - 1
-    return past * 365 + past // 4 - past // 100 + past // 400
+    prior_years = year - 1
+    return prior_years * 365 + prior_years // 4 - prior_years // 100 + prior_years // 400
 
 
 _EPOCH = _days_before_year(1970)
@@ -60,12 +60,12 @@ def year_month_day(days: int) -> tuple[int, int, int]:
         year -= 1
     while _days_before_year(year + 1) - _EPOCH <= days:
         year += 1
-    rest = days - (_days_before_year(year) - _EPOCH)
+    remainder = days - (_days_before_year(year) - _EPOCH)
     month = 1
-    while rest >= days_in_month(year, month):
-        rest -= days_in_month(year, month)
+    while remainder >= days_in_month(year, month):
+        remainder -= days_in_month(year, month)
         month += 1
-    return year, month, rest + 1
+    return year, month, remainder + 1
 
 
 def ordinal_day(days: int) -> int:

@@ -50,7 +50,7 @@ _FORMS = (("month", "day"), ("week", "dayOfWeek"), ("quarter", "dayOfQuarter"), 
 
 
 def _same_day(days: int, year: int, month: int) -> int:
-    """That day of another month, or its last day."""
+    """The same day of another month, or its last day."""
     if not 1 <= month <= 12:
         _invalid(f"month {month}")
     first = from_year_month_day(year, month, 1)
@@ -58,10 +58,10 @@ def _same_day(days: int, year: int, month: int) -> int:
     return min(first + year_month_day(days)[2] - 1, last)
 
 
-def _within(fields: Mapping[str, Any], name: str, default: int, most: int) -> int:
+def _bounded_field(fields: Mapping[str, Any], name: str, default: int, maximum: int) -> int:
     value = _integer(fields, name, default)
-    if not 1 <= value <= most:
-        _invalid(f"{name} {value} is not in 1..{most}")
+    if not 1 <= value <= maximum:
+        _invalid(f"{name} {value} is not in 1..{maximum}")
     return value
 
 
@@ -82,16 +82,18 @@ def build_days(fields: Mapping[str, Any], base: int | None) -> int:
     if "week" in fields:
         week_year, _, week_day = week_year_week_day(start)
         monday = from_week(_integer(fields, "year", week_year), 1, 1)
-        week_day = _within(fields, "dayOfWeek", 1 if base is None else week_day, 7)
-        return monday + (_within(fields, "week", 1, 53) - 1) * 7 + week_day - 1
+        week_day = _bounded_field(fields, "dayOfWeek", 1 if base is None else week_day, 7)
+        return monday + (_bounded_field(fields, "week", 1, 53) - 1) * 7 + week_day - 1
     if "dayOfWeek" in fields:
-        return days - week_year_week_day(days)[2] + _within(fields, "dayOfWeek", 1, 7)
+        return days - week_year_week_day(days)[2] + _bounded_field(fields, "dayOfWeek", 1, 7)
     if "quarter" in fields or "dayOfQuarter" in fields:
-        first_month = (_within(fields, "quarter", quarter_and_day(days)[1], 4) - 1) * 3 + 1
+        first_month = (_bounded_field(fields, "quarter", quarter_and_day(days)[1], 4) - 1) * 3 + 1
         if "dayOfQuarter" not in fields:
             return _same_day(days, year, first_month + (month - 1) % 3)
         return (
-            from_year_month_day(year, first_month, 1) + _within(fields, "dayOfQuarter", 1, 92) - 1
+            from_year_month_day(year, first_month, 1)
+            + _bounded_field(fields, "dayOfQuarter", 1, 92)
+            - 1
         )
     if "ordinalDay" in fields:
         return from_ordinal(year, _integer(fields, "ordinalDay", 1))
@@ -176,11 +178,11 @@ def _days(fields: Mapping[str, Any]) -> int:
     if source is not None and base is None:
         fail("TypeError", "InvalidArgumentValue", "a base without a date")
     if base is None and any(name in fields for name in ("time", *_CLOCK_FIELDS)):
-        _check_whole_day(fields)
+        _require_full_date(fields)
     return build_days(fields, base)
 
 
-def _check_whole_day(fields: Mapping[str, Any]) -> None:
+def _require_full_date(fields: Mapping[str, Any]) -> None:
     """A time of day requires a complete date."""
     for greater, lesser in (("week", "dayOfWeek"), ("quarter", "dayOfQuarter")):
         if greater in fields and lesser not in fields:
@@ -220,27 +222,29 @@ def _local_datetime_from_map(fields: Mapping[str, Any]) -> LocalDateTime:
 
 def _time_from_map(fields: Mapping[str, Any]) -> Time:
     source = _source(fields, "time")
-    held, expected, clock = zone_of(source), _requested_zone(fields), _clock(fields)
+    source_zone, expected, clock = zone_of(source), _requested_zone(fields), _clock(fields)
     day = date_of(source) or 0
     if isinstance(source, DateTime):
-        value = in_zone(day * DAY_NS + clock, held)
-        value = convert(value, held if expected is None else expected)
+        value = in_zone(day * DAY_NS + clock, source_zone)
+        value = convert(value, source_zone if expected is None else expected)
         return Time(value.ns % DAY_NS, value.offset)
-    if held is None:
+    if source_zone is None:
         offset = in_zone(day * DAY_NS + clock, expected).offset
         return Time(clock, offset)
-    assert isinstance(held, int), "a time has an offset"
-    offset = held if expected is None else convert(DateTime(clock, held), expected).offset
-    return Time((clock + (offset - held) * SECOND_NS) % DAY_NS, offset)
+    assert isinstance(source_zone, int), "a time has an offset"
+    offset = (
+        source_zone if expected is None else convert(DateTime(clock, source_zone), expected).offset
+    )
+    return Time((clock + (offset - source_zone) * SECOND_NS) % DAY_NS, offset)
 
 
 def _datetime_from_map(fields: Mapping[str, Any]) -> DateTime:
     local = _days(fields) * DAY_NS + _clock(fields)
-    held = zone_of(_source(fields, "time"))
+    source_zone = zone_of(_source(fields, "time"))
     expected = _requested_zone(fields)
-    if held is None:
+    if source_zone is None:
         return in_zone(local, expected)
-    value = in_zone(local, held)
+    value = in_zone(local, source_zone)
     return value if expected is None else convert(value, expected)
 
 
@@ -276,9 +280,9 @@ def _with_defaults(fields: Mapping[str, Any]) -> dict[str, Any]:
     """A null field takes its minimum, unless there is a base value."""
     if set(fields) & (_SOURCES - {"timezone"}):
         return non_null_fields(fields)
-    least = dict.fromkeys(_CLOCK_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
+    minimums = dict.fromkeys(_CLOCK_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
     return non_null_fields(
-        {name: least.get(name) if v is None else v for name, v in fields.items()}
+        {name: minimums.get(name) if v is None else v for name, v in fields.items()}
     )
 
 

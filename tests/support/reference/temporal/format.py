@@ -45,30 +45,30 @@ def _date(days: int) -> str:
 
 def _clock(ns: int) -> str:
     """Always include seconds, and only as many fractional digits as needed."""
-    seconds, rest = divmod(ns, SECOND_NS)
+    seconds, remainder = divmod(ns, SECOND_NS)
     text = f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}"
-    return text + (f".{rest:09}".rstrip("0") if rest else "")
+    return text + (f".{remainder:09}".rstrip("0") if remainder else "")
 
 
 def _part(number: int, unit: str) -> str:
     return f"{number}{unit}" if number else ""
 
 
-def _toward_zero(number: int, by: int) -> tuple[int, int]:
-    quotient, rest = divmod(abs(number), by)
-    return (-quotient, -rest) if number < 0 else (quotient, rest)
+def _toward_zero(number: int, divisor: int) -> tuple[int, int]:
+    quotient, remainder = divmod(abs(number), divisor)
+    return (-quotient, -remainder) if number < 0 else (quotient, remainder)
 
 
 def _duration(value: Duration) -> str:
     years, months = _toward_zero(value.months, 12)
     date = _part(years, "Y") + _part(months, "M") + _part(value.days, "D")
-    hours, rest = _toward_zero(value.clock_ns, 3600 * SECOND_NS)
-    minutes, rest = _toward_zero(rest, 60 * SECOND_NS)
+    hours, remainder = _toward_zero(value.clock_ns, 3600 * SECOND_NS)
+    minutes, remainder = _toward_zero(remainder, 60 * SECOND_NS)
     clock = _part(hours, "H") + _part(minutes, "M")
-    if rest:
-        seconds, ns = divmod(abs(rest), SECOND_NS)
+    if remainder:
+        seconds, ns = divmod(abs(remainder), SECOND_NS)
         digits = f"{ns:09}".rstrip("0")
-        clock += f"{'-' if rest < 0 else ''}{seconds}{'.' + digits if digits else ''}S"
+        clock += f"{'-' if remainder < 0 else ''}{seconds}{'.' + digits if digits else ''}S"
     if not date and not clock:
         return "PT0S"
     return "P" + date + ("T" + clock if clock else "")

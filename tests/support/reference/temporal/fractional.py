@@ -42,9 +42,9 @@ def multiply(value: Duration, factor: Number) -> Duration:
     return duration_of(*(part * factor for part in parts))
 
 
-def divide(value: Duration, by: Number) -> Duration:
+def divide(value: Duration, divisor: Number) -> Duration:
     """Division by 0.0 gives a zero duration, as in Neo4j, because every component is NaN."""
-    if by == 0:
+    if divisor == 0:
         return Duration()
     parts = (value.months, value.days, value.seconds, value.nanoseconds)
-    return duration_of(*(part / by for part in parts))
+    return duration_of(*(part / divisor for part in parts))

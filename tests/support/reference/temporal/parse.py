@@ -67,16 +67,16 @@ _TIMES = [
 _ZONE = re.compile(r"(?P<offset>Z|z|[+-]\d\d(?::?\d\d(?::?\d\d)?)?)?(?:\[(?P<name>[^\]]+)\])?")
 
 
-def _bad(what: str, text: str) -> NoReturn:
-    fail("SyntaxError", "InvalidArgumentValue", f"'{text}' is not a {what}")
+def _fail_parse(kind: str, text: str) -> NoReturn:
+    fail("SyntaxError", "InvalidArgumentValue", f"'{text}' is not a {kind}")
 
 
 def _days(text: str) -> int:
     for form in _DATES:
-        found = form.fullmatch(text)
-        if found is None:
+        match = form.fullmatch(text)
+        if match is None:
             continue
-        parts = {name: int(part) for name, part in found.groupdict().items() if part is not None}
+        parts = {name: int(part) for name, part in match.groupdict().items() if part is not None}
         year = parts["year"]
         if "week" in parts:
             return from_week(year, parts["week"], parts.get("dow", 1))
@@ -85,30 +85,30 @@ def _days(text: str) -> int:
         if "ordinal" in parts:
             return from_ordinal(year, parts["ordinal"])
         return from_year_month_day(year, parts.get("month", 1), parts.get("day", 1))
-    _bad("date", text)
+    _fail_parse("date", text)
 
 
-def _clock(text: str, what: str) -> int:
-    found = next(filter(None, (form.fullmatch(text) for form in _TIMES)), None)
-    if found is None:
-        _bad(what, text)
-    hour, minute, second = (int(found[name] or 0) for name in ("h", "m", "s"))
+def _clock(text: str, kind: str) -> int:
+    match = next(filter(None, (form.fullmatch(text) for form in _TIMES)), None)
+    if match is None:
+        _fail_parse(kind, text)
+    hour, minute, second = (int(match[name] or 0) for name in ("h", "m", "s"))
     if hour > 23 or minute > 59 or second > 59:
-        _bad(what, text)
-    fraction = int((found["f"] or "").ljust(9, "0"))
+        _fail_parse(kind, text)
+    fraction = int((match["f"] or "").ljust(9, "0"))
     return (hour * 3600 + minute * 60 + second) * SECOND_NS + fraction
 
 
-def _split_zone(text: str, what: str) -> tuple[str, int | None, str | None]:
+def _split_zone(text: str, kind: str) -> tuple[str, int | None, str | None]:
     """The text before the zone, the offset, the name."""
-    found = re.search(r"(?:Z|z|[+-]\d\d(?::?\d\d(?::?\d\d)?)?)?(?:\[[^\]]+\])?$", text)
-    assert found is not None, "the pattern matches the empty string"
-    zone = _ZONE.fullmatch(found[0])
+    match = re.search(r"(?:Z|z|[+-]\d\d(?::?\d\d(?::?\d\d)?)?)?(?:\[[^\]]+\])?$", text)
+    assert match is not None, "the pattern matches the empty string"
+    zone = _ZONE.fullmatch(match[0])
     if zone is None:
-        _bad(what, text)
+        _fail_parse(kind, text)
     name = None if zone["name"] is None else zone_name(zone["name"])
     offset = None if zone["offset"] is None else parse_offset(zone["offset"])
-    return text[: found.start()], offset, name
+    return text[: match.start()], offset, name
 
 
 def parse_zone(text: str) -> int | str:
@@ -132,9 +132,9 @@ def parse_time(text: str) -> Time:
     return Time(_clock(clock.removeprefix("T"), "time"), offset or 0)
 
 
-def _local(text: str, what: str) -> int:
+def _local(text: str, kind: str) -> int:
     date, _, clock = text.replace("t", "T").partition("T")
-    return _days(date) * DAY_NS + (_clock(clock, what) if clock else 0)
+    return _days(date) * DAY_NS + (_clock(clock, kind) if clock else 0)
 
 
 def parse_local_datetime(text: str) -> LocalDateTime:
@@ -157,8 +157,8 @@ def parse_datetime(text: str) -> DateTime:
         return DateTime(*resolve_local(name, local), name)
     # With both, the offset says which instant is meant, and the zone how it is shown.
     instant = local - offset * SECOND_NS
-    held = offset_at_instant(name, instant)
-    return DateTime(instant + held * SECOND_NS, held, name)
+    zone_offset = offset_at_instant(name, instant)
+    return DateTime(instant + zone_offset * SECOND_NS, zone_offset, name)
 
 
 _NUMBER = r"[+-]?\d+(?:[.,]\d+)?"
@@ -188,22 +188,22 @@ def _seconds(text: str | None) -> tuple[int, int]:
 
 
 def parse_duration(text: str) -> Duration:
-    found = _DATE_FORM.fullmatch(text)
-    if found is not None:
-        sign, years, _, months, days, hours, minutes, seconds = found.groups()
+    match = _DATE_FORM.fullmatch(text)
+    if match is not None:
+        sign, years, _, months, days, hours, minutes, seconds = match.groups()
         fields = [years, months, None, days, hours, minutes, seconds]
-        for field, most in zip((months, days, hours, minutes), (12, 31, 24, 60), strict=True):
-            if int(field or 0) > most:
-                _bad("duration", text)
+        for field, maximum in zip((months, days, hours, minutes), (12, 31, 24, 60), strict=True):
+            if int(field or 0) > maximum:
+                _fail_parse("duration", text)
     else:
-        found = _DURATION.fullmatch(text)
-        if found is None or text[-1] in "PpTt":
-            _bad("duration", text)
-        sign, *fields = found.groups()
+        match = _DURATION.fullmatch(text)
+        if match is None or text[-1] in "PpTt":
+            _fail_parse("duration", text)
+        sign, *fields = match.groups()
         del fields[4]
-    given = [field for field in fields if field is not None]
-    if any("." in field or "," in field for field in given[:-1]):
-        _bad("duration", text)
+    specified = [field for field in fields if field is not None]
+    if any("." in field or "," in field for field in specified[:-1]):
+        _fail_parse("duration", text)
     years, months, weeks, days, hours, minutes = map(_number, fields[:6])
     seconds, ns = _seconds(fields[6])
     factor = -1 if sign == "-" else 1

@@ -113,10 +113,10 @@ def _duration(value: Duration) -> dict[str, int]:
     }
 
 
-def _quotient(number: int, by: int) -> int:
+def _quotient(number: int, divisor: int) -> int:
     """Divide, truncating toward zero."""
-    return number // by if number >= 0 else -(-number // by)
+    return number // divisor if number >= 0 else -(-number // divisor)
 
 
-def _remainder(number: int, by: int) -> int:
-    return number - _quotient(number, by) * by
+def _remainder(number: int, divisor: int) -> int:
+    return number - _quotient(number, divisor) * divisor

@@ -60,16 +60,18 @@ def _days(unit: str, days: int) -> int:
     return days
 
 
-def _override_fields(fields: Mapping[str, Any], cut: int, step: int) -> int:
+def _override_fields(fields: Mapping[str, Any], truncated: int, step: int) -> int:
     """Apply fields to a time truncated to ``step``. Subsecond fields below the step are added; others replace."""
     above = {name: value for name, value in fields.items() if _FRACTIONS.get(name, step) >= step}
     if any(name in _FRACTIONS for name in above):
-        return build_clock(above, cut)
+        return build_clock(above, truncated)
     below = {name: value for name, value in fields.items() if name not in above}
     for name, value in below.items():
         if not 0 <= value < min(step, SECOND_NS) // _FRACTIONS[name]:
             fail("ArgumentError", "InvalidArgumentValue", f"{name} {value} is out of its range")
-    return build_clock(above, cut) + sum(_FRACTIONS[name] * value for name, value in below.items())
+    return build_clock(above, truncated) + sum(
+        _FRACTIONS[name] * value for name, value in below.items()
+    )
 
 
 def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None) -> Any:
@@ -91,18 +93,18 @@ def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None)
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
     if days is None and not (is_clock_unit or unit == "day"):
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
-    cut = (clock or 0) // _CLOCKS[unit] * _CLOCKS[unit] if is_clock_unit else 0
-    cut = _override_fields(fields, cut, _CLOCKS.get(unit, DAY_NS))
+    truncated = (clock or 0) // _CLOCKS[unit] * _CLOCKS[unit] if is_clock_unit else 0
+    truncated = _override_fields(fields, truncated, _CLOCKS.get(unit, DAY_NS))
     expected = _requested_zone(fields)
     zone = zone_of(value) if expected is None else expected
     if kind == "localtime":
-        return LocalTime(cut)
+        return LocalTime(truncated)
     if kind == "time":
-        base = (days or 0) * DAY_NS + cut
-        return Time(cut, in_zone(base, zone).offset)
+        base = (days or 0) * DAY_NS + truncated
+        return Time(truncated, in_zone(base, zone).offset)
     assert days is not None, "checked above"
     days = build_days(fields, _days(unit, days) if not is_clock_unit else days)
     if kind == "date":
         return Date(days)
-    local = days * DAY_NS + cut
+    local = days * DAY_NS + truncated
     return LocalDateTime(local) if kind == "localdatetime" else in_zone(local, zone)

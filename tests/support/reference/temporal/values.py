@@ -93,12 +93,12 @@ class Duration:
 
     @classmethod
     def of(cls, months: int, days: int, ns: int) -> Duration:
-        seconds, rest = divmod(ns, SECOND_NS)
+        seconds, remainder = divmod(ns, SECOND_NS)
         length = months * 2_629_746 + days * 86_400 + seconds
         for group in (months, days, seconds, length):
             if not -(2**63) <= group < 2**63:
                 fail("ArgumentError", "NumberOutOfRange", "a duration beyond 64 bits")
-        return cls(months, days, seconds, rest)
+        return cls(months, days, seconds, remainder)
 
     @property
     def clock_ns(self) -> int:

@@ -26,22 +26,22 @@ def parse_offset(text: str) -> int | None:
     """Seconds of ``Z``, ``+01``, ``+0100``, ``+01:00``, ``+01:00:30``; None if it is not an offset."""
     if text in ("Z", "z"):
         return 0
-    found = _OFFSET.match(text)
-    if found is None:
+    match = _OFFSET.match(text)
+    if match is None:
         return None
-    hours, minutes, seconds = (int(part or 0) for part in found.groups()[1:])
+    hours, minutes, seconds = (int(part or 0) for part in match.groups()[1:])
     if hours > 18 or minutes > 59 or seconds > 59:
         fail("ArgumentError", "NumberOutOfRange", f"an offset of {text}")
     total = hours * 3600 + minutes * 60 + seconds
-    return -total if found[1] == "-" else total
+    return -total if match[1] == "-" else total
 
 
 def format_offset(offset: int) -> str:
     if offset == 0:
         return "Z"
-    sign, rest = ("-", -offset) if offset < 0 else ("+", offset)
-    text = f"{sign}{rest // 3600:02}:{rest // 60 % 60:02}"
-    return text + (f":{rest % 60:02}" if rest % 60 else "")
+    sign, remainder = ("-", -offset) if offset < 0 else ("+", offset)
+    text = f"{sign}{remainder // 3600:02}:{remainder // 60 % 60:02}"
+    return text + (f":{remainder % 60:02}" if remainder % 60 else "")
 
 
 @functools.cache
@@ -64,13 +64,13 @@ def zone_name(text: str) -> str:
 
 def _python_datetime(ns: int) -> dt.datetime:
     """Convert a local time, shifting it into the range of years that Python supports."""
-    days, rest = divmod(ns, DAY_NS)
+    days, remainder = divmod(ns, DAY_NS)
     year, month, day = year_month_day(days)
     if year < 2:
         year, month, day = 2, 1, 1
     if year > 9_998:
         year = 9_600 + year % 400
-    seconds = rest // SECOND_NS
+    seconds = remainder // SECOND_NS
     clock = dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60)
     return dt.datetime.combine(dt.date(year, month, day), clock)
 

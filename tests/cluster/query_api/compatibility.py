@@ -1,6 +1,6 @@
 """Requests whose responses are compared with those of Neo4j 2026.08.1.
 
-``python -m tests.cluster.query_api.like_neo4j`` queries Neo4j, and writes its responses to ``neo4j_responses.txt``.
+``python -m tests.cluster.query_api.compatibility`` queries Neo4j, and writes its responses to ``neo4j_responses.txt``.
 """
 
 from __future__ import annotations
@@ -99,8 +99,8 @@ def _query_api() -> Iterator[_Request]:
 
 
 def _transactional_api() -> Iterator[_Request]:
-    def body(*texts: str, **options: Any) -> dict[str, Any]:
-        return {"statements": [{"statement": text, **options} for text in texts]}
+    def body(*statements: str, **options: Any) -> dict[str, Any]:
+        return {"statements": [{"statement": text, **options} for text in statements]}
 
     yield f"{_OLD}/commit", body(_ENTITIES, _SCALARS, includeStats=True), {}
     yield (
@@ -121,18 +121,18 @@ def _transactional_api() -> Iterator[_Request]:
     yield f"{_OLD}/commit", body("MATCH (n:Old) RETURN count(n)"), {}
 
 
-def _masked(value: Any, key: str = "") -> Any:
+def _mask(value: Any, key: str = "") -> Any:
     """Mask the parts of a response that vary between servers: ids, times, bookmarks and messages."""
     match value:
         case dict():
             # Neo4j adds a deprecation warning to every response of the older API.
             return {
-                name: _masked(item, name)
+                name: _mask(item, name)
                 for name, item in sorted(value.items())
                 if name != "notifications"
             }
         case list():
-            return [_masked(item, key) for item in value]
+            return [_mask(item, key) for item in value]
         case _ if re.search(
             "(?i)^id$|element_?id|Node$|After$|bookmarks|expires|message|^commit$", key
         ):
@@ -154,9 +154,7 @@ def transcript(address: str) -> str:
                 or response.headers["Location"].rpartition("/")[2]
             )
         lines.append(f"{path} {json.dumps(body)} {headers or ''}".strip())
-        lines += [
-            f"    {response.status} {json.dumps(_masked(document))}" for document in documents
-        ]
+        lines += [f"    {response.status} {json.dumps(_mask(document))}" for document in documents]
     return "".join(f"{line}\n" for line in lines)
 
 

@@ -15,12 +15,12 @@ from tests.embedded.against_neo4j.sides import Combination
 
 __all__ = ["EXPRESSIONS", "Results", "read_results", "write_results"]
 
-EXPRESSIONS = Path(__file__).parent / "answers" / "expressions.txt"
+EXPRESSIONS = Path(__file__).parent / "recordings" / "expressions.txt"
 Results = dict[str, dict[Combination, str]]
 
 
 def _header(form: Form) -> str:
-    return f"# {form.text} {zlib.crc32(repr(form.places).encode()):08x}"
+    return f"# {form.text} {zlib.crc32(repr(form.domains).encode()):08x}"
 
 
 def write_results(forms: Iterable[Form], results: Mapping[str, Mapping[Combination, str]]) -> str:
@@ -30,7 +30,7 @@ def write_results(forms: Iterable[Form], results: Mapping[str, Mapping[Combinati
         for number, combination in enumerate(form.combinations()):
             numbers.setdefault(results[form.text][combination], []).append(number)
         lines.append(_header(form))
-        lines += [f"{result}\t{_ranges(found)}" for result, found in numbers.items()]
+        lines += [f"{result}\t{_ranges(actual)}" for result, actual in numbers.items()]
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -42,30 +42,30 @@ def read_results(text: str, forms: Iterable[Form]) -> Results:
             lines = by_header.setdefault(line, [])
         else:
             lines.append(line)
-    found: Results = {}
+    actual: Results = {}
     for form in forms:
         combinations = list(form.combinations())
-        found[form.text] = {
+        actual[form.text] = {
             combinations[number]: result
             for result, _, numbers in (
                 line.partition("\t") for line in by_header.get(_header(form), [])
             )
             for number in _numbers(numbers)
         }
-    return found
+    return actual
 
 
 def _ranges(numbers: list[int]) -> str:
     """``[1, 2, 3, 7]`` as ``1-3 7``."""
-    pieces, first = [], numbers[0]
-    for number, following in zip(numbers, [*numbers[1:], -1], strict=True):
-        if following != number + 1:
-            pieces.append(str(number) if first == number else f"{first}-{number}")
-            first = following
-    return " ".join(pieces)
+    parts, first = [], numbers[0]
+    for number, successor in zip(numbers, [*numbers[1:], -1], strict=True):
+        if successor != number + 1:
+            parts.append(str(number) if first == number else f"{first}-{number}")
+            first = successor
+    return " ".join(parts)
 
 
 def _numbers(text: str) -> Iterator[int]:
-    for piece in text.split():
-        first, _, last = piece.partition("-")
+    for part in text.split():
+        first, _, last = part.partition("-")
         yield from range(int(first), int(last or first) + 1)

@@ -44,14 +44,14 @@ def draw_address(run: Run, database: Database) -> Address:
     """Return one of the ways to name a database: by name, by alias or as a constituent; with USE or in the request."""
     names = [database.name, *(a for a, name in run.model.aliases.items() if name == database.name)]
     name = run.pick(names)
-    ways: list[Address] = [draw_use(run, name)]
+    options: list[Address] = [draw_use(run, name)]
     if "." in name:
-        ways.append((f"USE {name} ", {"db": name.partition(".")[0]}))
+        options.append((f"USE {name} ", {"db": name.partition(".")[0]}))
     else:
-        ways.append(("", {"db": name}))
+        options.append(("", {"db": name}))
     if name == DEFAULT:
-        ways.append(("", {}))
-    return run.pick(ways)
+        options.append(("", {}))
+    return run.pick(options)
 
 
 def draw_batch(run: Run, database: Database, *, is_large: bool = False) -> Batch:
@@ -80,7 +80,7 @@ def draw_write(
     """Return a write that creates, updates or deletes a batch. The caller records its outcome."""
     database = database or run.pick(run.model.writable())
     address = address or draw_address(run, database)
-    existing = database.certain()
+    existing = database.known_batches()
     change = run.pick(["create", "create", "update", "update", "delete"])
     if change == "create" or is_large or not existing:
         return new_batch(run, database, draw_batch(run, database, is_large=is_large), address)

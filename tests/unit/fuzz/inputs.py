@@ -14,7 +14,7 @@ from tests.support.generators.writes import generate_write
 from tests.support.markdown import blocks
 from tests.support.paths import ROOT
 
-__all__ = ["mutated", "text_of"]
+__all__ = ["mutate", "text_of"]
 
 _NUMBERS = (
     "9223372036854775807",
@@ -109,12 +109,12 @@ def corpus() -> tuple[str, ...]:
     """Seed queries from the TCK (if available), the feature scripts and the generators."""
     from tests.support.generators.choices import Seeded
 
-    texts = [generate_query(Choices(Seeded(seed))).text for seed in range(300)]
-    texts += [generate_write(Choices(Seeded(seed))).text for seed in range(200)]
+    queries = [generate_query(Choices(Seeded(seed))).text for seed in range(300)]
+    queries += [generate_write(Choices(Seeded(seed))).text for seed in range(200)]
     for page in (ROOT / "tests/embedded/features").glob("*.md"):
-        texts += [text.strip() for text in blocks(page, "cypher")]
-    texts += _suite()
-    return tuple(dict.fromkeys(texts))
+        queries += [text.strip() for text in blocks(page, "cypher")]
+    queries += _suite()
+    return tuple(dict.fromkeys(queries))
 
 
 def _suite() -> list[str]:
@@ -130,7 +130,7 @@ def _suite() -> list[str]:
 
 
 def text_of(choices: Choices) -> str:
-    form = choices.weighted((55, mutated), (30, grammar), (14, nested), (1, long))
+    form = choices.weighted((55, mutate), (30, grammar), (14, nested), (1, long))
     return form(choices)
 
 
@@ -144,33 +144,33 @@ def _token(choices: Choices) -> str:
     return choices.pick(pool)
 
 
-def mutated(choices: Choices) -> str:
-    """Delete, duplicate, swap, replace or splice pieces of a query."""
+def mutate(choices: Choices) -> str:
+    """Delete, duplicate, swap, replace or splice parts of a query."""
     text = choices.pick(corpus())
     for _ in range(choices.between(1, 4)):
-        at = choices.below(len(text) + 1)
-        end = min(len(text), at + choices.between(0, 12))
+        offset = choices.below(len(text) + 1)
+        end = min(len(text), offset + choices.between(0, 12))
         form = choices.below(7)
         if form == 0:
-            text = text[:at] + text[end:]
+            text = text[:offset] + text[end:]
         elif form == 1:
-            text = text[:at] + _token(choices) + text[at:]
+            text = text[:offset] + _token(choices) + text[offset:]
         elif form == 2:
-            text = text[:at] + " " + _token(choices) + " " + text[end:]
+            text = text[:offset] + " " + _token(choices) + " " + text[end:]
         elif form == 3:
-            text = text[:end] + text[at:]
+            text = text[:end] + text[offset:]
         elif form == 4:
             other = choices.pick(corpus())
-            cut = choices.below(len(other) + 1)
-            text = text[:at] + other[cut : cut + 40] + text[at:]
+            split_at = choices.below(len(other) + 1)
+            text = text[:offset] + other[split_at : split_at + 40] + text[offset:]
         elif form == 5:
             text = (
-                text[:at]
+                text[:offset]
                 + (chr(choices.below(0x250)) if choices.chance(70) else _token(choices))
                 + text[end:]
             )
         else:
-            text = text[:at]
+            text = text[:offset]
     return text
 
 
@@ -270,24 +270,24 @@ def grammar(choices: Choices) -> str:
         if depth <= 0:
             options = options[:1] if symbol != "expr" else options[:2]
         chosen = choices.pick(options)
-        pieces = re.split(r"(\{\{|\}\}|\{[a-z]+\})", chosen)
+        parts = re.split(r"(\{\{|\}\}|\{[a-z]+\})", chosen)
         text = ""
-        for piece in pieces:
-            if piece in ("{{", "}}"):
-                text += piece[0]
-            elif piece.startswith("{"):
-                inner = piece[1:-1]
+        for part in parts:
+            if part in ("{{", "}}"):
+                text += part[0]
+            elif part.startswith("{"):
+                inner = part[1:-1]
                 text += expand(inner, depth - 1) if depth > -6 else "a"
             else:
-                text += piece
+                text += part
         return text
 
     return expand("query", choices.between(2, 6))
 
 
-# --------------------------------------------------------------------------------------------------- hard texts
+# --------------------------------------------------------------------------------------------------- edge cases
 
-_OPENINGS = (
+_DELIMITERS = (
     ("(", ")", "1"),
     ("[", "]", "1"),
     ("{a: ", "}", "1"),
@@ -307,7 +307,7 @@ _OPENINGS = (
     ("[1][", "]", "0"),
     ("(n:", ")", "A"),
 )
-_AROUND = (
+_CONTEXTS = (
     "RETURN {}",
     "MATCH (n) WHERE {} RETURN n",
     "WITH {} AS x RETURN x",
@@ -333,15 +333,15 @@ def nested(choices: Choices) -> str:
     if choices.chance(30):
         opening, closing, core = choices.pick(_STATEMENTS)
         return opening * depth + core + closing * (depth - choices.below(2))
-    opening, closing, core = choices.pick(_OPENINGS)
+    opening, closing, core = choices.pick(_DELIMITERS)
     inner = opening * depth + core + closing * (depth - choices.below(2))
-    return choices.pick(_AROUND).replace("{}", inner)
+    return choices.pick(_CONTEXTS).replace("{}", inner)
 
 
 def long(choices: Choices) -> str:
     """Generate a long repetition."""
     count = choices.pick((10, 1_000, 20_000))
-    piece = choices.pick(
+    part = choices.pick(
         (
             "1 + ",
             "true AND ",
@@ -363,6 +363,6 @@ def long(choices: Choices) -> str:
     )
     return (
         choices.pick(("RETURN ", "MATCH (n", "", "RETURN x"))
-        + piece * count
+        + part * count
         + choices.pick(("1", ")", ""))
     )

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.bench import Bench
-from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
 from tests.support.generators.schema import LABELS, TYPES, VALUES
 
-__all__ = ["WriteTwins"]
+__all__ = ["EquivalentWrites"]
 
 #: Each pair leaves the same graph; ``{l}`` and ``{m}`` are labels, ``{t}`` a type, ``{i}`` an integer, ``{s}`` a
 #: string.
@@ -38,8 +38,8 @@ _PAIRS = (
 )
 
 
-class WriteTwins:
-    name, weight = "write_twins", 6
+class EquivalentWrites:
+    name, weight = "equivalent_writes", 6
 
     def make(self, choices: Choices) -> Query:
         pair = choices.pick(_PAIRS)
@@ -52,9 +52,9 @@ class WriteTwins:
         }
         return Query([text.format(**filled) for text in pair], writes=True)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
         if len(query.clauses) != 2:
-            raise NoVerdict
+            raise Inconclusive
         committed = choices.chance(20)
         results: list[QueryResult] = []
         for text in query.clauses:
@@ -66,5 +66,5 @@ class WriteTwins:
                 results.append(bench.engine.try_write(text))
         executed = list(zip(query.clauses, results, strict=True))
         if any(result.error for result in results):
-            return Fault("error", executed)
-        return Fault("graph", executed) if results[0].graph != results[1].graph else None
+            return Violation("error", executed)
+        return Violation("graph", executed) if results[0].graph != results[1].graph else None

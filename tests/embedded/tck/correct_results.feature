@@ -1,4 +1,4 @@
-Feature: Right answers
+Feature: Correct results
 
   Background:
     Given an empty graph

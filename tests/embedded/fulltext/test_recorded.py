@@ -20,10 +20,10 @@ def test_hits_and_scores_match_neo4j() -> None:
                 with pytest.raises(ClientError, match="full-text quer"):
                     database.execute(SEARCH, text=text).fetch_all()
             else:
-                found = digest([tuple(row) for row in database.execute(SEARCH, text=text)])
+                actual = digest([tuple(row) for row in database.execute(SEARCH, text=text)])
                 compared = 2 if is_fuzzy(text) else None
-                assert found is not None
-                assert found[:compared] == pytest.approx(expected[:compared], abs=2e-3), text
+                assert actual is not None
+                assert actual[:compared] == pytest.approx(expected[:compared], abs=2e-3), text
 
 
 def test_a_fuzzy_word_finds_itself_before_a_rare_neighbour() -> None:
