@@ -76,7 +76,7 @@ _VERB = re.compile(
 def is_fragment(comment: str) -> bool:
     """Returns whether a doc comment seems to begin with a fragment instead of a sentence.
 
-    It does if its first word is in `_FRAGMENT_BEGINS`. It also does if it begins with an article, a preposition or the
+    It does if its first word is in `_FRAGMENT_START`. It also does if it begins with an article, a preposition or the
     like, and its first sentence has no word that may be a verb: a form of "be", "have" or "do", a modal verb, or any
     word that ends in "s" or "ed".
 

@@ -55,7 +55,7 @@ checks.invalid_credentials_are_rejected = async () => {
   }
 }
 
-checks.every_form_of_the_right_password_is_accepted = async () => {
+checks.valid_credentials_are_accepted = async () => {
   const name = await newUser()
   for (const auth of [
     neo4j.auth.basic(name, FIRST),
@@ -71,7 +71,7 @@ checks.failed_logins_are_throttled = async () => {
   assert.equal(await loginAs(ADMINISTRATOR), 'neo4j', 'other users are not throttled')
 }
 
-checks.passwords_can_be_verified_alone = async () => {
+checks.verify_authentication = async () => {
   const name = await newUser()
   await withDriver(ADMINISTRATOR, async driver => {
     // The wrong one first: this driver accepts any password on a connection unused since a successful login.

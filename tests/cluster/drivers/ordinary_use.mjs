@@ -104,7 +104,7 @@ checks.two_open_results_in_one_transaction = async driver => {
   await session.close()
 }
 
-checks.metadata_of_a_transaction = async driver => {
+checks.transaction_metadata = async driver => {
   const mark = randomUUID()
   const session = driver.session({ defaultAccessMode: neo4j.session.READ })
   const rows = await session.executeRead(
@@ -172,7 +172,7 @@ checks.a_large_value = async driver => {
   }
 }
 
-checks.results_that_are_not_read_to_the_end = async driver => {
+checks.partially_consumed_results = async driver => {
   const session = driver.session({ fetchSize: 5 })
   for await (const record of session.run('UNWIND range(1, 1000000) AS i RETURN i')) {
     assert.equal(record.get('i').toNumber(), 1)
