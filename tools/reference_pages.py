@@ -26,15 +26,16 @@ PUBLIC_MODULES = (
 
 def pages() -> dict[str, Callable[[], str]]:
     """Returns a function for each page that renders it, by the path of the page below the root."""
-    from samyama._cli.reference import render as render_cli
-    from samyama._cypher.plan_reference import render as render_plans
-    from samyama._engine.config.reference import render as render_configuration
-    from samyama._engine.error_codes import render as render_errors
-    from samyama._engine.gds.reference import render as render_algorithms
+    from tools.reference.algorithms import render as render_algorithms
+    from tools.reference.cli import render as render_cli
+    from tools.reference.configuration import render as render_configuration
+    from tools.reference.error_codes import render as render_errors
+    from tools.reference.plans import render as render_plans
+    from tools.reference.procedures import render as render_procedures
+
     from samyama._engine.observability.alerts import ALERTS, render_page, render_rules
     from samyama._engine.observability.dashboard import render_dashboard
     from samyama._engine.observability.reference import render as render_metrics
-    from samyama._engine.procedures.reference import render as render_procedures
 
     return {
         "docs/reference/configuration.md": render_configuration,
@@ -102,5 +103,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    sys.path.insert(0, str(ROOT / "python"))
+    sys.path[:0] = [str(ROOT), str(ROOT / "python")]
     main()

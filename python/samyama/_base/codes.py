@@ -1,4 +1,4 @@
-"""The status codes that Python code raises or checks. ``_engine/error_codes.py`` documents the errors."""
+"""The status codes that Python code raises or checks. ``tools/reference/error_codes.py`` documents the errors."""
 
 # Prefixes
 CLIENT_ERRORS = "Neo.ClientError."

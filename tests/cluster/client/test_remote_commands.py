@@ -16,11 +16,11 @@ from typing import Any, NamedTuple
 import pytest
 from click.testing import CliRunner, Result
 from tests.cluster.security.tenants import PASSWORD, administer, audit, create_user, secure_cluster
+from tools.reference.cli import walk
 
 import samyama
 from samyama._base import codes
 from samyama._cli import main
-from samyama._cli.reference import walk
 from samyama._client.admin import Admin
 from samyama._client.bolt import BoltBackend
 from samyama._client.login import Login

@@ -14,10 +14,10 @@ import pytest
 from click.testing import CliRunner
 from tests.support.command import samyama_command
 from tests.support.paths import ROOT
+from tools.reference.cli import walk
 
 from samyama._base.exit_codes import MEANINGS, Exit
 from samyama._cli import main
-from samyama._cli.reference import walk
 
 
 def samyama(

@@ -222,12 +222,3 @@ def test_numeric_settings_name_their_unit() -> None:
                 assert field.name.endswith(units), (
                     f"{section.name}.{field.name}: the name must end in its unit"
                 )
-
-
-def test_the_configuration_reference_matches_the_schema() -> None:
-    from samyama._engine.config.reference import render
-
-    page = "docs/reference/configuration.md"
-    assert (ROOT / page).read_text("utf-8") == render(), (
-        f"run: python -m samyama._engine.config.reference > {page}"
-    )

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 from tests.support.paths import ROOT
+from tools.reference.error_codes import ERROR_CODES
 
 import samyama
 from samyama._base import codes
-from samyama._engine.error_codes import ERROR_CODES
 from samyama.errors import SamyamaError
 
 #: Only tests follow this marker. A single test-only item does not match it.

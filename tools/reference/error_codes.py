@@ -433,7 +433,7 @@ INTRODUCTION = """# Error codes
 Every error has a Neo4j status code and a GQL status. A `TransientError` means that nothing was committed, and drivers
 retry it. The Python API raises the classes in `samyama.errors`. For query errors, the diagnostic record includes
 `_position` and the openCypher TCK's `_error_type`, `_phase` and `_detail`. This page is generated from
-`python/samyama/_engine/error_codes.py`.
+`tools/reference/error_codes.py`.
 """
 
 _FAMILIES = {

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from typing import Any
 
 import msgspec
@@ -67,7 +66,3 @@ def _bounds(kind: Any) -> str:
 
 def _show(value: Any) -> str:
     return msgspec.json.encode(value).decode()
-
-
-if __name__ == "__main__":
-    sys.stdout.write(render())
