@@ -16,7 +16,7 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// A reachable node that fails to close a database is not receiving catalog updates. After this time it is
 /// ignored, provided that the database can no longer commit.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A slow preferred leader never receives leadership, so the wait for it is bounded.
+/// A preferred leader that lags under load may not receive leadership, so the wait for it is bounded.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The target of a WAIT clause.
