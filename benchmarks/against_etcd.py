@@ -119,10 +119,10 @@ class Etcd:
             self._guard.watch(process.pid)
             self._processes.append(process)
         self.endpoint = f"127.0.0.1:{clients[0]}"
-        wait_until("an etcd leader", lambda: self._leads(clients), 60)
+        wait_until("an etcd leader", lambda: self._is_leader(clients), 60)
         return self
 
-    def _leads(self, clients: list[int]) -> bool:
+    def _is_leader(self, clients: list[int]) -> bool:
         """Find the leader from the metrics."""
         for client in clients:
             try:
@@ -283,7 +283,7 @@ def design_targets(
 
 
 def two_datacenters(cluster: Cluster) -> None:
-    """Delay all messages between the leader's data centre and that of the other two nodes."""
+    """Delay all messages between the data centres of the leader and the followers."""
     leader = cluster.leader().id
     for node in cluster:
         if node.id != leader:

@@ -1,4 +1,4 @@
-"""Compares the single-statement throughput of this build with that of another, in alternating rounds."""
+"""Compares the single-statement throughput of two builds, in alternating rounds."""
 
 from __future__ import annotations
 

@@ -32,9 +32,9 @@ TRANSFERRED = "performance.getEntries().reduce((sum, entry) => sum + (entry.tran
 RECORD_FRAMES = """canvas => {
   const context = canvas.getContext("2d");
   window.painted = [];
-  context.drawImage = (...given) => {
+  context.drawImage = (...args) => {
     painted.push(performance.now());
-    CanvasRenderingContext2D.prototype.drawImage.apply(context, given);
+    CanvasRenderingContext2D.prototype.drawImage.apply(context, args);
   };
 }"""
 #: Moves the pressed mouse in every frame. Playwright's own moves each wait for a response, which limits their rate.

@@ -20,6 +20,6 @@ def cpu_seconds(pid: int) -> Counter[str]:
             name = (task / "comm").read_text().strip()
             nanoseconds = int((task / "schedstat").read_text().split()[0])
         except (OSError, IndexError, ValueError):
-            continue  # The thread has ended in the meantime.
+            continue  # The thread already exited.
         seconds[name] += nanoseconds / 1e9  # type: ignore[assignment]
     return seconds

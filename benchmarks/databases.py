@@ -37,7 +37,7 @@ class _Rate(NamedTuple):
 def measure_databases(
     cluster: Cluster, databases: int, written: int, duration_ms: int, rounds: int
 ) -> Iterator[str]:
-    """Create the databases, and yield a line for each figure. One node is dead afterwards."""
+    """Create the databases, and yield a line per measurement. One node is dead afterwards."""
     yield f"idle, neo4j alone: {_idle(cluster, duration_ms)}"
     names = [f"db{number}" for number in range(databases)]
     with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:

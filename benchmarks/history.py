@@ -32,7 +32,11 @@ def _lag_s(archive: Path) -> float | None:
         status = read_status(open_store(str(archive)))
         return (
             time.time()
-            - max(done.complete_us for database, done in status.items() if database.name == "neo4j")
+            - max(
+                watermark.complete_us
+                for database, watermark in status.items()
+                if database.name == "neo4j"
+            )
             / 1e6
         )
     return None
@@ -57,9 +61,9 @@ def measure(variant: str, seconds: int) -> tuple[float, float]:
                 "--to",
                 str(directory / "archive"),
             ]
-            quiet = subprocess.DEVNULL
+            devnull = subprocess.DEVNULL
             stack.callback(
-                stack.enter_context(subprocess.Popen(command, stdout=quiet, stderr=quiet)).kill
+                stack.enter_context(subprocess.Popen(command, stdout=devnull, stderr=devnull)).kill
             )
             wait_until("the first snapshot", lambda: (_lag_s(directory / "archive") or 60) < 5, 60)
         load = Load(
@@ -95,8 +99,8 @@ def main() -> None:
             flush=True,
         )
     for variant, samples in rates.items():
-        share = statistics.median(samples) / statistics.median(rates["default"])
-        print(f"{variant}: median {statistics.median(samples):,.0f} writes/s, {share:.0%}")
+        ratio = statistics.median(samples) / statistics.median(rates["default"])
+        print(f"{variant}: median {statistics.median(samples):,.0f} writes/s, {ratio:.0%}")
     print(f"the archive was at most {lag_max_s:.1f} s behind")
 
 

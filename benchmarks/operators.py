@@ -61,8 +61,8 @@ def main(nodes: int) -> None:
         for name, query in QUERIES.items():
             runs = [measure(database, f"CYPHER runtime={runtime} {query}") for runtime in RUNTIMES]
             assert len({rows for _, rows in runs}) == 1, f"the runtimes disagree about {query}"
-            figures = " | ".join(f"{time_s / nodes * 1e9:.1f}" for time_s, _ in runs)
-            print(f"| {name} | {figures} |", flush=True)
+            cells = " | ".join(f"{time_s / nodes * 1e9:.1f}" for time_s, _ in runs)
+            print(f"| {name} | {cells} |", flush=True)
 
 
 if __name__ == "__main__":

@@ -154,7 +154,7 @@ def main(sales: int, partitions: int, rounds: int) -> None:
     }
     for name, seconds in rows.items():
         click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")
-    click.echo("\nEstimated from these figures, with one partition for each core of each machine:")
+    click.echo("\nEstimated from these results, with one partition for each core of each machine:")
     for line in chart(result):
         click.echo(f"  {line}")
 

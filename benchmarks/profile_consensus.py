@@ -1,7 +1,7 @@
 """Shows where the CPU time of writes and linearizable reads goes on three nodes. Needs ``perf``.
 
 It prints the microseconds that one request costs all nodes and the load generator together, as a table of Markdown.
-``docs/architecture/replication.md`` explains the figures.
+``docs/architecture/replication.md`` explains the results.
 """
 
 from __future__ import annotations

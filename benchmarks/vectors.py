@@ -1,7 +1,7 @@
 """Compares approximate vector search with an exact scan, in an embedded database.
 
 The vectors are synthetic. Like text embeddings, they form clusters and vary in far fewer directions than they have
-dimensions. Each cluster has a random centre and random directions of its own. A vector is the centre, plus a
+dimensions. Each cluster has its own random centre and directions. A vector is the centre, plus a
 normally distributed step of about the same length in these directions, plus a fifth of that length as noise in all
 directions. Queries are drawn in the same way, and are not in the index.
 

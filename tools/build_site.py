@@ -62,7 +62,7 @@ def translate_links(text: str, page: Path, published: Collection[Path], source_u
 
 
 def translate_blocks(text: str) -> str:
-    """Translates GitHub's Markdown into that of Python-Markdown, which Zensical uses.
+    """Translates GitHub's Markdown for Python-Markdown, which Zensical uses.
 
     Python-Markdown needs four spaces for the content of a list item, and a blank line before a list and after an item
     with several blocks. It also prints the backslash of an escaped bar in the code of a table.

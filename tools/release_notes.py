@@ -14,7 +14,7 @@ def release_notes(tag: str, version: str, changelog: str) -> str:
     """Returns the text below the heading of the version.
 
     Raises:
-        ValueError: The tag names another version, or the changelog says nothing about this one.
+        ValueError: The tag names another version, or the changelog has no section for it.
     """
     if tag != f"v{version}":
         raise ValueError(f"the tag is {tag}, but pyproject.toml has the version {version}")

@@ -102,7 +102,7 @@ def progress(output: str, left_s: float | None = None) -> str:
 
 
 def _test_counts(output: str) -> str | None:
-    """With ``--quiet``, both test runners print a character for each test. Cargo gives a failure a line of its own."""
+    """With ``--quiet``, both test runners print a character for each test. Cargo prints a line for each failure."""
     marks = "".join(re.findall(r"(?m)^([.FEsxXi]+)(?: +\[ *\d+%\]| \d+/\d+)?$", output))
     if not marks:
         return None

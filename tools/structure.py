@@ -60,7 +60,7 @@ def python_share(files: dict[str, str] | None = None) -> tuple[int, int]:
 
 
 def crate_dependencies(files: dict[str, str] | None = None) -> dict[str, list[str]]:
-    """Returns for each crate those of our crates that it depends on. Dependencies of tests do not count."""
+    """Returns each crate's workspace dependencies. Dependencies of tests do not count."""
     arrows = {}
     for name, text in sorted((files or read_files()).items()):
         if re.fullmatch(r"crates/\w+/Cargo.toml", name):

@@ -27,7 +27,7 @@ _TIMEOUT_S = 3_600
 #: Both JIT compilers and the default collector are on, and the page cache holds the whole store.
 _JAVA_OPTIONS = ("-Xms6g", "-Xmx6g", "-XX:+UseG1GC", "-DpageCacheMiB=2048")
 #: Stop repeating an algorithm after this total time. The JIT is warm by then.
-_REPEAT_BELOW_S = 20
+_TIME_BUDGET_S = 20
 _VECTOR_DIMENSION = 16
 _UNDIRECTED = "'N', {R: {orientation: 'UNDIRECTED'}}"
 
@@ -137,12 +137,12 @@ def _call(address: str, source_key: int, spec: _Algorithm) -> _Run:
 
 def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]:
     """Alternate between the systems, so that machine noise affects them equally."""
-    done: dict[str, list[_Run]] = {name: [] for name in sides}
+    history: dict[str, list[_Run]] = {name: [] for name in sides}
     for _ in range(runs):
         for name, side in sides.items():
-            if sum(run.elapsed_s for run in done[name]) < _REPEAT_BELOW_S:
-                done[name].append(side())
-    return {name: min(values, key=lambda run: run.elapsed_s) for name, values in done.items()}
+            if sum(run.elapsed_s for run in history[name]) < _TIME_BUDGET_S:
+                history[name].append(side())
+    return {name: min(values, key=lambda run: run.elapsed_s) for name, values in history.items()}
 
 
 @click.command()
@@ -172,13 +172,15 @@ def main(relationships: int, runs: int) -> None:
                 if algorithm in networkit.algorithms:
                     sides["NetworKit"] = partial(_measure, networkit.algorithms[algorithm])
                 if len(sides) > 1:
-                    start_s, others_s = time.perf_counter(), _other_cpu_s(node.pid, neo4j.pid)
+                    start_s, other_cpu_s = time.perf_counter(), _other_cpu_s(node.pid, neo4j.pid)
                     best = _best(sides, runs)
-                    others_s = _other_cpu_s(node.pid, neo4j.pid) - others_s
-                    _report(algorithm, best, others_s / (time.perf_counter() - start_s))
+                    other_cpu_s = _other_cpu_s(node.pid, neo4j.pid) - other_cpu_s
+                    _report(algorithm, best, other_cpu_s / (time.perf_counter() - start_s))
                     if "GDS" in best:
                         ratios.append(best["GDS"].elapsed_s / best["Samyama"].elapsed_s)
-    click.echo(f"Against GDS: geometric mean {geometric_mean(ratios):.1f}, least {min(ratios):.1f}")
+    click.echo(
+        f"Against GDS: geometric mean {geometric_mean(ratios):.1f}, minimum {min(ratios):.1f}"
+    )
 
 
 def _other_cpu_s(*server_pids: int | None) -> float:
@@ -193,8 +195,8 @@ def _other_cpu_s(*server_pids: int | None) -> float:
     )
 
 
-def _report(algorithm: str, best: Mapping[str, _Run], others_cores: float) -> None:
-    load = f"load {psutil.getloadavg()[0]:.1f}, other processes used {others_cores:.1f} cores"
+def _report(algorithm: str, best: Mapping[str, _Run], other_cores: float) -> None:
+    load = f"load {psutil.getloadavg()[0]:.1f}, other processes used {other_cores:.1f} cores"
     click.echo(f"{algorithm} ({load})")
     for side, run in best.items():
         ratio = run.elapsed_s / best["Samyama"].elapsed_s

@@ -103,28 +103,28 @@ def _row(measurements: Measurements) -> str:
 
 
 def _summary(results: list[Measurements]) -> dict[str, Any]:
-    good = [measurements for measurements in results if not measurements.problem]
-    summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
-    summary["compared_without_rows"] = [result.name for result in good if not result.rows_compared]
+    valid = [measurements for measurements in results if not measurements.problem]
+    summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(valid)}
+    summary["compared_without_rows"] = [result.name for result in valid if not result.rows_compared]
     # The cliffs are excluded from the means, because they were chosen for their extreme ratios.
     if cliffs := [
         (round(result.ratio, 2), result.name)
-        for result in good
+        for result in valid
         if result.ratio and result.name.startswith("cliff.")
     ]:
         summary["worst_cliff"] = min(cliffs)
-    good = [result for result in good if not result.name.startswith("cliff.")]
-    if good:
-        mean_ms = statistics.geometric_mean(result.elapsed_ms["samyama"] for result in good)
+    valid = [result for result in valid if not result.name.startswith("cliff.")]
+    if valid:
+        mean_ms = statistics.geometric_mean(result.elapsed_ms["samyama"] for result in valid)
         summary["geometric_mean_of_samyama_ms"] = round(mean_ms, 3)
-    if ratios := {result.name: result.ratio for result in good if result.ratio}:
+    if ratios := {result.name: result.ratio for result in valid if result.ratio}:
         worst = min(ratios, key=ratios.__getitem__)
         summary["geometric_mean_of_ratios"] = round(statistics.geometric_mean(ratios.values()), 2)
         summary |= {"worst_ratio": round(ratios[worst], 2), "worst_query": worst}
         summary["ratios_below_2"] = sum(ratio < 2 for ratio in ratios.values())
         # If this is high, Neo4j was not warm yet: raise --warm-up-s.
         summary["median_share_of_java_compilers"] = round(
-            statistics.median(result.compiling for result in good), 2
+            statistics.median(result.compiling for result in valid), 2
         )
     return summary
 

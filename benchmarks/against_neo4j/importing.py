@@ -68,15 +68,15 @@ def main() -> None:
             "social",
             "--json",
         ]
-        done = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
+        info = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
         # The command is the only child that has exited.
         peak_mib = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
         csv_mib = sum(file.stat().st_size for file in csv.iterdir()) >> 20
-        per_s = (done["nodes"] + done["relationships"]) / done["build_s"]
+        per_s = (info["nodes"] + info["relationships"]) / info["build_s"]
         print(
-            f"{csv_mib:,} MiB of CSV became a snapshot of {done['size_bytes'] >> 20:,} MiB in {done['build_s']:.1f} s"
-            f" ({done['build_cpu_s']:.1f} s of CPU, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
-            f"all three members had it after {done['total_s']:.1f} s"
+            f"{csv_mib:,} MiB of CSV became a snapshot of {info['size_bytes'] >> 20:,} MiB in {info['build_s']:.1f} s"
+            f" ({info['build_cpu_s']:.1f} s of CPU, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
+            f"all three members had it after {info['total_s']:.1f} s"
         )
         for node in cluster:
             _show(node)

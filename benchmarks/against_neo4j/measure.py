@@ -69,7 +69,7 @@ class Trial:
                 results.append(rows if self.query.ordered else sorted(rows, key=repr))
             self.measurements.rows_compared += len(results[0])
             if not values_equal(results[0], results[-1]):
-                output = " against ".join(f"{result!r:.300}" for result in results)
+                output = " vs ".join(f"{result!r:.300}" for result in results)
                 self.measurements.problem = f"the results differ for {parameters}: {output}"
                 return
             if self.measurements.rows_compared and max(self._recent_s.values()) > 0.2:

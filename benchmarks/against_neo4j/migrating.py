@@ -100,11 +100,11 @@ def _import_arguments(csv: Path) -> list[str]:
 
 def prepare(cache: Path, relationships: int, seed: int) -> Path:
     """Return a directory with the files in ``csv`` and Neo4j's store in ``neo4j``. It is made once."""
-    done = cache.resolve() / f"all-types-{relationships}-{seed}-{CURRENT}"
-    if not done.exists():
-        print(f"Making {done}", file=sys.stderr)
-        done.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.TemporaryDirectory(dir=done.parent) as temporary:
+    result = cache.resolve() / f"all-types-{relationships}-{seed}-{CURRENT}"
+    if not result.exists():
+        print(f"Making {result}", file=sys.stderr)
+        result.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(dir=result.parent) as temporary:
             staging = Path(temporary) / "made"
             for name in ("csv", "neo4j"):
                 (staging / name).mkdir(parents=True)
@@ -116,8 +116,8 @@ def prepare(cache: Path, relationships: int, seed: int) -> Path:
                     remote.session().run(statement).consume()
                 remote.close()
                 neo4j.stop()
-            staging.rename(done)
-    return done
+            staging.rename(result)
+    return result
 
 
 def _samyama(*arguments: str) -> Any:
@@ -143,24 +143,24 @@ def _migrate(neo4j: Neo4j, directory: Path) -> float:
     with Cluster(1, directory=directory) as cluster:
         node, neo4j_before_s = cluster.nodes[0], _cpu_s(neo4j.pid)
         before = resource.getrusage(resource.RUSAGE_CHILDREN)
-        done = _samyama(
+        result = _samyama(
             "migrate", f"neo4j://{neo4j.address}", "--to", node.neo4j_uri, "--database", "items"
         )
         # The command is the only child that has exited, unless this run built the store.
         after = resource.getrusage(resource.RUSAGE_CHILDREN)
         command_s = after.ru_utime + after.ru_stime - before.ru_utime - before.ru_stime
-        hashes = sum(int(entry["hashes"], 16) for entry in done["sums"].values()) % (1 << 128)
+        hashes = sum(int(entry["hashes"], 16) for entry in result["sums"].values()) % (1 << 128)
         print(
-            f"migrate: {done['nodes']:,} nodes, {done['relationships']:,} relationships and"
-            f" {len(done['schema'])} indexes and constraints in {done['total_s']:.1f} s\n"
-            f"  steps: {', '.join(f'{step} {s:.1f} s' for step, s in done['steps_s'].items())}\n"
+            f"migrate: {result['nodes']:,} nodes, {result['relationships']:,} relationships and"
+            f" {len(result['schema'])} indexes and constraints in {result['total_s']:.1f} s\n"
+            f"  steps: {', '.join(f'{step} {s:.1f} s' for step, s in result['steps_s'].items())}\n"
             f"  CPU: the command {command_s:.1f} s (peak {after.ru_maxrss >> 10:,} MiB),"
             f" Neo4j {_cpu_s(neo4j.pid) - neo4j_before_s:.1f} s, the node {_cpu_s(node.pid):.1f} s\n"
-            f"  comparison: {'equal' if done['equal'] else 'DIFFERENT'} in {len(done['sums'])} sets of labels"
+            f"  comparison: {'equal' if result['equal'] else 'DIFFERENT'} in {len(result['sums'])} sets of labels"
             f" and types, sum of hashes {hashes:032x}",
             flush=True,
         )
-    return float(done["total_s"])
+    return float(result["total_s"])
 
 
 def main() -> None:
@@ -176,10 +176,10 @@ def main() -> None:
             neo4j.stop()
         with Cluster(1, directory=Path(data) / "imported") as cluster:
             target = ["--to", cluster.nodes[0].neo4j_uri, "--database", "items"]
-            done = _samyama("import", *_import_arguments(files / "csv"), *target)
+            result = _samyama("import", *_import_arguments(files / "csv"), *target)
     print(
-        f"import of the same graph from CSV: {done['total_s']:.1f} s, of which {done['build_s']:.1f} s to"
-        f" encode it; the migration takes {migrate_s / done['total_s']:.1f} times as long"
+        f"import of the same graph from CSV: {result['total_s']:.1f} s, of which {result['build_s']:.1f} s to"
+        f" encode it; the migration takes {migrate_s / result['total_s']:.1f} times as long"
     )
 
 

@@ -90,16 +90,16 @@ class Stores:
                 yield server
 
     def _build_once(self, name: str, make: Callable[[Path], None]) -> Path:
-        done, unfinished = self.directory / name, self.directory / f"{name}.tmp"
-        if not done.exists():
-            print(f"Making {done}", file=sys.stderr)
+        target, unfinished = self.directory / name, self.directory / f"{name}.tmp"
+        if not target.exists():
+            print(f"Making {target}", file=sys.stderr)
             started = time.monotonic()
             shutil.rmtree(unfinished, ignore_errors=True)
             unfinished.mkdir(parents=True)
             make(unfinished)
-            unfinished.rename(done)
+            unfinished.rename(target)
             print(f"  {time.monotonic() - started:.1f} s", file=sys.stderr)
-        return done
+        return target
 
 
 @contextmanager

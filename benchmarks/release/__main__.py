@@ -47,12 +47,12 @@ def main(
 
     with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as path:
         store = store_report.read_text("utf-8") if store_report else None
-        done = measure(Path(path), round(seconds * 1000), report, store)
+        suite = measure(Path(path), round(seconds * 1000), report, store)
     console = Console() if sys.stdout.isatty() else Console(width=170)
-    print_suite(console, done)
+    print_suite(console, suite)
     if json_file is not None:
-        json_file.write_bytes(msgspec.json.format(msgspec.json.encode(done)))
-    sys.exit(0 if all(result.reached for result in done.measured) else 1)
+        json_file.write_bytes(msgspec.json.format(msgspec.json.encode(suite)))
+    sys.exit(0 if all(result.reached for result in suite.measured) else 1)
 
 
 if __name__ == "__main__":

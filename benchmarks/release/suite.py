@@ -91,7 +91,7 @@ def measure(
 ) -> Suite:
     """Run all benchmarks, with data in ``directory``. ``on_result`` receives each result.
 
-    The metrics of the graph store alone are taken from ``store_report``, and are left out without it.
+    The metrics of the graph store alone are taken from ``store_report``, and are omitted without it.
     """
     actual, before = machine(), sync_floor(directory)
     measured = []

@@ -25,7 +25,7 @@ def print_suite(console: Console, suite: Suite) -> None:
     """Print all metrics with their floors and goals."""
     table = Table(
         title="Release benchmarks",
-        caption="A ratio is the time of one operation divided by that of its baseline. It must not exceed the floor.",
+        caption="A ratio is an operation's time divided by its baseline. It must not exceed the floor.",
     )
     for column in (
         "metric",

@@ -12,14 +12,14 @@ test("parallel edges do not overlap, regardless of direction", () => {
     nodes: [node("a"), node("b")],
     relationships: [line("1", "a", "b"), line("2", "b", "a"), line("3", "a", "b")],
   });
-  const middles = [...scene.lines.values()].map((one) => curveOf(one).middle);
+  const middles = [...scene.lines.values()].map((entry) => curveOf(entry).middle);
   const distances = [
     [0, 1],
     [1, 2],
     [0, 2],
   ].map(([i, j]) => {
-    const [one, other] = [middles[i as number], middles[j as number]] as const;
-    return Math.round(Math.hypot((one?.x ?? 0) - (other?.x ?? 0), (one?.y ?? 0) - (other?.y ?? 0)));
+    const [first, other] = [middles[i as number], middles[j as number]] as const;
+    return Math.round(Math.hypot((first?.x ?? 0) - (other?.x ?? 0), (first?.y ?? 0) - (other?.y ?? 0)));
   });
   assert.deepEqual(distances, [34, 34, 68]);
 });

@@ -10,7 +10,7 @@ function side(...others: [number, number][]): number[] | undefined {
   return placed && [Math.sign(placed.x), Math.sign(placed.y)];
 }
 
-test("a caption takes a side on which it covers no node, or is left out", () => {
+test("a caption takes a side on which it covers no node, or is hidden", () => {
   assert.deepEqual(side(), [0, 1]);
   assert.deepEqual(side([0, 45]), [0, -1]);
   assert.deepEqual(side([0, 45], [0, -45]), [1, 0]);

@@ -1,4 +1,4 @@
-"""Retries for statements that prepare or examine a test, and are not its subject."""
+"""Retries for the setup and verification statements of a test."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ RETRY_TIMEOUT_S = 60
 def run_with_retries(
     connection: BoltConnection, query: str, parameters: dict[str, Any], **extra: Any
 ) -> Reply:
-    """Repeat a statement after a transient error, because a busy machine has elections without a fault."""
+    """Retry after a transient error, because a busy machine can cause spurious elections."""
     deadline = time.monotonic() + RETRY_TIMEOUT_S
     while True:
         try:

@@ -23,7 +23,7 @@ ALLOWED = (
     # This needs a separate engine build: `make long NAME=rocksdb`. CI only compiles it.
     "built without RocksDB",
     # NeoDash is not in any package registry.
-    "NEODASH names no folder",
+    "NEODASH is not set",
 )
 
 Report = pytest.TestReport | pytest.CollectReport

@@ -21,7 +21,7 @@ function Verdict({ view }: { view: ClusterView }) {
         {findings.map(({ message, remedy, level: severity }) => (
           <li key={message}>
             <p class={severity}>{message}</p>
-            <p>{remedy.split("`").map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))}</p>
+            <p>{remedy.split("`").map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part))}</p>
           </li>
         ))}
       </ul>

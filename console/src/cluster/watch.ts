@@ -128,7 +128,7 @@ async function refresh(member: KnownMember): Promise<void> {
   inFlight.delete(member.id);
   const all = known.map(({ id }) => members.get(id));
   // The diagnosis needs the status of every member.
-  if (all.every((one) => one !== undefined)) cluster.value = { members: all, databases: databases.value };
+  if (all.every((entry) => entry !== undefined)) cluster.value = { members: all, databases: databases.value };
 }
 
 async function poll(): Promise<void> {

@@ -30,12 +30,12 @@ async function check(statement: Statement): Promise<Diagnostic[]> {
 
 /** Underlines the word at the reported position. */
 export function underline(statement: Statement, problem: Problem, offset: number): Diagnostic {
-  const at = Math.min(Math.max(offset, 0), statement.text.length);
-  const word = /^(?:[\p{L}\p{N}_]+|\S)/u.exec(statement.text.slice(at))?.[0] ?? "";
-  const from = word ? at : Math.max(0, at - 1);
+  const position = Math.min(Math.max(offset, 0), statement.text.length);
+  const word = /^(?:[\p{L}\p{N}_]+|\S)/u.exec(statement.text.slice(position))?.[0] ?? "";
+  const from = word ? position : Math.max(0, position - 1);
   return {
     from: statement.from + from,
-    to: statement.from + (word ? at + word.length : at),
+    to: statement.from + (word ? position + word.length : position),
     severity: "error",
     message: firstLine(problem.message),
   };

@@ -5,11 +5,11 @@ export interface GestureEvents {
   /** The node at a point of the element. */
   nodeAt(point: Point): string | undefined;
   onPan(dx: number, dy: number): void;
-  onZoom(factor: number, at: Point): void;
+  onZoom(factor: number, position: Point): void;
   onDrag(node: string, dx: number, dy: number): void;
   onDragEnd(node: string): void;
-  onTap(at: Point): void;
-  onDoubleTap(at: Point): void;
+  onTap(position: Point): void;
+  onDoubleTap(position: Point): void;
 }
 
 /** A shorter movement counts as a tap. */
@@ -27,7 +27,7 @@ export function listenToGestures(element: HTMLElement, events: GestureEvents): v
   const pointers = new Map<number, Point>();
   let dragged: string | undefined;
   let moved = 0;
-  let lastTap = { at: { x: 0, y: 0 }, time: -Infinity };
+  let lastTap = { position: { x: 0, y: 0 }, time: -Infinity };
   const pointOf = (event: MouseEvent): Point => {
     const { left, top } = element.getBoundingClientRect();
     return { x: event.clientX - left, y: event.clientY - top };
@@ -64,13 +64,13 @@ export function listenToGestures(element: HTMLElement, events: GestureEvents): v
       if (dragged !== undefined) events.onDragEnd(dragged);
       return;
     }
-    const at = pointOf(event);
+    const position = pointOf(event);
     const isDouble =
       event.timeStamp - lastTap.time < DOUBLE_TAP_MS &&
-      Math.hypot(at.x - lastTap.at.x, at.y - lastTap.at.y) < 2 * TAP_PIXELS;
-    lastTap = { at, time: isDouble ? -Infinity : event.timeStamp };
-    if (isDouble) events.onDoubleTap(at);
-    else events.onTap(at);
+      Math.hypot(position.x - lastTap.position.x, position.y - lastTap.position.y) < 2 * TAP_PIXELS;
+    lastTap = { position, time: isDouble ? -Infinity : event.timeStamp };
+    if (isDouble) events.onDoubleTap(position);
+    else events.onTap(position);
   };
   element.addEventListener("pointerup", release);
   element.addEventListener("pointercancel", release);

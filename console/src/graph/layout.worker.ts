@@ -26,17 +26,17 @@ function reportEveryMs(nodes: number): number {
 
 function coordinates(nodes: SimulationNodeDatum[]): Float32Array {
   const result = new Float32Array(nodes.length * 2);
-  nodes.forEach((node, at) => {
-    result[at * 2] = node.x ?? 0;
-    result[at * 2 + 1] = node.y ?? 0;
+  nodes.forEach((node, i) => {
+    result[i * 2] = node.x ?? 0;
+    result[i * 2 + 1] = node.y ?? 0;
   });
   return result;
 }
 
 onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
   const { positions, fixed, links, alpha } = data;
-  const nodes: SimulationNodeDatum[] = fixed.map((isFixed, at) => {
-    const [x, y] = [positions[at * 2], positions[at * 2 + 1]] as [number, number];
+  const nodes: SimulationNodeDatum[] = fixed.map((isFixed, i) => {
+    const [x, y] = [positions[i * 2], positions[i * 2 + 1]] as [number, number];
     return isFixed ? { x, y, fx: x, fy: y } : { x, y };
   });
   const isLarge = nodes.length > 1000;

@@ -11,10 +11,10 @@ export function forceOffLines(nodes: SimulationNodeDatum[], links: [number, numb
       const length = Math.hypot(toX - fromX, toY - fromY);
       if (length === 0) continue;
       const [cos, sin] = [(toX - fromX) / length, (toY - fromY) / length];
-      nodes.forEach((node, at) => {
+      nodes.forEach((node, i) => {
         const [x, y] = [(node.x ?? 0) - fromX, (node.y ?? 0) - fromY];
         const [along, across] = [x * cos + y * sin, y * cos - x * sin];
-        if (at === start || at === end || along < 0 || along > length || Math.abs(across) >= clearance) return;
+        if (i === start || i === end || along < 0 || along > length || Math.abs(across) >= clearance) return;
         const push = STRENGTH * (across < 0 ? -clearance - across : clearance - across);
         node.vx = (node.vx ?? 0) - push * sin;
         node.vy = (node.vy ?? 0) + push * cos;

@@ -86,9 +86,9 @@ export class Scene {
       start < end ? `${start} ${end}` : `${end} ${start}`,
     );
     for (const lines of pairs.values()) {
-      lines.forEach((line, at) => {
-        const offset = BEND * (at - (lines.length - 1) / 2);
-        if (line.from === line.to) line.bend = BEND * at;
+      lines.forEach((line, i) => {
+        const offset = BEND * (i - (lines.length - 1) / 2);
+        if (line.from === line.to) line.bend = BEND * i;
         else line.bend = line.item.start < line.item.end ? offset : -offset;
       });
     }
@@ -100,7 +100,7 @@ export class Scene {
     for (const line of node.lines) {
       this.lines.delete(line.item.id);
       const other = line.from === node ? line.to : line.from;
-      other.lines = other.lines.filter((one) => one !== line);
+      other.lines = other.lines.filter((entry) => entry !== line);
     }
     this.nodes.delete(id);
   }
@@ -128,9 +128,9 @@ export class Scene {
     const nodes = [...this.nodes.values()];
     const weights = nodes.map((node) => weightOf(node, style.size));
     const heaviest = weights.reduce((a, b) => Math.max(a, b), 1);
-    nodes.forEach((node, at) => {
+    nodes.forEach((node, i) => {
       node.caption = captionOf(node.item, style.captions[node.item.labels[0] ?? ""]);
-      const share = (weights[at] as number) / heaviest;
+      const share = (weights[i] as number) / heaviest;
       node.radius = style.size === "equal" ? NODE_RADIUS : NODE_RADIUS * (0.6 + Math.sqrt(share));
     });
   }

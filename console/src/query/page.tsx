@@ -34,9 +34,9 @@ function Statements() {
   if (results.value.length < 2) return null;
   return (
     <div class="statements" role="tablist" aria-label="Statements">
-      {results.value.map((result, at) => (
-        <button key={result.key} role="tab" aria-selected={selected.value === at} onClick={() => (selected.value = at)}>
-          <span class={result.state === "failed" ? "bad" : "quiet"}>{at + 1}</span> <code>{result.statement}</code>
+      {results.value.map((result, i) => (
+        <button key={result.key} role="tab" aria-selected={selected.value === i} onClick={() => (selected.value = i)}>
+          <span class={result.state === "failed" ? "bad" : "quiet"}>{i + 1}</span> <code>{result.statement}</code>
         </button>
       ))}
     </div>

@@ -7,8 +7,8 @@ export function Notices({ result }: { result: StatementResult }) {
   if (statuses.length === 0) return null;
   return (
     <ul class="notices">
-      {statuses.map((status, at) => (
-        <li key={at}>{status.statusDescription}</li>
+      {statuses.map((status, i) => (
+        <li key={i}>{status.statusDescription}</li>
       ))}
     </ul>
   );

@@ -131,8 +131,8 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
           </tr>
         </thead>
         <tbody>
-          {steps.map((step, at) => (
-            <tr key={at}>
+          {steps.map((step, i) => (
+            <tr key={i}>
               <td class="step" style={{ "--depth": String(step.depth) }}>
                 <b>{step.name}</b> <code>{step.details}</code>
               </td>

@@ -32,22 +32,22 @@ function isNumber(value: unknown): boolean {
 
 export function Table({ columns, rows }: { columns: string[]; rows: unknown[][] }) {
   const shown = useSignal(PAGE);
-  const areNumbers = columns.map((_, at) => isNumber(rows[0]?.[at]));
+  const areNumbers = columns.map((_, i) => isNumber(rows[0]?.[i]));
   return (
     <div class="scroll" tabIndex={0} role="region" aria-label="Rows">
       <table class="rows">
         <thead>
           <tr>
-            {columns.map((column, at) => (
-              <th key={column} class={areNumbers[at] ? "number" : ""}>
+            {columns.map((column, i) => (
+              <th key={column} class={areNumbers[i] ? "number" : ""}>
                 {column}
               </th>
             ))}
           </tr>
         </thead>
         <tbody>
-          {rows.slice(0, shown.value).map((row, at) => (
-            <tr key={at}>
+          {rows.slice(0, shown.value).map((row, i) => (
+            <tr key={i}>
               {row.map((value, column) => (
                 <td key={column} class={isNumber(value) ? "number" : ""}>
                   <Cell value={value} />

@@ -81,7 +81,7 @@ function mapAsJson(map: Record<string, unknown>): Record<string, unknown> {
 }
 
 export function rowsAsJson(columns: string[], rows: unknown[][]): string {
-  const objects = rows.map((row) => Object.fromEntries(columns.map((column, at) => [column, asJson(row[at])])));
+  const objects = rows.map((row) => Object.fromEntries(columns.map((column, i) => [column, asJson(row[i])])));
   return JSON.stringify(objects, null, 2);
 }
 

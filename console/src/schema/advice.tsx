@@ -40,7 +40,7 @@ export function Advice({ schema }: { schema: Schema }) {
         </p>
       )}
       {missing.value?.length === 0 && <p>Nothing. Recent statements find their nodes quickly.</p>}
-      <ul class="missing">{missing.value?.map((one) => Missing(one))}</ul>
+      <ul class="missing">{missing.value?.map((entry) => Missing(entry))}</ul>
     </section>
   );
 }

@@ -63,7 +63,7 @@ function withCounts({ nodes, relationships }: GraphData): GraphData {
       ...node,
       properties: { name: counted(node.labels[0] ?? "", node.properties.count), count: node.properties.count },
     })),
-    relationships: relationships.map((one) => ({ ...one, type: counted(one.type, one.properties.count) })),
+    relationships: relationships.map((entry) => ({ ...entry, type: counted(entry.type, entry.properties.count) })),
   };
 }
 

@@ -134,8 +134,8 @@ def test_invalid_requests_fail_with_an_exit_code(source: Path, tmp_path: Path) -
     assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
     corrupted = tmp_path / "damaged"
     corrupted.write_bytes(file.read_bytes()[:-30])
-    broken = run("restore", str(corrupted), "--to", str(tmp_path / "target"))
-    assert (broken.returncode, "truncated" in broken.stderr) == (1, True)
+    failed_restore = run("restore", str(corrupted), "--to", str(tmp_path / "target"))
+    assert (failed_restore.returncode, "truncated" in failed_restore.stderr) == (1, True)
     assert not (tmp_path / "target").exists()
     with samyama.open(source):
         busy = run("backup", "--path", str(source), "--to", str(tmp_path / "y"))
@@ -183,8 +183,8 @@ def test_an_incomplete_backup_is_rejected(tmp_path: Path) -> None:
                 _assert_brief_deny_detected(uri, ("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
-            done = as_ada("backup", uri, "--logical", "--to", str(file))
-            assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
+            result = as_ada("backup", uri, "--logical", "--to", str(file))
+            assert ("2 nodes" in result.stdout, "Users" in result.stderr) == (True, True)
             driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
             rejected = as_ada("restore", str(file), "--to", uri)
             assert (rejected.returncode, "may not be empty" in rejected.stderr) == (4, True)

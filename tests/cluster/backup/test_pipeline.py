@@ -67,7 +67,7 @@ VIOLATED = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS NOT NULL"}
 
 
 def fill(session: samyama.Session) -> None:
-    """Store each value under a shared key and under its own, which gives it a Parquet column of its own."""
+    """Store each value under a shared key and under its own, which gives it a separate Parquet column."""
     graphs.fill(session)
     values = [value for group in graphs.VALUES for value in group] + VALUES
     parameters = graphs.PARAMETERS | {"uuid": uuid.UUID(int=7)}

@@ -1,4 +1,4 @@
-"""An error either says that its statement is committed, or the statement has changed nothing."""
+"""A failed statement has no effect, unless its error reports that it committed."""
 
 from collections.abc import Callable, Iterator
 from uuid import uuid4
@@ -36,20 +36,20 @@ def node(cluster: Cluster, request: pytest.FixtureRequest) -> Node:
     return next(node for node in cluster if (node is leader) == (request.param == "leader"))
 
 
-def marks(node: Node, mark: str) -> int:
+def count_markers(node: Node, marker: str) -> int:
     with BoltConnection(node.bolt) as connection:
-        return int(connection.run("MATCH (n:Mark {id: $id}) RETURN count(n)", {"id": mark}).value)
+        return int(connection.run("MATCH (n:Mark {id: $id}) RETURN count(n)", {"id": marker}).value)
 
 
-def too_deep_for_bolt(node: Node, write: str, mark: str) -> None:
+def too_deep_for_bolt(node: Node, write: str, marker: str) -> None:
     with BoltConnection(node.bolt) as connection:
-        connection.run(f"{write} RETURN {TOO_DEEP}", {"id": mark})
+        connection.run(f"{write} RETURN {TOO_DEEP}", {"id": marker})
 
 
-def invalid_request_between_rows(node: Node, write: str, mark: str) -> None:
+def invalid_request_between_rows(node: Node, write: str, marker: str) -> None:
     with BoltConnection(node.bolt) as connection:
         query = f"{write} WITH n UNWIND [1, 2] AS i RETURN i"
-        connection.send((RUN, query, {"id": mark}, {}), (PULL, {"n": 1}))
+        connection.send((RUN, query, {"id": marker}, {}), (PULL, {"n": 1}))
         connection.summary()
         connection.summary([])
         connection.send((PULL, {"n": 1, "qid": 7}))
@@ -62,21 +62,21 @@ def test_a_result_that_is_not_delivered_reports_its_commit(
     node: Node, write: str, fail: Callable[[Node, str, str], None]
 ) -> None:
     with pytest.raises(BoltFailure, match=f"{COMMIT_FAILED}: The statement is committed"):
-        fail(node, WRITES[write], mark := uuid4().hex)
-    assert marks(node, mark) == 1
+        fail(node, WRITES[write], marker := uuid4().hex)
+    assert count_markers(node, marker) == 1
     with pytest.raises(BoltFailure, match=r"^Neo\.ClientError"):
-        fail(node, "MATCH (n:Mark {id: $id})", mark)
+        fail(node, "MATCH (n:Mark {id: $id})", marker)
 
 
 def test_a_forwarded_write_over_http_reports_its_commit(cluster: Cluster) -> None:
-    follower, mark = next(node for node in cluster if node is not cluster.leader()), uuid4().hex
-    body = {"statement": f"{WRITES['plain']} RETURN {TOO_DEEP}", "parameters": {"id": mark}}
+    follower, marker = next(node for node in cluster if node is not cluster.leader()), uuid4().hex
+    body = {"statement": f"{WRITES['plain']} RETURN {TOO_DEEP}", "parameters": {"id": marker}}
     assert request(follower.http, QUERY, body).error == (500, "TransactionCommitFailed")
-    assert marks(follower, mark) == 1
+    assert count_markers(follower, marker) == 1
 
 
 def test_a_commit_is_not_reported_for_a_later_statement(node: Node) -> None:
-    query, mark = f"{WRITES['plain']} RETURN {TOO_DEEP}", uuid4().hex
+    query, marker = f"{WRITES['plain']} RETURN {TOO_DEEP}", uuid4().hex
     with BoltConnection(node.bolt) as connection:
         connection.run("CREATE ()")
         with pytest.raises(BoltFailure, match="ArithmeticError"):
@@ -84,8 +84,8 @@ def test_a_commit_is_not_reported_for_a_later_statement(node: Node) -> None:
         connection.run("CREATE ()")
         connection.begin()
         with pytest.raises(BoltFailure, match="ArgumentError"):
-            connection.run(query, {"id": mark})
-    assert marks(node, mark) == 0
+            connection.run(query, {"id": marker})
+    assert count_markers(node, marker) == 0
 
 
 def test_the_deep_profile_of_a_write_is_delivered(node: Node) -> None:
@@ -100,8 +100,8 @@ def test_the_deep_profile_of_a_write_is_delivered(node: Node) -> None:
 def test_a_profile_that_is_too_deep_is_rejected_before_the_write(node: Node) -> None:
     query = f"PROFILE {WRITES['plain']} RETURN 1 AS x" + " UNION ALL RETURN 1 AS x" * 300
     with BoltConnection(node.bolt) as connection, pytest.raises(BoltFailure, match="at most 250"):
-        connection.run(query, {"id": (mark := uuid4().hex)})
-    assert marks(node, mark) == 0
+        connection.run(query, {"id": (marker := uuid4().hex)})
+    assert count_markers(node, marker) == 0
 
 
 def test_an_embedded_result_that_cannot_be_converted_reports_its_commit(

@@ -71,7 +71,7 @@ class Clients:
     def __init__(self, count: int, work: Callable[[str], None]) -> None:
         self.work = work
         self.stopping = threading.Event()
-        self.done: set[str] = set()
+        self.acknowledged: set[str] = set()
         self.failed: list[str] = []
         self.threads = [
             threading.Thread(target=self._run, args=(number,), daemon=True)
@@ -90,13 +90,13 @@ class Clients:
             except (Neo4jError, DriverError) as error:
                 self.failed.append(f"{id}: {error!r} {error}")
                 return
-            self.done.add(id)
+            self.acknowledged.add(id)
 
     def wait_for(self, count: int) -> None:
-        goal = len(self.done) + count
+        goal = len(self.acknowledged) + count
         wait_until(
             f"{count} more calls; failed: {self.failed[:1]}",
-            lambda: len(self.done) >= goal or bool(self.failed),
+            lambda: len(self.acknowledged) >= goal or bool(self.failed),
         )
         assert not self.failed, self.failed
 
@@ -145,7 +145,9 @@ def test_clients_of_followers_do_not_notice_the_loss_of_the_leader(
             clients.wait_for(100)
         actual = ids(followers[0])
     assert not clients.failed, clients.failed
-    assert clients.done <= set(actual), f"lost acknowledged writes: {clients.done - set(actual)}"
+    assert clients.acknowledged <= set(actual), (
+        f"lost acknowledged writes: {clients.acknowledged - set(actual)}"
+    )
     assert len(actual) == len(set(actual)), "a write was applied twice"
 
 
@@ -294,7 +296,7 @@ def test_an_interrupted_commit_can_be_retried_with_its_key(cluster: Cluster) -> 
                 killed.start()
                 killed.wait_ready()
         actual = ids(driver)
-        assert set(actual) == clients.done
+        assert set(actual) == clients.acknowledged
         assert len(actual) == len(set(actual)), "a write was applied twice"
         count = driver.execute_query("MATCH (c:Counter) RETURN c.n AS n").records[0]["n"]
         assert count == len(actual)

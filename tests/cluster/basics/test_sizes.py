@@ -24,7 +24,7 @@ class Workload(Numbers):
     def write(self, node: Node) -> None:
         """Write a number through one node, retrying until acknowledged and recording unknown outcomes."""
 
-        def done() -> bool:
+        def attempt() -> bool:
             number = next(self.numbers)
             try:
                 with BoltConnection(node.bolt) as connection:
@@ -36,7 +36,7 @@ class Workload(Numbers):
             self.acknowledged.add(number)
             return True
 
-        wait_until(f"node {node.id} to accept a write", done, 20.0)
+        wait_until(f"node {node.id} to accept a write", attempt, 20.0)
 
 
 @pytest.fixture(scope="module", params=SIZES, ids="{}-nodes".format)

@@ -74,7 +74,7 @@ def test_the_graph_is_saved_and_a_corrupt_file_is_replaced(tmp_path: Path) -> No
 def test_waiting_for_an_index_ends_after_its_timeout(tmp_path: Path) -> None:
     with samyama.open(tmp_path) as database:
         database.execute("CREATE ()").consume()
-        # The builder reads this file before it begins, which blocks until somebody writes it.
+        # The builder reads this file before it begins, which blocks until the test writes it.
         (pipe := tmp_path / "groups/1/vectors/0-2.hnsw").parent.mkdir()
         os.mkfifo(pipe)
         for statement in STATEMENTS[:2]:

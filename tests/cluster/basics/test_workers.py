@@ -62,8 +62,8 @@ def run_query(node: Node, query: str, **parameters: Any) -> list[list[Any]]:
         return connection.run(query, parameters).rows
 
 
-def worker_in(marker: Path) -> psutil.Process:
-    """Waits until `user.misbehave` has begun."""
+def wait_for_worker(marker: Path) -> psutil.Process:
+    """Waits until `user.misbehave` has started."""
     return psutil.Process(
         int(wait_until("the call", lambda: marker.exists() and marker.read_text(), 120))
     )
@@ -83,7 +83,7 @@ def test_a_worker_failure_affects_no_other_statement(cluster: Cluster, tmp_path:
             run_query, leader, "RETURN user.misbehave('wait', $m)", m=str(marker)
         )
         try:
-            worker_in(marker)
+            wait_for_worker(marker)
             for mode, message in [
                 ("crash", "signal 11"),
                 ("exit", "exit code 3"),
@@ -176,9 +176,9 @@ def test_the_next_statement_does_not_get_the_worker_that_is_being_killed(
     first, second, pull = tmp_path / "1", tmp_path / "2", (PULL, {"n": 1})
     with connect(cluster.leader()) as connection:
         connection.send((RUN, query, {"m": str(first)}, {"db": database}), pull)
-        killed = worker_in(first)
+        killed = wait_for_worker(first)
         connection.send(stop_request, (RUN, f"RETURN {_WAIT}", {"m": str(second)}, {}), pull)
-        assert worker_in(second).pid != killed.pid
+        assert wait_for_worker(second).pid != killed.pid
         second.unlink()
 
 
@@ -192,7 +192,7 @@ def test_a_discarded_call_keeps_the_worker_until_the_other_calls_have_ended(
             connection.send((RUN, _WAIT_IN_LAST_ROW, {"m": str(marker)}, {}), (PULL, {"n": 1}))
             connection.summary()
             connection.summary([])
-            worker = worker_in(marker)
+            worker = wait_for_worker(marker)
         connection.send((DISCARD, {"n": -1, "qid": 0}))
         connection.summary()
         assert connection.run("RETURN user.process()").value == worker.pid
@@ -215,7 +215,7 @@ def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
             connection.send((RUN, _WAIT_IN_LAST_ROW, {"m": str(marker)}, {}), (PULL, {"n": 1}))
             connection.summary()
             connection.summary([])
-            worker = worker_in(marker)
+            worker = wait_for_worker(marker)
             if marker != needed:
                 connection.send((DISCARD, {"n": -1}))
                 connection.summary()
@@ -223,7 +223,7 @@ def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
         time.sleep(0.5)
         assert not last.exists()
         discarded[0].unlink()
-        assert worker_in(last).pid == worker.pid
+        assert wait_for_worker(last).pid == worker.pid
 
 
 def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:
@@ -248,7 +248,7 @@ def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
         looping = threads.submit(
             run_query, leader, "RETURN user.misbehave('native loop', $m)", m=str(marker)
         )
-        worker = worker_in(marker)
+        worker = wait_for_worker(marker)
         assert run_query(cluster.followers()[0], "CREATE (n {x: user.scaled(2)}) RETURN n.x") == [
             [4.0]
         ]
@@ -325,7 +325,7 @@ def test_changed_code_is_detected_and_workers_exit_with_their_node(
         threads.submit(
             run_query, changed, "RETURN user.misbehave('native loop', $m)", m=str(tmp_path / "m")
         )
-        worker = worker_in(tmp_path / "m")
+        worker = wait_for_worker(tmp_path / "m")
         changed.kill()
     wait_until("the worker to exit", lambda: has_exited(worker), 60)
     changed.restart()

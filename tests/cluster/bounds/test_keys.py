@@ -67,8 +67,8 @@ def test_a_slow_forwarded_write_survives_being_overtaken_by_many_others(cluster:
     ):
         slow.send((RUN, "CALL apoc.util.sleep(2500) CREATE (:Slow)", {}, {}), (PULL, {"n": -1}))
         with ThreadPoolExecutor(1) as threads:
-            completed = threads.submit(lambda: [slow.summary(), slow.summary([])])
-            while not completed.done():
+            future = threads.submit(lambda: [slow.summary(), slow.summary([])])
+            while not future.done():
                 quick.run(ORDER.replace(":Order", ":Quick"), {"id": 0})
-            completed.result()
+            future.result()
         assert quick.run("MATCH (n:Slow) RETURN count(n)").value == 1

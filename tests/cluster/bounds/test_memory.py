@@ -97,7 +97,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
         assert left == nodes - nodes // 10_000
         assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] > 0
 
-        # In a smaller container it does not start, and says what it needs.
+        # In a smaller container it does not start, and reports the required memory.
         node.stop()
         group.limit(150 * MIB)
         with group.enter():
@@ -119,7 +119,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
 def test_deleting_every_second_node_frees_capacity() -> None:
     grow = "UNWIND range($i, $i + 199) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
     delete = "MATCH (n:Filler) WHERE n.i % 2 = 0 WITH n LIMIT 1000 DELETE n RETURN count(*)"
-    # A snapshot that is being written would keep what is deleted meanwhile.
+    # A snapshot that is being written would retain the deleted data.
     settings = {
         "limits": {"memory_bytes_max": 300 * MIB},
         "raft": {"snapshot_log_bytes": 4_096 * MIB},

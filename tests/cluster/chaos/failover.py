@@ -265,8 +265,8 @@ def _gap_ms(acknowledged: list[int], begin_ns: int, end_ns: int) -> tuple[float,
     """
     longest, started = 0, 0
     for earlier, later in itertools.pairwise(acknowledged):
-        is_near = later >= begin_ns and earlier < end_ns
-        if is_near and later - earlier > longest:
+        in_window = later >= begin_ns and earlier < end_ns
+        if in_window and later - earlier > longest:
             longest, started = later - earlier, earlier - begin_ns
     return longest / 1e6, started / 1e6
 
@@ -309,9 +309,9 @@ def show(report: FailoverReport, console: Console) -> None:
         for group in sorted(groups, key=lambda group: (group.startswith("bolt"), group)):
             gaps = sorted(report.gaps(kind, group))
             p90 = gaps[min(len(gaps) - 1, int(0.9 * len(gaps)))]
-            figures = (statistics.median(gaps), p90, gaps[-1])
+            values = (statistics.median(gaps), p90, gaps[-1])
             failed = sum(round_.failed[group] for round_ in report.rounds if round_.kind == kind)
-            cells = (f"{figure:.1f}" for figure in figures)
+            cells = (f"{value:.1f}" for value in values)
             table.add_row(kind, group, str(len(gaps)), *cells, str(failed))
     console.print(table)
     serials = report.serials

@@ -77,7 +77,9 @@ class HistoryVerdict:
     violations: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
-        faults = ", ".join(f"{done.name} {done.ended - done.began:.1f} s" for done in self.faults)
+        faults = ", ".join(
+            f"{injected.name} {injected.ended - injected.began:.1f} s" for injected in self.faults
+        )
         return (
             f"{self.name}: {self.operations} operations on {self.keys} keys in {self.seconds:.1f} s, "
             f"{self.unknown} of unknown outcome, checked in {self.check_s:.1f} s; {faults}"
@@ -97,10 +99,10 @@ def run_history(
     Raises: IneffectiveFault: no fault happened. Timeout: the cluster did not recover. AssertionError: graphs differ.
     """
     names = ["neo4j", *(f"chaos-{i}" for i in range(1, databases))]
-    records, done, seconds = record_history(
+    records, injected, seconds = record_history(
         cluster, number, seed, names, lambda nemesis: nemesis.run(classes, faults)
     )
-    verdict = check_history(f"{'+'.join(classes)} seed {seed}", seed, records, done, seconds)
+    verdict = check_history(f"{'+'.join(classes)} seed {seed}", seed, records, injected, seconds)
     if verdict.violations:
         FAILURES_DIRECTORY.mkdir(parents=True, exist_ok=True)
         path = FAILURES_DIRECTORY / f"history-{'-'.join(classes)}-{seed}.json"
@@ -175,7 +177,11 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
 
 
 def check_history(
-    name: str, seed: int, records: list[RegisterOperation], done: list[FaultRecord], seconds: float
+    name: str,
+    seed: int,
+    records: list[RegisterOperation],
+    injected: list[FaultRecord],
+    seconds: float,
 ) -> HistoryVerdict:
     """Run every checker on the history."""
     used = {record.key for record in records if record.kind == "write"}
@@ -195,7 +201,7 @@ def check_history(
         name, seed, seconds,
         operations=sum(1 for record in records if not record.client.startswith("end-")),
         keys=len(used),
-        faults=done,
+        faults=injected,
         errors=dict(Counter(record.code for record in records if record.code)),
         unknown=sum(1 for op in registers + counters if op.returned is None),
     )  # fmt: skip
@@ -271,12 +277,12 @@ def main(
             for line in verdict.violations:
                 console.print(f"     [red]BROKEN[/red] {line}", highlight=False)
     errors = sum((Counter(verdict.errors) for verdict in verdicts), Counter())
-    done = Counter(fault.name for verdict in verdicts for fault in verdict.faults)
+    injected = Counter(fault.name for verdict in verdicts for fault in verdict.faults)
     console.print(
         f"{len(verdicts)} histories, {sum(v.operations for v in verdicts)} operations, "
         f"{sum(v.unknown for v in verdicts)} of unknown outcome; broken: {sum(bool(v.violations) for v in verdicts)}"
     )
-    console.print(f"faults: {dict(done)}", highlight=False)
+    console.print(f"faults: {dict(injected)}", highlight=False)
     console.print(f"errors: {dict(errors)}", highlight=False)
     if path is not None:
         write_report(path, verdicts)

@@ -90,7 +90,7 @@ def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, log: Any = print)
 
 
 def writers_of(groups: dict[str, list[Node]], first_serial: int = 1, count: int = 3) -> Worker:
-    """Light clients, ``count`` for each group of nodes; those of groups called *switching* wait for 300 ms only."""
+    """Light clients, ``count`` for each group of nodes; the *switching* group times out after 300 ms."""
     settings: dict[str, Any] = {
         name: LightClients(
             [node.bolt for node in nodes], count, timeout_ms=300 if name == "switching" else 15_000
@@ -118,13 +118,13 @@ def _run_partition(cluster: Cluster, last_serial: int) -> tuple[PartitionResult,
         with BoltConnection(new.bolt) as majority_client:
             majority_client.run("CREATE (:Proof {of: 'the majority'})")
         writers.wait_for("acknowledged", more=300)
-        held = sum(counts.held for counts in cluster.links.counts().values())
+        blocked = sum(counts.held for counts in cluster.links.counts().values())
         heal_ns = time.monotonic_ns()
         cluster.heal()
         writers.wait_for("acknowledged", more=300)
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
     cluster.wait_converged()
-    assert held > 0, "no traffic was blocked, so there was no partition"
+    assert blocked > 0, "no traffic was blocked, so there was no partition"
     acknowledged = [write for write in writes if write.outcome == "acknowledged"]
     partition = PartitionResult(
         node=old.id,

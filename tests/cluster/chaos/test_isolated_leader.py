@@ -22,7 +22,7 @@ pytestmark = pytest.mark.cluster
 COMMIT_TIMEOUT_MS = 1_500
 SETTINGS = {
     "limits": {"commit_timeout_ms": COMMIT_TIMEOUT_MS},
-    # The node must still lead when its links are cut, also on a busy machine.
+    # The node must still lead when its links are cut, even on a busy machine.
     "raft": {"election_timeout_ms_min": 500, "election_timeout_ms_max": 1_000},
 }
 #: Covers the commit timeout, an election, and a margin for busy machines.
@@ -131,14 +131,14 @@ def test_a_follower_that_forwards_to_an_isolated_leader_responds_too() -> None:
     """The minority is two of five nodes: the leader and a follower that forwards to it."""
     with Cluster(5, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
-        forwards = next(node for node in cluster if node is not leader)
-        others = [node.id for node in cluster if node not in (leader, forwards)]
+        follower = next(node for node in cluster if node is not leader)
+        others = [node.id for node in cluster if node not in (leader, follower)]
         # The follower retries with the same key for ten seconds before it reports an unknown outcome.
-        with open_connections(forwards, 2, timeout_s=2 * TIMEOUT_S) as (auto, explicit):
+        with open_connections(follower, 2, timeout_s=2 * TIMEOUT_S) as (auto, explicit):
             auto.run("CREATE (:W {who: 'nobody'})")
             explicit.send((0x11, {}), (RUN, "CREATE (:W {who: 'explicit'})", {}, {}), PULL)
             assert failure_code(explicit, 3) == ""
-            cluster.partition([leader.id, forwards.id], others)
+            cluster.partition([leader.id, follower.id], others)
             auto.send((RUN, "CREATE (:W {who: 'auto'})", {}, {}), PULL)
             explicit.send(COMMIT)
             codes = {"auto": failure_code(auto, 2), "explicit": failure_code(explicit, 1)}
@@ -173,9 +173,7 @@ def test_an_in_doubt_batch_is_not_treated_as_failed() -> None:
         cluster.wait_converged()
 
 
-def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its_old_graph() -> (
-    None
-):
+def test_a_deposed_leader_does_not_acknowledge_a_no_op_write() -> None:
     """Such a write has no log entry. The read index that confirms it must not come from the next leader."""
     settings = {"reads": {"timeout_ms": 60_000}, "limits": {"commit_timeout_ms": 90_000}}
     cluster = Cluster(3, links=True, settings=settings)
@@ -183,13 +181,13 @@ def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its
     # This node still believes that it leads, long after the others have replaced it.
     old.environment["SAMYAMA_RAFT__ELECTION_TIMEOUT_MS_MAX"] = "60000"
 
-    def leads() -> bool:
+    def is_leader() -> bool:
         with contextlib.suppress(Rejected, Unavailable):
             Admin(cluster.leader().http).transfer_leadership(old.id)
         return cluster.leader() is old
 
     with cluster, BoltConnection(old.bolt, timeout_s=120) as late:
-        wait_until("node 1 to lead", leads, 120)
+        wait_until("node 1 to lead", is_leader, 120)
         assert late.run(delete).value == 0
         cluster.isolate(old.id)
         with cluster.driver(cluster.wait_for_leader(other_than=old.id)) as driver:

@@ -202,7 +202,7 @@ def _level_of(connection: BoltConnection, expected: str) -> Any:
 def increment(node: Node, value: int) -> int:
     """Increment the counter on the majority side, resolving an unknown outcome with a read."""
 
-    def done() -> int | None:
+    def attempt() -> int | None:
         try:
             with BoltConnection(node.bolt) as connection:
                 return int(
@@ -213,7 +213,7 @@ def increment(node: Node, value: int) -> int:
         except (BoltFailure, ConnectionLost):
             return None
 
-    return wait_until("the majority to write", done)
+    return wait_until("the majority to write", attempt)
 
 
 def test_a_slow_follower_neither_stops_writes_nor_causes_an_election() -> None:

@@ -139,7 +139,7 @@ def roles_for(
         ("GRANT SHOW TRANSACTION (ada) ON DATABASE *", None),
     ],
 )
-def test_a_privilege_is_narrowed_or_left_out(command: str, copied: str | None) -> None:
+def test_a_privilege_is_narrowed_or_omitted(command: str, copied: str | None) -> None:
     plan = roles_for([f"{command} TO `r`"])
     assert plan.roles == {"r": [copied] if copied else []}
     assert not has_problems(plan.findings)

@@ -64,7 +64,7 @@ def test_data_files_are_accessible_only_to_their_owner(data: Path, tmp_path: Pat
 
 
 def typos(text: str) -> Iterator[str]:
-    """Yield the text with each character left out, replaced and preceded by another, and each word left out."""
+    """Yield the text with each character deleted, replaced and preceded by another, and each word deleted."""
     for i in range(len(text)):
         yield from (text[:i] + new + text[i + 1 :] for new in ("", "x", "'", ";", " " + text[i]))
     yield from (text[: word.start()] + text[word.end() :] for word in re.finditer(r"\w+", text))

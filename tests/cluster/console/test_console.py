@@ -23,7 +23,7 @@ pytestmark = pytest.mark.cluster
 @pytest.fixture(scope="module", autouse=True)
 def _needs() -> None:
     if CHROMIUM is None:
-        pytest.skip("there is no Chromium on this machine")
+        pytest.skip("Chromium is not installed")
     if not (BUILT / "index.html").exists():
         pytest.skip("the console was not built: `make console` says why")
 
@@ -73,7 +73,7 @@ def test_a_new_user_changes_the_initial_password_draws_a_graph_and_works_without
             page.get_by_role("link", name="Schema").click()
             expect(page.get_by_role("row", name="(:Seen)-[:R]->(:Seen) 1")).to_be_visible()
             page.go_back()
-            for loss, chosen in (
+            for loss, selected in (
                 ("DENY ACCESS ON DATABASE neo4j TO PUBLIC; CREATE DATABASE shop WAIT", "shop"),
                 ("DROP DATABASE neo4j; STOP DATABASE shop", "system"),
             ):
@@ -82,7 +82,7 @@ def test_a_new_user_changes_the_initial_password_draws_a_graph_and_works_without
                 expect(page.get_by_role("cell")).to_have_text(["done"])
                 page.get_by_role("button", name="Sign out neo4j").click()
                 console.sign_in("neo4j", "a password to remember")
-                expect(page.get_by_label("Database", exact=True)).to_have_value(chosen)
+                expect(page.get_by_label("Database", exact=True)).to_have_value(selected)
             page.get_by_role("link", name="Cluster").click()
             expect(page.get_by_label("Node 1", exact=True)).to_contain_text("leads system")
             assert console.errors == []

@@ -22,8 +22,8 @@ FOLDER = os.environ.get("NEODASH")
 pytestmark = [
     pytest.mark.cluster,
     pytest.mark.long,
-    pytest.mark.skipif(not FOLDER, reason="not run: the variable NEODASH names no folder"),
-    pytest.mark.skipif(not CHROMIUM, reason="there is no Chromium on this machine"),
+    pytest.mark.skipif(not FOLDER, reason="not run: the variable NEODASH is not set"),
+    pytest.mark.skipif(not CHROMIUM, reason="Chromium is not installed"),
 ]
 
 GRAPH = "CREATE (:Person {name: 'Ada', born: date('1815-12-10')})-[:WROTE]->(:Text {name: 'Notes'})"
@@ -60,7 +60,7 @@ def test_neodash_draws_reports_and_saves_its_dashboard(page: Page, nodes: int) -
         driver.execute_query(GRAPH)
         connect(page, cluster.followers()[0] if nodes > 1 else cluster.nodes[0])
         cards = page.locator("main .react-grid-item")
-        # A new dashboard draws the graph, and names the labels that it has found.
+        # A new dashboard draws the graph, and names the labels that it finds.
         expect(cards.nth(1).locator("canvas")).to_be_visible()
         expect(cards.nth(1)).to_contain_text("Person")
 

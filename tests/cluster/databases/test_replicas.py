@@ -52,7 +52,7 @@ def wait_healthy(cluster: Cluster) -> None:
 
 
 def replica_directories(node: Node) -> set[str]:
-    """Return the groups that have a directory on a node, except that of ``neo4j``."""
+    """Return the groups that have a directory on a node, except ``neo4j``."""
     return {path.name for path in (node.directory / "data/groups").glob("*")} - {"1"}
 
 

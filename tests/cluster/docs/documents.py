@@ -12,7 +12,7 @@ A fenced block is run by its language:
 
 ``file=NAME`` after the language: the block is written to that file in the page's directory, and not run.
 
-A page says what it needs in a comment, ``<!-- needs: node -->`` or ``<!-- needs: cluster -->``: a real one, whose
+A page declares what it needs in a comment, ``<!-- needs: node -->`` or ``<!-- needs: cluster -->``: a real one, whose
 addresses replace those that the page shows (ports 7687 and 7474; 7697 and 7484, 7707 and 7494 for the nodes two and
 three). ``<!-- run by: PATH -->`` leaves a page to that test, which provides more than a cluster.
 ``<!-- not run: REASON -->`` before a block skips it.

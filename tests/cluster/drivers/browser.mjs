@@ -1,6 +1,6 @@
 // Runs a web application in a real browser: node browser.mjs WHAT HOST:PORT
 //
-// Prints what its page writes to the console. The page says that it is done with `finish(failures)`.
+// Prints what its page writes to the console. The page signals completion with `finish(failures)`.
 
 import { createReadStream, existsSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -71,7 +71,7 @@ const PAGES = {
     </script>`
 }
 
-// Programs with pages of their own, which are used as a person would. Each returns its number of failures.
+// Applications that are driven through their UI. Each returns its number of failures.
 const PROGRAMS = {
   neo4j_browser: async page => {
     await page.goto(new URL('/browser/index.html', page.url()).href)

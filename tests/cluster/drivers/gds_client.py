@@ -1,6 +1,6 @@
 """Typical notebook use of ``graphdatascience`` 1 or 2. The argument is the URI of an empty database.
 
-NetworkX gives the expected values where it defines them as GDS does. The others are those of the procedure, called
+NetworkX gives the expected values where it defines them as GDS does. The others come from the procedure, called
 without the client; ``make long NAME=against-gds`` checks these.
 """
 
@@ -25,7 +25,7 @@ IS_VERSION_1 = VERSION.startswith("1.")
 #: Zachary's karate club, and a second component.
 CLUB = nx.karate_club_graph()
 CLUB.add_edge(34, 35, weight=2)
-#: The names of version 2 that are not those of version 1 in snake case.
+#: Names that version 2 changed beyond converting them to snake case.
 RENAMED = {
     "eigenvector": "eigenvector_centrality",
     "degree": "degree_centrality",
@@ -183,9 +183,13 @@ def writes_similarities(session: Session) -> None:
     keys = {"writeProperty": "s", "writeRelationshipType": "S", "topK": len(CLUB)}
     written = session.call("nodeSimilarity.write", **keys)
     pairs = [(a, b) for a in CLUB for b in CLUB if a != b]
-    expected = {(a, b): share for a, b, share in nx.jaccard_coefficient(CLUB, pairs) if share}
+    expected = {
+        (a, b): similarity for a, b, similarity in nx.jaccard_coefficient(CLUB, pairs) if similarity
+    }
     rows = session.gds.run_cypher("MATCH (a)-[s:S]->(b) RETURN a.k, b.k, s.s")
-    assert_close({(a, b): share for a, b, share in rows.itertuples(index=False)}, expected)
+    assert_close(
+        {(a, b): similarity for a, b, similarity in rows.itertuples(index=False)}, expected
+    )
     assert field(written, "relationshipsWritten") == len(expected)
 
 

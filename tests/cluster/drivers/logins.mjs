@@ -1,6 +1,6 @@
 // Users, passwords and TLS with the Neo4j JavaScript driver. Run as: node logins.mjs HOST:PORT PASSWORD DIRECTORY
 //
-// logins.py says what the arguments are. The expected errors are those of Neo4j 5.26.
+// logins.py describes the arguments. The expected errors match Neo4j 5.26.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'

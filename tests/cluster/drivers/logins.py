@@ -1,10 +1,10 @@
 """Users, passwords and TLS with the Neo4j Python driver. Run as: ``logins.py HOST:PORT PASSWORD DIRECTORY``.
 
-The password is that of the administrator ``neo4j``. The server accepts clients with and without TLS. The directory
+The password belongs to the administrator ``neo4j``. The server accepts clients with and without TLS. The directory
 has the server's CA certificate (``ca.pem``), and an unrelated one (``other_ca.pem``). The certificate names
 the host by IP address, and not as ``localhost``.
 
-The expected errors are those of Neo4j 5.26.
+The expected errors match Neo4j 5.26.
 """
 
 from __future__ import annotations

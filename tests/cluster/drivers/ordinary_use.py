@@ -76,7 +76,7 @@ def connectivity_and_server_info(driver: Driver, address: str) -> None:
 
 @check
 def vectors_and_uuids(driver: Driver, _: str) -> None:
-    """An older driver gets placeholders, also from a member that forwards the write."""
+    """An older driver gets placeholders, even from a member that forwards the write."""
     create = (
         f"CREATE (n:{label()} {{v: vector([1, -2], 2, INT16), id: uuid(0, 7)}}) RETURN n.v, n.id"
     )
@@ -111,11 +111,11 @@ def databases_by_name(driver: Driver, _: str) -> None:
 def many_threads_share_a_driver(driver: Driver, _: str) -> None:
     name = label()
     with ThreadPoolExecutor(32) as pool:
-        done = pool.map(
+        results = pool.map(
             lambda i: driver.execute_query(f"CREATE (n:{name} {{i: $i}}) RETURN n.i AS i", i=i),
             range(200),
         )
-        assert sorted(result.records[0]["i"] for result in done) == list(range(200))
+        assert sorted(result.records[0]["i"] for result in results) == list(range(200))
     assert driver.execute_query(f"MATCH (n:{name}) RETURN count(n) AS n").records[0]["n"] == 200
 
 
@@ -257,15 +257,15 @@ def a_transaction_sees_its_own_writes_and_others_do_not(driver: Driver, _: str) 
 
 @check
 def transaction_metadata(driver: Driver, _: str) -> None:
-    mark = uuid.uuid4().hex
+    marker = uuid.uuid4().hex
 
-    @unit_of_work(metadata={"application": mark})
+    @unit_of_work(metadata={"application": marker})
     def work(transaction: neo4j.ManagedTransaction) -> list[Any]:
         rows = transaction.run("SHOW TRANSACTIONS YIELD metaData RETURN metaData")
         return [row["metaData"] for row in rows]
 
     with driver.session(default_access_mode=READ_ACCESS) as session:
-        assert {"application": mark} in session.execute_read(work)
+        assert {"application": marker} in session.execute_read(work)
 
 
 @check

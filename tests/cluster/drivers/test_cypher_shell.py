@@ -34,10 +34,10 @@ class Shell:
         address = f"{scheme}://{self._address}"
         return [*self._command, "-a", address, "-u", user, "-p", password]
 
-    def environment(self, *, trusts: bool = True) -> dict[str, str]:
+    def environment(self, *, trust_ca: bool = True) -> dict[str, str]:
         store = {"trustStore": self._trust_store, "trustStorePassword": "changeit"}
         options = " ".join(f"-Djavax.net.ssl.{key}={value}" for key, value in store.items())
-        java = {"JAVA_TOOL_OPTIONS": options} if trusts else {}
+        java = {"JAVA_TOOL_OPTIONS": options} if trust_ca else {}
         return {**os.environ, **java, "TERM": "dumb"}
 
     def run(
@@ -47,12 +47,12 @@ class Shell:
         password: str = PASSWORD,
         *,
         scheme: str = "neo4j+s",
-        trusts: bool = True,
+        trust_ca: bool = True,
     ) -> tuple[int, str]:
         """Returns the exit code, and what was printed."""
         result = subprocess.run(
             [*self.arguments(scheme, user, password), "--format", "plain", query],
-            env=self.environment(trusts=trusts),
+            env=self.environment(trust_ca=trust_ca),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
@@ -99,7 +99,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
 def test_encryption_is_needed_and_certificates_are_checked(shell: Shell) -> None:
     for scheme in ("neo4j+s", "bolt+s", "neo4j+ssc", "bolt+ssc"):
         assert shell.run(ONE, scheme=scheme) == (0, "one\n1\n"), scheme
-    code, output = shell.run(ONE, trusts=False)
+    code, output = shell.run(ONE, trust_ca=False)
     assert (code, "Failed to establish secured connection" in output) == (1, True), output
     assert shell.run(ONE, scheme="bolt")[0] == 1
 

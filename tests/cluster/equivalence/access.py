@@ -62,7 +62,7 @@ class AccessPath:
     Attributes:
         address: How the database is named: by its name, by an alias, as the user's home database, with USE, or as
             the part of a composite database.
-        delivery: One auto-commit statement after the other, all in one write, or each in an explicit transaction.
+        delivery: Sequential auto-commit statements, all in one write, or each in an explicit transaction.
             The first and the last also go over HTTP, by the Query API.
         node: To which node the client connects: the leader of the database, the leader of ``system``,
             or a follower of both.
@@ -81,7 +81,7 @@ class AccessPath:
 
     def request(self, statement: Statement) -> tuple[str, dict[str, str]]:
         """Return the text and the options. A statement that this path cannot carry names its database plainly."""
-        if not statement.is_for_subject:
+        if not statement.uses_test_database:
             return statement.text, {"db": "neo4j"}
         options, use = _ADDRESSES[self.address]
         if self.is_http:
@@ -143,13 +143,13 @@ def _send_pipelined(connection: BoltConnection, requests: list[_Request]) -> Ite
         with suppress(BoltFailure):
             connection.summary()
             connection.reset()
-    done = 0
-    while done < len(requests):
-        rest = requests[done:]
+    completed = 0
+    while completed < len(requests):
+        rest = requests[completed:]
         connection.send(*(m for request in rest for m in [(RUN, *request), (PULL, {"n": -1})]))
         try:
             for _ in rest:
-                done += 1
+                completed += 1
                 rows: list[list[Any]] = []
                 fields = connection.summary()["fields"]
                 counters = connection.summary(rows).get("stats", {})

@@ -86,7 +86,9 @@ def _run_embedded(script: Script) -> tuple[list[Outcome], dict[str, tuple[str, .
                 k: run_query(f"RETURN {text}", "neo4j")[0][0]
                 for k, text in statement.parameters.items()
             }
-            with db.session(database=SUBJECT if statement.is_for_subject else "neo4j") as session:
+            with db.session(
+                database=SUBJECT if statement.uses_test_database else "neo4j"
+            ) as session:
                 try:
                     result = session.run(statement.full_text(), values)
                     rows = [list(row) for row in result]

@@ -33,7 +33,7 @@ class Statement:
     text: str
     parameters: dict[str, str] = field(default_factory=dict)
     subqueries: tuple[str, ...] = ()
-    is_for_subject: bool = True
+    uses_test_database: bool = True
 
     def full_text(self, use: str = "") -> str:
         """Return the text to send, with ``use`` before each part that works on the graph."""

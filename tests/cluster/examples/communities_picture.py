@@ -19,7 +19,7 @@ ORIGIN = "http://localhost/"
 RENDER = """async ([source, drawn]) => {
   const widget = await import(URL.createObjectURL(new Blob([source], { type: "text/javascript" })));
   await widget.default.render({ model: { get: () => drawn }, el: document.body });
-  // A document cannot zoom in, so its picture is higher than that of a notebook.
+  // A document cannot zoom in, so its image is taller than in a notebook.
   document.body.lastElementChild.style.height = "680px";
 }"""
 #: The layout is done when the image has not changed for this long.

@@ -127,7 +127,7 @@ class SeaweedFs(Service):
         super().__init__(directory, [_seaweedfs_binary(), "server", *options], self.environment)
 
     def is_ready(self) -> bool:
-        # A bucket is a directory of the filer, and a write shows that a volume is there, too.
+        # A bucket is a directory of the filer, and a write shows that a volume exists.
         url = f"http://127.0.0.1:{self._ports['filer.port']}/buckets/backups/ready"
         urllib.request.urlopen(
             urllib.request.Request(url, b"x" * 10_000, method="PUT"), timeout=10

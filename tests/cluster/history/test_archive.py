@@ -401,7 +401,9 @@ def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
     films = max(entry for entry in status if entry.name == "films")
     write_status(source.store, status | {films: Progress(status[films].last, 1)})
     assert "`films` is only known to be complete until 1970" in source.problems()
-    write_status(source.store, {entry: done for entry, done in status.items() if entry != films})
+    write_status(
+        source.store, {entry: watermark for entry, watermark in status.items() if entry != films}
+    )
     shutil.rmtree(source.directory / "archive" / films.folder)
     assert "`films` is listed in `system`, and was never archived" in source.problems()
 

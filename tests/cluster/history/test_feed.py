@@ -126,7 +126,7 @@ def test_a_copy_from_the_feed_equals_the_source(
     db.execute("UNWIND range(0, 9) AS k CREATE (n:A {k: k})-[:R]->(n)")
     draw, mirror, position = random.Random(mode), Mirror(), "snapshot"
     for _ in range(60):
-        # Each reader takes a few changes, also within the snapshot, and the next one continues from its position.
+        # Each reader takes a few changes, even within the snapshot, and the next one continues from its position.
         feed = samyama.ChangeFeed(db, after=position, follow=False)
         with db.begin() as transaction:
             for write in draw.choices(RANDOM_WRITES, k=draw.randint(1, 4)):

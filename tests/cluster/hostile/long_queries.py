@@ -3,7 +3,7 @@
     python -m tests.cluster.hostile.long_queries
 
 One client repeatedly sends three huge queries, while 64 others each send a new short query every 250 ms. Their
-latency is printed with and without the huge queries. The clients share a process, so both figures include its
+latency is printed with and without the huge queries. The clients share a process, so both results include its
 scheduling delay.
 """
 

@@ -95,14 +95,14 @@ def campaign(
     after_round: Callable[[KillReport], None] | None = None,
 ) -> KillReport:
     """``after_round`` gets the report so far. Raises: AssertionError: something was lost, or the views differ."""
-    chosen = random.Random(seed)
+    rng = random.Random(seed)
     report, writes = KillReport(), list[Write]()
     with Cluster(1, settings=SETTINGS, directory=directory) as cluster:
         node = cluster.nodes[0]
         first_serial = 1
         while len(report.kills) < kills:
             count = min(KILLS_PER_ROUND, kills - len(report.kills))
-            round_writes = _round(cluster, count, first_serial, chosen, report)
+            round_writes = _round(cluster, count, first_serial, rng, report)
             writes += round_writes
             first_serial = 1 + max((write.serial for write in writes), default=first_serial)
             _compare(node, writes, report)
@@ -112,25 +112,25 @@ def campaign(
 
 
 def _round(
-    cluster: Cluster, count: int, first_serial: int, chosen: random.Random, report: KillReport
+    cluster: Cluster, count: int, first_serial: int, rng: random.Random, report: KillReport
 ) -> list[Write]:
     node = cluster.nodes[0]
     clients = LightClients([node.bolt], count=3, pause_ms=0.2)
     specification = WriterSpecification({"light": clients}, first_serial)
     with Worker("tests.cluster.chaos.writers", msgspec.to_builtins(specification)) as worker:
         for _ in range(count):
-            worker.wait_for("acknowledged", more=chosen.randrange(5, 60))
-            report.kills.append(_kill(node, chosen))
+            worker.wait_for("acknowledged", more=rng.randrange(5, 60))
+            report.kills.append(_kill(node, rng))
         worker.wait_for("acknowledged", more=5)
         return msgspec.convert(worker.stop()["writes"], list[Write])
 
 
-def _kill(node: Node, chosen: random.Random) -> Kill:
-    trigger = chosen.choice(TRIGGERS)
+def _kill(node: Node, rng: random.Random) -> Kill:
+    trigger = rng.choice(TRIGGERS)
     _wait_for_trigger(node, trigger)
     if trigger != "any time":
         # Kill at a random point of the operation, not always at its start.
-        time.sleep(chosen.random() * 0.003)
+        time.sleep(rng.random() * 0.003)
     node.kill()
     interrupted, torn_bytes = _interrupted_work(node)
     started = time.monotonic()

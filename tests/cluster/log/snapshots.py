@@ -55,8 +55,8 @@ class Latencies:
     def of(cls, writes: Sequence[Write]) -> Latencies:
         times = sorted((write.returned_ns - write.called_ns) / 1e6 for write in writes) or [0.0]
 
-        def percentile(share: float) -> float:
-            return round(times[min(int(len(times) * share), len(times) - 1)], 2)
+        def percentile(quantile: float) -> float:
+            return round(times[min(int(len(times) * quantile), len(times) - 1)], 2)
 
         slow = sum(duration > SLOW_MS for duration in times)
         return cls(

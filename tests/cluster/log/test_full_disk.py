@@ -155,7 +155,7 @@ def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(ro
         disks[node.id].free()
         cluster.wait_converged()
         assert count(node) == acknowledged
-        print(f"{role}: {acknowledged} acknowledged, {rejected} rejected meanwhile")
+        print(f"{role}: {acknowledged} acknowledged, {rejected} rejected")
 
 
 @pytest.mark.parametrize("size", [1, 3])

@@ -85,10 +85,10 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
             new = cluster.start_spare()
             with ThreadPoolExecutor(1) as thread:
                 command = ("replace", str(lost.id), new.http, cluster.leader().http)
-                done = thread.submit(cluster_command, *command)
-                sizes, streamed_s = _watch_streaming(cluster, new.id, done)
+                future = thread.submit(cluster_command, *command)
+                sizes, streamed_s = _watch_streaming(cluster, new.id, future)
             ended = time.monotonic_ns()
-            assert done.result().returncode == 0, done.result().stdout + done.result().stderr
+            assert future.result().returncode == 0, future.result().stdout + future.result().stderr
             worker.wait_for("acknowledged", more=100)
             writes = msgspec.convert(worker.stop()["writes"], list[Write])
         cluster.refresh_members()

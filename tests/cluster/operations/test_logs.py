@@ -44,7 +44,7 @@ def test_membership_and_leader_changes_are_logged() -> None:
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
             (runs,) = lines(node, "node started")
             assert f"bolt={node.bolt}" in runs
-            # With these timeouts, the first election can take so long that a node rightly warns of it.
+            # With these timeouts, the first election can take so long that a node logs a warning.
             starting, _, running = node.log_text().partition(
                 neo4j_lines(node, " is the leader in term ")[0]
             )

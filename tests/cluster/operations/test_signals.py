@@ -40,7 +40,7 @@ def test_a_leader_transfers_leadership_without_logging_errors() -> None:
             leader.wait_ready()
 
 
-def test_another_signal_while_it_stops_changes_nothing() -> None:
+def test_a_second_signal_during_shutdown_is_ignored() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt) as connection:

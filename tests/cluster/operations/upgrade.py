@@ -1,7 +1,7 @@
 """``python -m tests.cluster.operations.upgrade PYTHON``: upgrades a cluster under load and switches security on.
 
 ``PYTHON`` is the interpreter of an environment in which an older version of Samyama is installed. Three nodes start
-with that version. Then every step of ``docs/operations/security.md`` restarts one node after the other, while clients
+with that version. Then every step of ``docs/operations/security.md`` restarts one node at a time, while clients
 write and read through the official driver. No request may fail after the driver's retries, and no acknowledged write
 may be missing in the end.
 """
@@ -64,7 +64,7 @@ class Client(threading.Thread):
 
 
 def _configure(cluster: Cluster, node: Node, changes: dict[str, dict[str, Any]]) -> None:
-    """Write the node's file with these settings added to those of the cluster."""
+    """Write the node's file with these settings added to the cluster's."""
     before = {section: dict(values) for section, values in cluster.settings.items()}
     for section, values in changes.items():
         cluster.settings.setdefault(section, {}).update(values)
@@ -147,13 +147,13 @@ def upgrade(old: Path, log: Any) -> list[str]:
                 for client in clients:
                     client.longest_s = 0.0
                 _restart_all(cluster, settings)
-                done = sum(client.acknowledged for client in clients) - before
+                completed = sum(client.acknowledged for client in clients) - before
                 failures = [failure for client in clients for failure in client.failures]
                 problems += [f"{name}: {failure}" for failure in failures]
                 for client in clients:
                     client.failures.clear()
                 log(
-                    f"{name}: {time.monotonic() - started:.1f} s, {done:,} writes, {len(failures)} failed,"
+                    f"{name}: {time.monotonic() - started:.1f} s, {completed:,} writes, {len(failures)} failed,"
                     f" the slowest took {max(client.longest_s for client in clients):.1f} s"
                 )
             for client in clients:

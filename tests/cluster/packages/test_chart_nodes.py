@@ -91,7 +91,7 @@ def pods(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pods]:
 
 
 def count(node: Node) -> int:
-    """Log in, and add a node to the graph. Returns how many there are."""
+    """Log in, and add a node to the graph. Return the node count."""
     with neo4j.GraphDatabase.driver(node.neo4j_uri, auth=("neo4j", PASSWORD)) as driver:
         driver.execute_query("CREATE ()")
         return int(driver.execute_query("MATCH (n) RETURN count(n)").records[0].value())

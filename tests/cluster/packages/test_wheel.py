@@ -1,6 +1,6 @@
 """The wheel works without the repository: in an empty virtual environment, and as a Debian package.
 
-``wheels.py`` says how the wheel is made.
+``wheels.py`` builds the wheel.
 """
 
 from __future__ import annotations

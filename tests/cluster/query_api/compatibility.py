@@ -1,4 +1,4 @@
-"""Requests whose responses are compared with those of Neo4j 2026.08.1.
+"""Requests whose responses are compared with Neo4j 2026.08.1.
 
 ``python -m tests.cluster.query_api.compatibility`` queries Neo4j, and writes its responses to ``neo4j_responses.txt``.
 """

@@ -365,7 +365,7 @@ def test_authentication_begins_with_the_first_administrator(tmp_path: Path) -> N
             create = "CREATE USER ada SET PASSWORD 'her password' CHANGE NOT REQUIRED"
             session.run(create).consume()
             assert run_query(node, "RETURN 1", None) == [1], (
-                "ada may not create users, so somebody else has to"
+                "ada may not create users, so an administrator is needed"
             )
             session.run("GRANT ROLE admin TO ada").consume()
             assert rejection_code(node, None) == "Unauthorized"

@@ -78,9 +78,9 @@ def similar_requests(template: str, rng: random.Random, count: int) -> Iterator[
     common = [rng.choice(choices[:5]) for choices in slots]
     variable = [i for i, choices in enumerate(slots) if len(choices) > 1]
     for _ in range(count):
-        chosen, i = common.copy(), rng.choice(variable)
-        chosen[i] = rng.choice(slots[i])
-        request = Request("".join(chosen[1:]), {"p": chosen[0]}, rng.choice(["editor", *ROLES]))
+        selected, i = common.copy(), rng.choice(variable)
+        selected[i] = rng.choice(slots[i])
+        request = Request("".join(selected[1:]), {"p": selected[0]}, rng.choice(["editor", *ROLES]))
         yield request
         if rng.random() < 0.1:
             yield from ambiguous_pair(request.text, "RETURN 0", rng.choice(list(ROLES)))

@@ -41,14 +41,14 @@ def privilege_sets(row: Row) -> Iterator[tuple[set[str], bool]]:
 
     The set that allows it comes last, so that it fails if a rejected statement has created or dropped its object.
     """
-    required = {"GRANT " + OBJECT.sub(r"\1", need) for need in row.needs}
+    required = {"GRANT " + OBJECT.sub(r"\1", requirement) for requirement in row.needs}
     denied_elsewhere = set()
-    for need in row.needs:
-        privilege = OBJECT.sub(r"\1", need)
+    for requirement in row.needs:
+        privilege = OBJECT.sub(r"\1", requirement)
         rest = required - {f"GRANT {privilege}"}
         yield rest, False
-        for match in OBJECT.finditer(need):
-            other = OBJECT.sub(r"\1", need.replace(match[0], match[2]))
+        for match in OBJECT.finditer(requirement):
+            other = OBJECT.sub(r"\1", requirement.replace(match[0], match[2]))
             yield rest | {f"GRANT {other}"}, False
             if match[1] != "*":
                 denied_elsewhere.add(f"DENY {other}")
@@ -58,12 +58,12 @@ def privilege_sets(row: Row) -> Iterator[tuple[set[str], bool]]:
 
 def basic_privileges(row: Row) -> set[str]:
     """Return the prerequisite privileges, except those that the row tests."""
-    found = {"ACCESS ON DATABASE whole", "EXECUTE PROCEDURE body.* ON DBMS"}
-    if not any(" ON GRAPH " in need for need in row.needs):
-        found |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
+    result = {"ACCESS ON DATABASE whole", "EXECUTE PROCEDURE body.* ON DBMS"}
+    if not any(" ON GRAPH " in requirement for requirement in row.needs):
+        result |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
     if not row.name.startswith("apoc.cypher."):
-        found.add("EXECUTE PROCEDURE apoc.cypher.* ON DBMS")
-    return {f"GRANT {match}" for match in found}
+        result.add("EXECUTE PROCEDURE apoc.cypher.* ON DBMS")
+    return {f"GRANT {match}" for match in result}
 
 
 def is_possible(row: Row, path: str) -> bool:
@@ -106,8 +106,8 @@ class Matrix:
     def leader(self, row: Row) -> Node:
         name = "system" if row.kind in ("administration", "http") else "mine"
         query = "CALL samyama.cluster() YIELD id, role WHERE role = 'leader' RETURN id"
-        found = wait_until(f"a leader of {name}", lambda: self.administer(query, name))
-        return self.cluster.node(found[0][0])
+        result = wait_until(f"a leader of {name}", lambda: self.administer(query, name))
+        return self.cluster.node(result[0][0])
 
     def hold(self, privileges: set[str]) -> None:
         for privilege in self.grants - privileges:
@@ -140,7 +140,7 @@ class Matrix:
 
     def is_allowed(self, node: Node, row: Row, name_form: str, path: str) -> bool:
         text, database = row.text, name_form.format("mine")
-        if any("victim" in need for need in row.needs):
+        if any("victim" in requirement for requirement in row.needs):
             text = text.replace("$id", self.begin_as_victim(node))
         if path == "in a procedure" and row.kind in ("read", "write"):
             text = f"CALL body.row{ROWS.index(row)}()"

@@ -211,9 +211,9 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
         with connect(node, "rewriter") as writer:
             with pytest.raises(BoltFailure, match="OutOfMemory"):
                 [writer.run(create, {"text": "x" * 128}) for _ in range(100)]
-            firsts = range(0, writer.run("MATCH (n) RETURN count(n)").value, 200)
+            offsets = range(0, writer.run("MATCH (n) RETURN count(n)").value, 200)
             with pytest.raises(BoltFailure, match="graph cannot grow"):
-                [writer.run(overwrite, {"first": first, "text": "y" * 128}) for first in firsts]
+                [writer.run(overwrite, {"first": first, "text": "y" * 128}) for first in offsets]
         administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
 
 

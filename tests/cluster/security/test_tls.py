@@ -61,9 +61,7 @@ def test_every_scheme_works_and_rejected_clients_get_a_reason(
         assert run_query(f"bolt+ssc://{node.bolt}") == 7
 
 
-def test_our_own_commands_support_tls(
-    files: CertificateFiles, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_cli_commands_support_tls(files: CertificateFiles, monkeypatch: pytest.MonkeyPatch) -> None:
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         monkeypatch.delenv("SSL_CERT_FILE")
@@ -186,8 +184,8 @@ def test_a_created_cluster_starts_unmodified(
     assert all(path.stat().st_mode & 0o077 == 0 for path in [directory, *directory.rglob("*")])
     repeated = samyama_command("cluster", "create", str(directory), "--nodes", ",".join(hosts))
     assert (repeated.returncode, "exists" in repeated.stderr) == (4, True)
-    two = samyama_command("cluster", "create", str(tmp_path / "two"), "--nodes", "a,b")
-    assert (two.returncode, "1, 3, 5 or 7" in two.stderr) == (4, True)
+    two_nodes = samyama_command("cluster", "create", str(tmp_path / "two"), "--nodes", "a,b")
+    assert (two_nodes.returncode, "1, 3, 5 or 7" in two_nodes.stderr) == (4, True)
     assert not (tmp_path / "two").exists()
 
     ca = str(directory / "ca.pem")

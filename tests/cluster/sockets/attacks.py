@@ -291,5 +291,5 @@ def mutations(seed: int, count: int) -> Iterator[bytes]:
         yield b"".join(parts)
 
 
-# The first bytes of a chunk say how long it is.
+# The first bytes of a chunk hold its length.
 assert struct.unpack(">H", RESET[:2])[0] == len(RESET) - 4

@@ -90,7 +90,7 @@ def test_a_non_repeatable_read_is_rejected(server: Server) -> None:
     for statement in ("USE other @", "USE graph.byName('other') @", "CALL () { USE other @ }"):
         with pytest.raises(ValueError, match="USE is not supported"):
             TableWriter(server, statement.replace("@", create))
-    # The bounds are those of all ids only while the columns are found.
+    # The bounds span all ids only during column inference.
     query = "RETURN CASE WHEN $first_id = 0 AND $end_id > 2 ^ 60 THEN 'a' ELSE 1 END AS x"
     reader = TableReader(server, query=query, label="Nothing")
     batches = reader.batches(Partition(0, [selection.IdRange(1, 2)]))

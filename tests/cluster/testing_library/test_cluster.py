@@ -75,7 +75,7 @@ def test_every_fault_can_be_injected_healed_and_verified() -> None:
             nemesis.inject(fault, 2.0 if isinstance(fault, Lossy) else 0.5)
         nemesis.settle()
         assert len(nemesis.history) == len(factories)
-        assert all(done.evidence for done in nemesis.history)
+        assert all(record.evidence for record in nemesis.history)
 
 
 def test_consecutive_seeds_cover_every_kind_of_fault() -> None:

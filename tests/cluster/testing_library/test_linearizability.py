@@ -106,8 +106,8 @@ def _check_exhaustively(history: list[Operation], model: Model) -> bool:
     known = [op for op in history if op.returned is not None]
     unknown = [op for op in history if op.returned is None]
     for count in range(len(unknown) + 1):
-        for chosen in itertools.combinations(unknown, count):
-            for order in itertools.permutations([*known, *chosen]):
+        for selected in itertools.combinations(unknown, count):
+            for order in itertools.permutations([*known, *selected]):
                 respects_real_time = all(
                     not (b.returned is not None and b.returned < a.called)
                     for a, b in itertools.combinations(order, 2)

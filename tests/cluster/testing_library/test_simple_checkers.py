@@ -30,9 +30,9 @@ def test_each_serial_violation_is_classified() -> None:
     def check(*actual: int) -> dict[str, list[int]]:
         report = check_serials(actual, acknowledged=[1, 2], unknown=[3], rejected=[4])
         names = ("lost", "duplicated", "resurrected", "phantom")
-        broken = {name: getattr(report, name) for name in names if getattr(report, name)}
-        assert report.passed == (not broken)
-        return broken
+        violations = {name: getattr(report, name) for name in names if getattr(report, name)}
+        assert report.passed == (not violations)
+        return violations
 
     assert check(1, 2) == {}
     assert check(1, 2, 3) == {}

@@ -74,7 +74,7 @@ class AppenderSpecification(msgspec.Struct, frozen=True):
 
 
 class AppendRecord(msgspec.Struct, frozen=True, array_like=True):
-    """One transaction, as :class:`samyama.testing.checkers.Transaction` with its number left out."""
+    """One transaction, as :class:`samyama.testing.checkers.Transaction` without its number."""
 
     operations: list[tuple[str, int, Any]]
     start_ns: int
@@ -88,7 +88,7 @@ class _AppenderClient(threading.Thread):
         super().__init__(daemon=True, name=name)
         self.work, self.address = work, address
         self.random = random.Random(f"{work.specification.seed}/{name}")
-        self.done: list[AppendRecord] = []
+        self.records: list[AppendRecord] = []
         self._connection: BoltConnection | None = None
 
     def run(self) -> None:
@@ -109,7 +109,7 @@ class _AppenderClient(threading.Thread):
         ]
         rolls_back = self.random.random() < 0.05
         reads_only = all(kind == "read" for kind, _ in expected)
-        done: list[tuple[str, int, Any]] = []
+        executed: list[tuple[str, int, Any]] = []
         start_ns = time.monotonic_ns()
         outcome: Outcome = "aborted"
         code = ""
@@ -118,7 +118,7 @@ class _AppenderClient(threading.Thread):
                 connection.run(self.random.choice(SCHEMA_CHANGES), tx_timeout=TX_TIMEOUT_MS)
             connection.begin(tx_timeout=TX_TIMEOUT_MS, **({"mode": "r"} if reads_only else {}))
             for kind, key in expected:
-                done.append(self._operation(connection, kind, key))
+                executed.append(self._operation(connection, kind, key))
             if rolls_back:
                 connection.rollback()
             else:
@@ -128,8 +128,8 @@ class _AppenderClient(threading.Thread):
         except ConnectionLost:
             code = "ConnectionLost"
             self._drop()
-        self.done.append(AppendRecord(done, start_ns, time.monotonic_ns(), outcome, code))
-        self.work.record_appends(done)
+        self.records.append(AppendRecord(executed, start_ns, time.monotonic_ns(), outcome, code))
+        self.work.record_appends(executed)
 
     def _operation(self, connection: BoltConnection, kind: str, key: int) -> tuple[str, int, Any]:
         shape = self.work.specification.shape
@@ -176,8 +176,8 @@ class Appenders:
         first = ACTIVE_KEYS * (self._appends // (ACTIVE_KEYS * APPENDS_PER_KEY))
         return self.specification.first + first + random.randrange(ACTIVE_KEYS)
 
-    def record_appends(self, done: list[tuple[str, int, Any]]) -> None:
-        self._appends += sum(1 for kind, _, _ in done if kind == "append")
+    def record_appends(self, executed: list[tuple[str, int, Any]]) -> None:
+        self._appends += sum(1 for kind, _, _ in executed if kind == "append")
 
     def exhausted(self) -> bool:
         keys = self.specification.last - self.specification.first + 1
@@ -188,17 +188,17 @@ class Appenders:
             client.start()
 
     def progress(self) -> dict[str, Any]:
-        done = [record for client in self.clients for record in list(client.done)]
+        executed = [record for client in self.clients for record in list(client.records)]
         return {
-            "completed": len(done),
-            "committed": sum(1 for record in done if record.outcome == "committed"),
+            "completed": len(executed),
+            "committed": sum(1 for record in executed if record.outcome == "committed"),
         }
 
     def stop(self) -> Any:
         self.stopping.set()
         for client in self.clients:
             client.join()
-        return [record for client in self.clients for record in client.done]
+        return [record for client in self.clients for record in client.records]
 
 
 if __name__ == "__main__":

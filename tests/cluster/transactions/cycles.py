@@ -49,7 +49,9 @@ class CycleVerdict:
     anomalies: list[Anomaly] = field(default_factory=list)
 
     def __str__(self) -> str:
-        faults = ", ".join(f"{done.name} {done.ended - done.began:.1f} s" for done in self.faults)
+        faults = ", ".join(
+            f"{fault.name} {fault.ended - fault.began:.1f} s" for fault in self.faults
+        )
         return (
             f"{self.name}: {self.transactions} transactions {self.outcomes}, checked in {self.check_s:.1f} s; "
             f"{faults or 'no faults'}; {self.codes}"

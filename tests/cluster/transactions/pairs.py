@@ -138,15 +138,15 @@ class IsolationHarness:
                 continue
             try:
                 after = self._result(self.database, case.read)
-                broken, is_changed = self._resume(case, reader, after)
+                violation, is_changed = self._resume(case, reader, after)
             except Inconclusive:
                 continue
             finally:
                 reader.transaction.rollback()
             if is_changed and changed is not None:
                 changed.add(i)
-            if broken is not None:
-                result.append((case, broken))
+            if violation is not None:
+                result.append((case, violation))
         return result
 
     def _begin(self, query: Query) -> _ReadingTransaction | None:
@@ -289,7 +289,7 @@ class IsolationHarness:
         forms = [self._run_serially(graph, [case.writes[i] for i in order]) for order in orders]
         if None in forms or result not in forms:
             details = [f"# committed, of 0 and 1: {committed}; the graph matches no serial order"]
-            return IsolationViolation("no order gives this graph", details)
+            return IsolationViolation("not serializable", details)
         self.counts["race" if len(committed) == 2 else "race, rejected"] += 1
         return None
 

@@ -47,15 +47,15 @@ def test_a_non_repeatable_read_is_detected(
     harness: IsolationHarness, ending: str, kind: str
 ) -> None:
     case = StaleReadCase(Query(["RETURN rand() AS number"]), ("CREATE (:A)",), ending)
-    ((_, broken),) = harness.stale_reads([case])
-    assert broken.kind == kind
+    ((_, violation),) = harness.stale_reads([case])
+    assert violation.kind == kind
 
 
 def test_a_pair_without_an_abort_is_detected(harness: IsolationHarness) -> None:
     no_op = Query(["RETURN 1 AS one"])
-    broken = harness.skew(Skew((no_op, no_op), (("CREATE (:A)",), ("CREATE (:A)",))))
-    assert broken is not None
-    assert broken.kind == "write skew"
+    violation = harness.skew(Skew((no_op, no_op), (("CREATE (:A)",), ("CREATE (:A)",))))
+    assert violation is not None
+    assert violation.kind == "write skew"
 
 
 def test_write_skew_is_rejected(harness: IsolationHarness) -> None:
@@ -71,6 +71,6 @@ def test_interleaved_commits_match_a_serial_order(harness: IsolationHarness) -> 
     assert harness.counts["race"] + harness.counts["race, rejected"] == 1
     # A random value matches neither serial order.
     nondeterministic = "CREATE (:B {k: rand()})"
-    broken = harness.race(graph, Race(((nondeterministic,), (add,))))
-    assert broken is not None
-    assert broken.kind == "no order gives this graph"
+    violation = harness.race(graph, Race(((nondeterministic,), (add,))))
+    assert violation is not None
+    assert violation.kind == "not serializable"

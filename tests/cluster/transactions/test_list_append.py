@@ -33,5 +33,5 @@ def test_one_node_that_dies_and_hangs_is_strictly_serializable(shape: str) -> No
         verdict = run_history(cluster, 0, shape, [], seed=0)
         print(verdict)
         assert verdict.anomalies == []
-        assert [done.name for done in verdict.faults] == ["kill all", "pause all"]
+        assert [fault.name for fault in verdict.faults] == ["kill all", "pause all"]
         assert verdict.outcomes["committed"] >= 300

@@ -94,11 +94,11 @@ def use(db: samyama.Database) -> dict[str, object]:
 
 
 def main(steps: list[str]) -> object:
-    opening = steps.index("open")
-    for name in steps[:opening]:
+    open_index = steps.index("open")
+    for name in steps[:open_index]:
         CHANGES[name]()
     with samyama.open("graph", settings=msgspec.convert(SETTINGS, Settings)) as db:
-        for name in steps[opening + 1 :]:
+        for name in steps[open_index + 1 :]:
             CHANGES[name]()
         return use(db)
 

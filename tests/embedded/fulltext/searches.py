@@ -54,9 +54,9 @@ def queries(seed: int, count: int) -> list[str]:
     draw, titles = Random(seed), [text["title"].split() for text in _documents(seed)]
 
     def word() -> str:
-        chosen = draw.choice(draw.choice((_WORDS, draw.choice(titles))))
+        selected = draw.choice(draw.choice((_WORDS, draw.choice(titles))))
         return "".join(
-            "\\" * (sign in "+-:/()[]?" and draw.random() < 0.9) + sign for sign in chosen
+            "\\" * (sign in "+-:/()[]?" and draw.random() < 0.9) + sign for sign in selected
         )
 
     def mutate_word(middle: Callable[[str], str]) -> str:

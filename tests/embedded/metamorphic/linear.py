@@ -49,11 +49,11 @@ def linear_query(choices: Choices, clauses: int = 3) -> Query:
     return append_return(queries, statements, scope)
 
 
-def linear_query_with(marks: tuple[str, ...], choices: Choices) -> Query:
+def linear_query_with(markers: tuple[str, ...], choices: Choices) -> Query:
     """Try to generate a linear query that contains one of these strings."""
     for _ in range(6):
         query = linear_query(choices)
-        if any(mark in query.text for mark in marks):
+        if any(marker in query.text for marker in markers):
             break
     return query
 
@@ -62,14 +62,14 @@ Step = ast.RelationshipPattern | ast.Quantified
 
 
 def first_step(
-    clauses: list[ast.Clause], fits: Callable[[ast.PathPattern, Step], bool]
+    clauses: list[ast.Clause], accept: Callable[[ast.PathPattern, Step], bool]
 ) -> Step | None:
     """Return the first suitable step of a non-optional MATCH."""
     for clause in clauses:
         if isinstance(clause, ast.Match) and not clause.optional:
             for path in clause.paths:
                 for step in path.relationships:
-                    if fits(path, step):
+                    if accept(path, step):
                         return step
     return None
 

@@ -56,20 +56,20 @@ def with_distorted_counts(catalog: Catalog, seed: int) -> Catalog:
 
 @contextmanager
 def other_plans(disabled_rules: frozenset[str], seed: int) -> Iterator[None]:
-    real = _COMPILE.compile_plan
+    original = _COMPILE.compile_plan
 
     def compile_plan(
         text: str, literals: Sequence[Any], catalog: Catalog, *others: Any, **kwargs: Any
     ) -> Plan:
         distorted = with_distorted_counts(catalog, seed)
-        plan: Plan = real(text, literals, distorted, *others, **kwargs, without=disabled_rules)
+        plan: Plan = original(text, literals, distorted, *others, **kwargs, without=disabled_rules)
         return plan
 
     _COMPILE.compile_plan = compile_plan  # type: ignore[attr-defined]
     try:
         yield
     finally:
-        _COMPILE.compile_plan = real  # type: ignore[attr-defined]
+        _COMPILE.compile_plan = original  # type: ignore[attr-defined]
 
 
 @contextmanager
@@ -78,16 +78,16 @@ def small_chunks() -> Iterator[None]:
 
     The graphs of tests are small. Without this, they would never reach that runtime or the end of a chunk.
     """
-    real = runtime.choose
+    original = runtime.choose
 
     def choose(context: Context, source: Operator, executed: str) -> Chunks | None:
         size, kind = divmod(zlib.crc32(context.text.encode()) % 20, 4)
         executed = executed or ("slotted", "pipelined", "pipelined", "parallel")[kind]
-        chunks = real(context, source, executed)
+        chunks = original(context, source, executed)
         return chunks and Chunks((1, 2, 3, 9, chunks.rows)[size], chunks.threads)
 
     runtime.choose = choose
     try:
         yield
     finally:
-        runtime.choose = real
+        runtime.choose = original

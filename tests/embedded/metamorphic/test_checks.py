@@ -131,10 +131,10 @@ def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatc
 
 
 def test_an_injected_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
-    real = Engine.try_write
+    original = Engine.try_write
 
     def write_extra(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
-        return real(engine, text.replace("MERGE (b:", "CREATE (b:"), parameters)
+        return original(engine, text.replace("MERGE (b:", "CREATE (b:"), parameters)
 
     monkeypatch.setattr(Engine, "try_write", write_extra)
     _, findings = _run(384, ("equivalent_writes",), reduces=0)
@@ -145,10 +145,10 @@ def test_a_finding_is_reduced_and_becomes_a_case(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The injected bug drops the rows of any query with UNWIND, so the case shrinks to UNWIND and RETURN."""
-    real = Engine.run_query
+    original = Engine.run_query
 
     def run_query(engine: Engine, text: str, parameters: Any = None) -> QueryResult:
-        outcome = real(engine, text, parameters)
+        outcome = original(engine, text, parameters)
         return dataclasses.replace(outcome, rows=[]) if "UNWIND" in text else outcome
 
     monkeypatch.setattr(Engine, "run_query", run_query)

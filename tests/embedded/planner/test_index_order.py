@@ -29,7 +29,7 @@ def test_rows_match_the_unindexed_query() -> None:
 
 
 def test_a_seek_sees_the_index_as_of_its_start() -> None:
-    """These seeks read the index three times, and meanwhile the statement changes its entries."""
+    """These seeks read the index three times while the statement changes its entries."""
     with samyama.open() as database:
         database.execute("UNWIND range(0, 2999) AS i CREATE (:A {x: i})-[:R {x: i}]->()").consume()
         database.execute("CREATE INDEX FOR (n:A) ON (n.x)").consume()

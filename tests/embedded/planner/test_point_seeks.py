@@ -1,4 +1,4 @@
-"""An index finds the points that a scan finds, also at the poles and across the 180th meridian."""
+"""An index finds the points that a scan finds, even at the poles and across the 180th meridian."""
 
 from __future__ import annotations
 

@@ -102,10 +102,8 @@ def test_shortest_path_with_a_predicate(
     pattern = f"(a){before}[r:T*..{LENGTH}]{after}(b)"
     ends = "MATCH (a:N), (b:N) WHERE a.i <> b.i"
     result = "RETURN a.i, b.i, [x IN r | id(x)], [x IN r | x.w], [n IN nodes(p) | n.i]"
-    matches = PREDICATES[predicate]
-    trails = [
-        row for row in rows(graph, f"{ends} MATCH p = {pattern} {result}") if matches(*row[3:])
-    ]  # type: ignore[arg-type]
+    holds = PREDICATES[predicate]
+    trails = [row for row in rows(graph, f"{ends} MATCH p = {pattern} {result}") if holds(*row[3:])]  # type: ignore[arg-type]
     best: dict[tuple[object, object], int] = {}
     for row in trails:
         best[row[:2]] = min(best.get(row[:2], LENGTH), len(row[2]))  # type: ignore[arg-type, index]

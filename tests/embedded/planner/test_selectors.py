@@ -83,11 +83,11 @@ def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
             )
             runtime = draw.choice(("slotted", "pipelined"))
             text = f"CYPHER runtime={runtime} {bound} MATCH SHORTEST {count} {groups} {tail}"
-            all_paths, chosen = (
+            all_paths, selected = (
                 _paths_by_endpoints(database, f"{bound} MATCH {tail}"),
                 _paths_by_endpoints(database, text),
             )
-            assert chosen.keys() == all_paths.keys(), text
+            assert selected.keys() == all_paths.keys(), text
             for ends, paths in all_paths.items():
                 lengths = [length for length, _ in paths]
                 expected = (
@@ -95,5 +95,5 @@ def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
                     if groups
                     else lengths[:count]
                 )
-                assert [length for length, _ in chosen[ends]] == expected, text
-                assert Counter(chosen[ends]) <= Counter(paths), text
+                assert [length for length, _ in selected[ends]] == expected, text
+                assert Counter(selected[ends]) <= Counter(paths), text

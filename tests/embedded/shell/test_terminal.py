@@ -203,7 +203,7 @@ def test_csv_sends_no_escape_sequence_to_a_terminal(terminal: Terminal) -> None:
 
 
 @pytest.mark.cluster
-def test_a_server_warns_too(tmp_path: Path) -> None:
+def test_server_warnings_are_shown(tmp_path: Path) -> None:
     with Cluster(1) as cluster, open_shell(tmp_path, cluster.nodes[0].bolt_uri) as terminal:
         terminal.expect("neo4j> ")
         terminal.type("MATCH (p:Persn) RETURN p;\n")
@@ -238,7 +238,7 @@ def test_a_user_without_a_home_database_changes_the_password_and_begins_in_syste
 ) -> None:
     with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
         (node,) = cluster
-        match = wait_until("it", lambda: re.search(r"with the password (\S+)", node.log_text()))
+        match = wait_until("login", lambda: re.search(r"with the password (\S+)", node.log_text()))
         with cluster.driver(node, auth=("neo4j", match[1])) as driver:
             for command in (
                 "ALTER CURRENT USER SET PASSWORD FROM $old TO 'of the admin'",

@@ -113,7 +113,7 @@ class BoltGraph:
             columns = tuple(result.keys())
             rows = tuple(tuple(map(_value, record.values())) for record in result)
             if self._as_text:
-                # The suite leaves out seconds that are zero, toString() does not.
+                # The suite omits zero seconds; toString() does not.
                 rows = tuple(
                     tuple(re.sub(r"(:\d\d):00(?=[Z+-])", r"\1", str(text)) for text in row)
                     for row in rows

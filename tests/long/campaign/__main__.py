@@ -81,12 +81,12 @@ def main() -> int:
     for result in [_replay(options)] if options.replay else _results(options):
         results.append(result)
         print(
-            f"seed {result.plan.seed}: {result.plan.nodes} nodes, {len(result.done)} operations,"
+            f"seed {result.plan.seed}: {result.plan.nodes} nodes, {len(result.executed)} operations,"
             f" {result.elapsed_s:.0f} s: {result.finding[:600] or 'nothing found'}",
             flush=True,
         )
     if not options.replay:
-        pairs = count_pairs(result.done for result in results)
+        pairs = count_pairs(result.executed for result in results)
         print(render_pairs(pairs))
         covered = {f"{a} {b}": count for (a, b), count in sorted(pairs.items()) if a < b}
         write_report(options.directory / "report.json", {"runs": results, "pairs": covered})

@@ -1,4 +1,4 @@
-"""Checks that users can do what the model allows them, and nothing else.
+"""Checks that users can do what the model allows, and nothing else.
 
 An allowed request must succeed. A forbidden one is tried once on each member that has confirmed all commands, and
 may fail with any error, because a member may have another reason to reject it first.
@@ -27,7 +27,7 @@ COUNT = "MATCH (n:Item {batch: $batch}) RETURN count(n)"
 
 
 def attempt(run: Run, node: Node, request: Callable[[], Any]) -> Outcome:
-    """Make a request once. ``error`` of the outcome is the whole code."""
+    """Make a request once. The outcome's ``error`` is the full code."""
     try:
         return Outcome("acknowledged", request())
     except (BoltFailure, ConnectionLost) as error:
@@ -130,11 +130,11 @@ def keep_connections_open(
             if holder.write:
                 holder.write.record("rejected" if has_ended and is_confirmed else outcome.status)
             if is_forbidden and is_confirmed and outcome.status == "acknowledged":
-                raise Finding("not ended", f"{subject} survived the change")
+                raise Finding("not terminated", f"{subject} survived the change")
             is_closed = not holder.write and outcome.error == "ConnectionLost"
             is_locked_out = is_closed or ".Security." in outcome.error
             if is_locked_out and is_unchanged and not is_forbidden and not under_fault:
-                raise Finding("ended without a reason", f"{subject}: {outcome.error}")
+                raise Finding("spurious termination", f"{subject}: {outcome.error}")
 
 
 def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_OpenConnection]:

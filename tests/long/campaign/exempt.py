@@ -8,7 +8,7 @@ __all__ = ["COMMANDS", "SETTINGS", "STATEMENTS"]
 COMMANDS = {
     "server": "Every node of the campaign is this command.",
     "bench *": "The load generator only sends ordinary statements.",
-    "demo": "It starts a cluster of its own.",
+    "demo": "It starts its own cluster.",
     "metrics *": "These print static text and contact no node.",
     "cluster create": "It only writes files for nodes that do not exist yet.",
     "cluster renew": "It only writes certificates into a directory of `cluster create`.",

@@ -1,6 +1,6 @@
 """The plan generated from a seed: cluster size, settings and steps.
 
-A seed draws only a few kinds of operations, and leaves out some operations of these. The remaining ones then
+A seed draws only a few kinds of operations, and omits some operations of each. The remaining ones then
 interact often, which finds more bugs than drawing from all of them (Groce et al., "Swarm Testing", 2012).
 """
 

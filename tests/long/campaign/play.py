@@ -39,7 +39,7 @@ body = "MATCH (n:Item {batch: batch}) SET n.version = n.version + 1"
 class Result:
     plan: Plan
     #: The operations that ran and were not skipped, in order.
-    done: list[str] = field(default_factory=list)
+    executed: list[str] = field(default_factory=list)
     #: The number of steps started.
     steps_started: int = 0
     #: Both are empty if nothing was found.
@@ -88,7 +88,7 @@ def _run_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
         run.random = Random(seed)
         try:
             known[name].function(run)
-            result.done.append(name)
+            result.executed.append(name)
         except Skip:
             run.trace("skipped")
         run.end_step()
@@ -110,7 +110,7 @@ def _start(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
     if "accounts" in kinds:
         settings["security.authentication"] = "on"
     with ExitStack() as stack:
-        # The status of a node is read with these credentials, also by a node that joins.
+        # Status requests use these credentials, as do joining nodes.
         credentials = {"SAMYAMA_USER": ADMIN.name, "SAMYAMA_PASSWORD": ADMIN.password}
         stack.enter_context(patch.dict(os.environ, credentials))
         cluster = Cluster(

@@ -13,7 +13,7 @@ __all__ = ["count_pairs", "render_pairs"]
 
 def count_pairs(runs: Iterable[list[str]]) -> Counter[tuple[str, str]]:
     """Count the runs that covered each ordered pair. The pair of an operation with itself counts its runs."""
-    return Counter(pair for done in runs for pair in itertools.product(set(done), repeat=2))
+    return Counter(pair for names in runs for pair in itertools.product(set(names), repeat=2))
 
 
 def render_pairs(pairs: Counter[tuple[str, str]]) -> str:

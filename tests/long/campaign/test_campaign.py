@@ -37,7 +37,7 @@ def test_a_short_run_has_no_findings(nodes: int, kinds: tuple[str, ...], tmp_pat
         Plan(0, nodes, {"raft.snapshot_log_entries": 20}, steps), tmp_path, is_verbose=True
     )
     assert not result.kind, result.finding
-    assert len(result.done) > len(steps) / 2, "most steps were skipped"
+    assert len(result.executed) > len(steps) / 2, "most steps were skipped"
 
 
 def test_plans_are_deterministic_and_cover_every_operation() -> None:

@@ -24,7 +24,7 @@ _FEW_NODES = (
     "point.distance(@.place, point({x: #37, y: #91})) < #3",
 )
 _MANY_NODES = ("@.g = #1", "@.at > #i", "@.at IS NOT NULL", "@.name STARTS WITH 'n1'", "@.k >= #0")
-#: Endings that return a column `x`. Those of the second list ignore repeated rows.
+#: Final clauses that return a column `x`. The second list ignores duplicate rows.
 _TAILS = (
     "RETURN count(b) AS x",
     "RETURN sum(b.k) AS x",

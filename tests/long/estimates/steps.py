@@ -11,7 +11,7 @@ __all__ = ["FACTOR", "Misestimate", "misestimates"]
 #: A step is listed if it has this many times more or fewer rows than estimated.
 FACTOR = 10.0
 #: Operators that stop reading early, so the row counts of their inputs are meaningless.
-_STOPS = ("Limit", "SemiApply")
+_EARLY_EXIT = ("Limit", "SemiApply")
 
 
 @dataclass
@@ -41,7 +41,7 @@ def misestimates(profile: dict[str, Any], query: str) -> list[Misestimate]:
 
 
 def _ratio(step: dict[str, Any]) -> float:
-    """Returns the counted rows, divided by the estimated ones. A few rows more or less make no difference."""
+    """Returns the counted rows, divided by the estimated ones. Small counts are smoothed."""
     return float(step["rows"] + 1) / float(step["args"]["EstimatedRows"] + 1)
 
 
@@ -52,11 +52,11 @@ def _steps(step: dict[str, Any], query: str) -> Iterator[Misestimate]:
         before *= _ratio(child)
     total_error, added = _ratio(step), _ratio(step) / before
     arguments, kind = step["args"], step["operatorType"]
-    # The estimate of an Argument is that of the step from which its rows come.
+    # An Argument inherits the estimate of its source.
     if kind != "Argument":
         factor = min(max(total_error, 1 / total_error), max(added, 1 / added))
         estimated, rows = arguments["EstimatedRows"], step["rows"]
         yield Misestimate(kind, arguments["Details"], estimated, rows, factor, query)
-    if kind not in _STOPS:
+    if kind not in _EARLY_EXIT:
         for child in children:
             yield from _steps(child, query)

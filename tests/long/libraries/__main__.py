@@ -67,7 +67,7 @@ def main(names: list[str]) -> int:
             results.append((False, f"{name:<17}FAILED, not run: {error}"))
     print("\n" + _ROW.format("application", "version", *SERVERS, "listed", "verdict"))
     print(*(row for _, row in results), sep="\n")
-    return 0 if all(good for good, _ in results) else 1
+    return 0 if all(passed for passed, _ in results) else 1
 
 
 if __name__ == "__main__":

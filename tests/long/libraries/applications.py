@@ -57,7 +57,7 @@ LANGCHAIN = Application(
     password="foobarbaz",
 )
 
-#: The tests that are left out need the server of another vector database.
+#: The excluded tests need the server of another vector database.
 _GRAPHRAG_TESTS = (
     "tests/e2e",
     *(f"--ignore=tests/e2e/{other}_e2e" for other in ("pinecone", "qdrant", "weaviate")),

@@ -126,15 +126,15 @@ class Patterns:
         if self.choices.chance(50):
             return self._arrow(self._types().strip()) + bounds
         a, r, b = (self.names.fresh(prefix) for prefix in ("g", "h", "g"))
-        singles = {a: "node", r: "relationship", b: "node"}
+        variables = {a: "node", r: "relationship", b: "node"}
         if self.choices.chance(35):
-            a, b, singles = "", "", {r: "relationship"}
+            a, b, variables = "", "", {r: "relationship"}
         # Inside, only what earlier clauses bound is in scope.
-        inner = self.earlier.with_(**singles)
+        inner = self.earlier.with_(**variables)
         arrow = self._arrow(f"{r}{self._types()}")
         where = ""
         if self.choices.chance(40):
             where = f" WHERE {self.expressions.of('boolean', inner, 1)}"
-        kinds = {name: f"list of {kind}" for name, kind in singles.items()}
+        kinds = {name: f"list of {kind}" for name, kind in variables.items()}
         scope.kinds = {**scope.kinds, **kinds}
         return f"(({a}){arrow}({b}){where}){bounds}"

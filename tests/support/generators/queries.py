@@ -32,12 +32,12 @@ _VALUE_KINDS = (
     "time",
 )
 #: Kinds that DISTINCT and grouping can distinguish.
-_GROUPED = (*_VALUE_KINDS, "node", "relationship")
+_GROUPABLE = (*_VALUE_KINDS, "node", "relationship")
 
 
 @dataclass
 class Query:
-    """``bags`` are the columns with unordered lists. ``ordered`` are the sort keys."""
+    """``bags`` are the columns with unordered lists. ``ordered`` is true if the row order is defined."""
 
     clauses: list[str]
     columns: dict[str, str] = field(default_factory=dict)
@@ -90,7 +90,7 @@ class Queries:
         return Query(parts, dict(zip(names, kinds, strict=True)), risky=self.risky)
 
     def clauses(self, scope: Scope, count: int) -> tuple[list[str], Scope]:
-        found = []
+        result = []
         for number in range(count):
             first = number == 0
             form = self.choices.weighted(
@@ -103,8 +103,8 @@ class Queries:
                 (2, self.sorted_list),
             )
             text, scope = form(scope)
-            found.append(text)
-        return found, scope
+            result.append(text)
+        return result, scope
 
     # --------------------------------------------------------------------------------------------------- clauses
 
@@ -196,28 +196,28 @@ class Queries:
     def sorted_list(self, scope: Scope) -> tuple[str, Scope]:
         """collect() directly after ORDER BY preserves the order (TCK WithOrderBy1), so it yields a list, not a bag."""
         kind = self.choices.pick(("integer", "string", "boolean", "date"))
-        item, found = self.names.fresh("c"), self.names.fresh("c")
+        item, result = self.names.fresh("c"), self.names.fresh("c")
         expression = self.expressions.of(kind, scope)
         descending = self.choices.pick(("", " DESC"))
         limit = self.choices.pick(("", f"\nLIMIT {self.choices.between(0, 4)}"))
-        text = f"WITH {expression} AS {item} ORDER BY {item}{descending}{limit}\nWITH collect({item}) AS {found}"
-        return text, Scope({found: f"list of {kind}"})
+        text = f"WITH {expression} AS {item} ORDER BY {item}{descending}{limit}\nWITH collect({item}) AS {result}"
+        return text, Scope({result: f"list of {kind}"})
 
     def call(self, scope: Scope) -> tuple[str, Scope]:
         """A returning subquery, which sees only imported variables."""
         imports = self.choices.subset(list(scope.kinds), 3)
         inner = Scope({name: scope.kinds[name] for name in imports})
         self.depth += 1
-        body, scope_inside = self.clauses(inner, self.choices.between(1, 2))
+        body, body_scope = self.clauses(inner, self.choices.between(1, 2))
         self.depth -= 1
         kinds = [self.choices.pick(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
         new = {self.names.fresh("c"): kind for kind in kinds}
         if self.choices.chance(30):
-            items = [self.aggregate(scope_inside) for _ in new]
+            items = [self.aggregate(body_scope) for _ in new]
             new = {name: kind for name, (kind, _) in zip(new, items, strict=True)}
             returned = [f"{text} AS {name}" for name, (_, text) in zip(new, items, strict=True)]
         else:
-            returned = [f"{self.expressions.of(k, scope_inside)} AS {n}" for n, k in new.items()]
+            returned = [f"{self.expressions.of(k, body_scope)} AS {n}" for n, k in new.items()]
         text = "\n  ".join([*body, f"RETURN {', '.join(returned)}"])
         optional = "OPTIONAL " if self.choices.chance(15) else ""
         is_plain = set(new.values()) <= set(_VALUE_KINDS)
@@ -231,17 +231,17 @@ class Queries:
     # ----------------------------------------------------------------------------------------------- projections
 
     def projection(self, word: str, scope: Scope) -> tuple[str, dict[str, str], bool]:
-        """Text, columns and whether the rows are sorted such that their order is known."""
+        """Return the text, the columns, and whether the row order is defined."""
         grouped = self.choices.chance(30)
         distinct = "DISTINCT " if not grouped and self.choices.chance(20) else ""
-        closed = grouped or distinct
+        is_grouping = grouped or distinct
         items: list[tuple[str, str, str]] = []  # name, kind, text
         for name in self.choices.subset(list(scope.kinds), 4):
-            if not (closed and scope.kinds[name] not in _GROUPED):
+            if not (is_grouping and scope.kinds[name] not in _GROUPABLE):
                 items.append((name, scope.kinds[name], name))
         for _ in range(self.choices.between(0 if items or grouped else 1, 2)):
             kind = self.choices.pick(_VALUE_KINDS)
-            if not closed and self.choices.chance(10):
+            if not is_grouping and self.choices.chance(10):
                 kind = f"bag of {self.choices.pick(('integer', 'string', 'any'))}"
             items.append((self.names.fresh("c"), kind, self.expressions.of(kind, scope)))
         if grouped:
@@ -308,9 +308,9 @@ class Queries:
             kind, name = self.choices.pick(
                 (("number", "percentileDisc"), ("inexact", "percentileCont"))
             )
-            share = self.choices.pick(("0.5", "0", "1", "0.9"))
-            found = "integer" if kind == "number" else kind
-            return found, f"{name}({self.expressions.of('integer', scope, 1)}, {share})"
+            quantile = self.choices.pick(("0.5", "0", "1", "0.9"))
+            result = "integer" if kind == "number" else kind
+            return result, f"{name}({self.expressions.of('integer', scope, 1)}, {quantile})"
         if form == "stdev":
             name = self.choices.pick(("stDev", "stDevP"))
             return "inexact", f"{name}({self.expressions.of('integer', scope, 1)})"

@@ -61,7 +61,7 @@ def unparse_expression(node: ast.Expr) -> str:
 def _inner(node: ast.Expr) -> str:
     """Format an operand, in parentheses unless it is atomic or self-delimiting."""
     text = unparse_expression(node)
-    closed = isinstance(
+    is_delimited = isinstance(
         node,
         ast.Variable
         | ast.Parameter
@@ -74,8 +74,8 @@ def _inner(node: ast.Expr) -> str:
         | ast.Subquery,
     ) or (isinstance(node, ast.Literal) and not text.startswith("-"))
     if isinstance(node, ast.Call):
-        closed = not node.name.startswith("is ")
-    return text if closed else f"({text})"
+        is_delimited = not node.name.startswith("is ")
+    return text if is_delimited else f"({text})"
 
 
 def _list(items: list[ast.Expr]) -> str:

@@ -252,8 +252,8 @@ def _case(context: Context, node: ast.Case, env: Env) -> Any:
     subject = evaluate(context, node.subject, env)
     for when, then in zip(node.whens, node.thens, strict=True):
         value = evaluate(context, when, env)
-        chosen = truth(value) if node.subject is None else equals(subject, value)
-        if chosen is True:
+        selected = truth(value) if node.subject is None else equals(subject, value)
+        if selected is True:
             return evaluate(context, then, env)
     return evaluate(context, node.otherwise, env)
 

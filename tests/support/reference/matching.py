@@ -53,7 +53,7 @@ class State:
     def advance(self, *entities: Node | Relationship) -> State:
         return State(self.env, self.used, self.pending, (*self.walk, *entities))
 
-    def uses(self, relationship: Relationship) -> State | None:
+    def use(self, relationship: Relationship) -> State | None:
         if self.used is None:
             return self
         if relationship.id in self.used:
@@ -229,7 +229,7 @@ def _single(
     context: Context, pattern: ast.RelationshipPattern, node: Node, state: State
 ) -> Iterator[tuple[Node, State]]:
     for relationship, neighbor in _incident(context, pattern, node, state.env):
-        used = state.uses(relationship)
+        used = state.use(relationship)
         bound = used and used.bind(pattern.variable, relationship)
         after = bound and _apply_filters(context, pattern, relationship, bound)
         if after is not None:
@@ -253,7 +253,7 @@ def _variable_length(
         if high is not None and len(trail) >= high:
             return
         for relationship, neighbor in _incident(context, pattern, current, state.env):
-            used = state.uses(relationship)
+            used = state.use(relationship)
             after = used and _apply_filters(context, pattern, relationship, used)
             if after is not None:
                 yield from extend(

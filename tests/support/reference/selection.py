@@ -56,11 +56,11 @@ def _select(context: Context, path: ast.PathPattern, number: int, rows: list[Env
         }
         first, last, _ = row[ends]
         parts[first, last, frozenset(rest.items())].append(row)
-    chosen: list[Env] = []
+    selected: list[Env] = []
     for part in parts.values():
         part.sort(key=lambda row: row[ends][2])
-        chosen += _choose(context, path, part, [row[ends][2] for row in part])
-    return chosen
+        selected += _choose(context, path, part, [row[ends][2] for row in part])
+    return selected
 
 
 def _choose(

@@ -58,7 +58,7 @@ def walk(node: ast.Node) -> Iterator[ast.Node]:
 
 
 def names_in(node: ast.Node) -> set[str]:
-    """Names of variables anywhere in it, local ones included."""
+    """Return all variable names in the tree, including local ones."""
     result = set()
     for part in walk(node):
         if isinstance(part, ast.Variable):

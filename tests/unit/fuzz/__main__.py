@@ -27,7 +27,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
     """Fuzz the Cypher front end."""
     started = last_report = time.monotonic()
     counts: Counter[str] = Counter()
-    broken: list[str] = []
+    failures: list[str] = []
     number = 0
     click.echo(f"{len(corpus()):,} seed inputs")
     while time.monotonic() - started < minutes * 60 and (texts is None or number < texts):
@@ -37,9 +37,9 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
             counts["parsed" if check_text(text_of(choices)) else "rejected"] += 1
         except PropertyViolation as failure:
             counts["broken"] += 1
-            broken.append(_format_failure(_reduce(choices, failure)))
-            click.echo(broken[-1])
-            if len(broken) >= findings:
+            failures.append(_format_failure(_reduce(choices, failure)))
+            click.echo(failures[-1])
+            if len(failures) >= findings:
                 break
         if time.monotonic() - last_report >= PROGRESS_S:
             last_report = time.monotonic()
@@ -52,11 +52,11 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
         "seconds": round(seconds, 1),
         "texts": number,
         **counts,
-        "findings": broken,
+        "findings": failures,
     }
     write_report(path, summary)
     click.echo(f"Report: {path}")
-    sys.exit(1 if broken else 0)
+    sys.exit(1 if failures else 0)
 
 
 def _line(number: int, counts: Counter[str], seconds: float) -> str:

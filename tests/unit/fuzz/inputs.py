@@ -269,8 +269,8 @@ def grammar(choices: Choices) -> str:
         options = _RULES[symbol]
         if depth <= 0:
             options = options[:1] if symbol != "expr" else options[:2]
-        chosen = choices.pick(options)
-        parts = re.split(r"(\{\{|\}\}|\{[a-z]+\})", chosen)
+        selected = choices.pick(options)
+        parts = re.split(r"(\{\{|\}\}|\{[a-z]+\})", selected)
         text = ""
         for part in parts:
             if part in ("{{", "}}"):

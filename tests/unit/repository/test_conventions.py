@@ -215,10 +215,10 @@ def test_numeric_settings_name_their_unit() -> None:
         inner = kind.type if isinstance(kind, msgspec.inspect.Metadata) else kind
         assert isinstance(inner, msgspec.inspect.StructType)
         for field in inner.fields:
-            bare = (
+            base_type = (
                 field.type.type if isinstance(field.type, msgspec.inspect.Metadata) else field.type
             )
-            if isinstance(bare, msgspec.inspect.IntType):
+            if isinstance(base_type, msgspec.inspect.IntType):
                 assert field.name.endswith(units), (
                     f"{section.name}.{field.name}: the name must end in its unit"
                 )

@@ -166,7 +166,7 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
     assert concurrent_commits > 0
     print(
         f"\n{len(actual):,} rows in 16 partitions of {min(sizes):,} to {max(sizes):,}, in {elapsed_s:.1f} s;"
-        f" {concurrent_commits} commits of others meanwhile; node {leader.id} was killed"
+        f" {concurrent_commits} concurrent commits; node {leader.id} was killed"
     )
 
 

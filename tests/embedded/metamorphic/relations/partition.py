@@ -48,12 +48,12 @@ class Partition:
         if not filters or filters[-1] is not clauses[-2]:
             raise Inconclusive
         require_linear(clauses[-1:])
-        chosen = filters[-1]
-        predicate = chosen.where
+        selected = filters[-1]
+        predicate = selected.where
         assert predicate is not None, "checked above"
 
         def query_with(where: ast.Expr | None) -> str:
-            chosen.where = where
+            selected.where = where
             tree = tree_of(query)
             tree.parts[0].clauses = clauses
             return unparse_query(tree, "\n")

@@ -73,9 +73,9 @@ class PlanCache:
     ) -> tuple[str, dict[str, Any]]:
         parameters: dict[str, Any] = {}
         # A parameter is valid next to an aggregate, but ORDER BY matches such items textually.
-        chosen = choices.subset(literals, 3) or literals[:1]
+        selected = choices.subset(literals, 3) or literals[:1]
         changed: ast.Node = tree
-        for number, literal in enumerate(chosen):
+        for number, literal in enumerate(selected):
             name = f"p{number}"
             parameters[name] = literal.value
             changed = replace_node(changed, literal, ast.Parameter(0, 0, name))

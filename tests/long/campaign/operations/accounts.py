@@ -81,7 +81,7 @@ def _assign(run: Run, user: User, role: str) -> None:
 
 
 def _set(run: Run, role: str, privilege: Privilege, *, is_assigned: bool = True) -> None:
-    """Grant or deny a privilege, or revoke that."""
+    """Grant or deny a privilege, or revoke it."""
     words = f"{'DENY' if privilege.is_denied else 'GRANT'} {ACTIONS[privilege.action]}"
     words = words.replace("$target", "*") if privilege.target == "*" else words
     query = f"{words} TO $role" if is_assigned else f"REVOKE {words} FROM $role"
@@ -257,7 +257,7 @@ def change_roles(run: Run) -> None:
 
 @operation(0.5)
 def drop_role(run: Run) -> None:
-    """A copy of it stays, without its users."""
+    """A copy of the role remains, without users."""
     with _account_change(run) as (user, _):
         role, copy = _role(run, user), f"role{run.model.number()}"
         _command(run, "CREATE ROLE $copy IF NOT EXISTS AS COPY OF $role", copy=copy, role=role)
@@ -308,7 +308,7 @@ def write_as_a_user(run: Run) -> None:
 
 @operation(1.5)
 def impersonate(run: Run) -> None:
-    """The privileges of the impersonated user apply, not those of the authenticated user."""
+    """The impersonated user's privileges replace the authenticated user's."""
     actor = _user(run)
     name = _user(run, other_than=actor).name
     target = run.pick(["*", name, name, name.swapcase(), name.swapcase()])
@@ -352,4 +352,4 @@ def drop_user_during_a_command(run: Run) -> None:
             pull(connection)
 
     if attempt(run, node, request).status == "acknowledged":
-        raise Finding("not ended", f"{user.name} created {role} after DROP USER")
+        raise Finding("not terminated", f"{user.name} created {role} after DROP USER")

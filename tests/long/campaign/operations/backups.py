@@ -1,4 +1,4 @@
-"""Cluster backups, also taken during faults, and restores from them."""
+"""Cluster backups, with and without faults, and restores from them."""
 
 from __future__ import annotations
 

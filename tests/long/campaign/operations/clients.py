@@ -107,12 +107,12 @@ def reset_after_pipelined_writes(run: Run) -> None:
         write.record("rejected" if status == "acknowledged" else status)
 
 
-def _terminate(run: Run, mark: int) -> None:
+def _terminate(run: Run, marker: int) -> None:
     """Terminate the transaction with this metadata marker. Only its own node can, so try all nodes."""
     find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
 
     def terminate(operator: BoltConnection) -> None:
-        for [id] in operator.run(find, {"mark": mark}, db="system").rows:
+        for [id] in operator.run(find, {"mark": marker}, db="system").rows:
             operator.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
 
     for node in run.cluster:
@@ -122,15 +122,15 @@ def _terminate(run: Run, mark: int) -> None:
 @operation()
 def terminate_a_write(run: Run) -> None:
     """An administrator terminates an auto-commit write while it runs, is replicated, or its rows wait to be read."""
-    database, mark = run.pick(run.model.writable()), run.model.number()
+    database, marker = run.pick(run.model.writable()), run.model.number()
     batch = draw_batch(run, database, is_large=run.pick([False, True]))
     write = new_batch(run, database, batch, draw_address(run, database))
-    extra = {**write.extra, "tx_metadata": {"mark": mark}}
+    extra = {**write.extra, "tx_metadata": {"mark": marker}}
 
     def send_and_terminate(connection: BoltConnection) -> None:
         statement = (RUN, write.query + " RETURN i", write.parameters, extra)
         connection.send(statement, (PULL, {"n": 1}))
-        _terminate(run, mark)
+        _terminate(run, marker)
         connection.summary()
         if connection.summary([]).get("has_more"):
             connection.send((PULL, {"n": -1}))
@@ -142,12 +142,12 @@ def terminate_a_write(run: Run) -> None:
 
 @operation()
 def terminate_a_transaction(run: Run) -> None:
-    write, mark = draw_write(run), run.model.number()
+    write, marker = draw_write(run), run.model.number()
 
     def transaction(connection: BoltConnection) -> None:
-        connection.begin(**write.extra, tx_metadata={"mark": mark})
+        connection.begin(**write.extra, tx_metadata={"mark": marker})
         run.statement(write.query, write.parameters)(connection)
-        _terminate(run, mark)
+        _terminate(run, marker)
         connection.commit()
 
     write.record(run.send(transaction, expected="Terminated").status)

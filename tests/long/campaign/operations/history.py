@@ -112,7 +112,9 @@ def _restorable(run: Run) -> list[Checkpoint]:
         timeline.name: timeline
         for timeline in sorted({*status, *layout.list_timelines(_store(run))})
     }
-    guaranteed = {entry: done.last for entry, done in status.items() if entry in newest.values()}
+    guaranteed = {
+        entry: watermark.last for entry, watermark in status.items() if entry in newest.values()
+    }
     return [
         checkpoint
         for checkpoint in _state(run).checkpoints
@@ -135,8 +137,8 @@ def record_a_checkpoint(run: Run) -> None:
         }
         identity = (database.name, groups.get(database.name))
         progress = {
-            entry: done
-            for entry, done in layout.read_status(_store(run)).items()
+            entry: watermark
+            for entry, watermark in layout.read_status(_store(run)).items()
             if entry == identity
         }
 
@@ -154,7 +156,9 @@ def record_a_checkpoint(run: Run) -> None:
         fingerprint = (
             copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
         )
-    archived = next((entry for entry, done in progress.items() if done.last <= number), None)
+    archived = next(
+        (entry for entry, watermark in progress.items() if watermark.last <= number), None
+    )
     state.checkpoints.append(Checkpoint(database, number, entities(rows), fingerprint, archived))
 
 

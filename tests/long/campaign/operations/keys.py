@@ -11,7 +11,7 @@ from tests.long.campaign.run import Run, Skip
 from samyama.testing.bolt import BoltConnection
 
 #: A key is retained for 60 s. The margin allows for forwarding to the leader.
-REPEAT_WITHIN_S = 40
+RETRY_WINDOW_S = 40
 FULL = "NoThreadsAvailable"
 
 
@@ -29,7 +29,7 @@ def write_with_a_key(run: Run) -> None:
     status = run.write(write, expected=FULL).status
     if status == "unknown":
         run.recover()
-        within_retention = time.monotonic() - started < REPEAT_WITHIN_S
+        within_retention = time.monotonic() - started < RETRY_WINDOW_S
         status = run.write(write, expected=FULL).status if within_retention else status
         write.record(status if status == "acknowledged" else "unknown")
     if status == "acknowledged":
@@ -39,7 +39,7 @@ def write_with_a_key(run: Run) -> None:
 @operation(3)
 def repeat_a_key(run: Run) -> None:
     """Nothing changes, whatever has happened since the key was used."""
-    recent = [w for w, started in run.model.keyed if time.monotonic() - started < REPEAT_WITHIN_S]
+    recent = [w for w, started in run.model.keyed if time.monotonic() - started < RETRY_WINDOW_S]
     write = run.pick(entry for entry in recent if entry.database in run.model.writable())
     action = run.statement(write.query, write.parameters, **write.extra)
     if run.send(action).status != "acknowledged":

@@ -18,7 +18,7 @@ from tests.long.campaign.run import FAULT_TIMEOUT_S, Finding, Run, Skip
 from samyama import SamyamaError
 from samyama.tables import Server, TableReader, TableWriter
 
-#: These say how long a node without a majority lets a request wait.
+#: These limit how long a request waits on a node without a quorum.
 WAIT_SETTINGS = ("reads.timeout_ms", "limits.commit_timeout_ms")
 WAIT_MS_MAX = 10_000
 
@@ -43,7 +43,7 @@ def server_for(run: Run, database: Database) -> Iterator[Server]:
 
 
 def _allowed_states(before: Database, database: Database) -> Database:
-    """Return what a read may show, if writes in the background have begun or ended since ``before``."""
+    """Return the states that a read may see, given the background writes since ``before``."""
     after = database.batches.copy()
     batches = {n: states | before.batches.get(n, {None}) for n, states in after.items()}
     return replace(database, batches=batches)

@@ -194,7 +194,7 @@ def read(run: Run) -> None:
     level = {"samyama.read": run.pick(["linearizable", "lease"])}
     before = database.batches.copy()
     rows = run.read(use + CONTENT, **extra, tx_metadata=level)
-    # A write in the background may have begun or ended in the meantime.
+    # A background write may have overlapped the read.
     batches = {n: states | before.get(n, {None}) for n, states in database.batches.copy().items()}
     check_rows(replace(database, batches=batches), rows, "in a read")
 

@@ -80,7 +80,7 @@ def day(number: int) -> datetime:
 
 
 def summarize(results: Any) -> dict[str, list[str]]:
-    """Return the search results. The order is left out, because ties are broken by random identifiers."""
+    """Return the search results. The order is omitted, because ties are broken by random identifiers."""
     return {
         "edges": sorted(edge.fact for edge in results.edges),
         "nodes": sorted(node.name for node in results.nodes),

@@ -126,7 +126,7 @@ def change_and_describe(store: Neo4jPropertyGraphStore) -> None:
                 schema = other.get_schema()
             metadata = schema.pop("metadata")
             report(unordered(schema))
-            # The sizes are left out, because Neo4j samples them in the background.
+            # The sizes are omitted, because Neo4j samples them in the background.
             report(sorted((entry["label"], entry["properties"]) for entry in metadata["index"]))
             report(
                 sorted((entry["type"], entry["labelsOrTypes"]) for entry in metadata["constraint"])
@@ -146,7 +146,7 @@ def use_vector_store(hybrid: bool) -> None:
         index = VectorStoreIndex.from_documents(documents(), storage_context=context)
         store.database_query("CALL db.awaitIndexes()")
         nodes = index.as_retriever(similarity_top_k=2).retrieve("Turing read about Babbage")
-        # The scores are left out, because Neo4j's index quantises its vectors.
+        # The scores are omitted, because Neo4j's index quantises its vectors.
         report([(node.text, node.metadata) for node in nodes])
     if not hybrid:
         with step(f"{name} vector store: filter") as report:

@@ -124,14 +124,14 @@ def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
     for name, value, high in (("hour", hour, 23), ("minute", minute, 59), ("second", second, 59)):
         if not 0 <= value <= high:
             _invalid(f"{name} {value} is not in 0..{high}")
-    greater = SECOND_NS
+    larger = SECOND_NS
     for name, unit in _FRACTIONS.items():
         if name in fields:
             part = _integer(fields, name, 0)
-            if not 0 <= part < greater // unit:
+            if not 0 <= part < larger // unit:
                 _invalid(f"{name} {part} is out of its range")
-            ns = part * unit + (0 if greater == SECOND_NS else ns)
-            greater = unit
+            ns = part * unit + (0 if larger == SECOND_NS else ns)
+            larger = unit
     return (hour * 3600 + minute * 60 + second) * SECOND_NS + ns
 
 
@@ -184,9 +184,9 @@ def _days(fields: Mapping[str, Any]) -> int:
 
 def _require_full_date(fields: Mapping[str, Any]) -> None:
     """A time of day requires a complete date."""
-    for greater, lesser in (("week", "dayOfWeek"), ("quarter", "dayOfQuarter")):
-        if greater in fields and lesser not in fields:
-            _invalid(f"{lesser} must be specified")
+    for larger, smaller in (("week", "dayOfWeek"), ("quarter", "dayOfQuarter")):
+        if larger in fields and smaller not in fields:
+            _invalid(f"{smaller} must be specified")
     if not {"week", "quarter", "ordinalDay", "day"} & set(fields):
         _invalid("month and day must be specified")
 
