@@ -125,7 +125,8 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
     assert states <= {"starting", None}
     assert all(db.name != "lost" for status in statuses for db in status.databases)
     wait_until(
-        "ready nodes", lambda: all(Admin(n.http).get("/health/ready")[0] == 200 for n in cluster)
+        "ready nodes",
+        lambda: all(Admin(n.http).get("/health/ready")[0] == 200 for n in three_nodes),
     )
     with pytest.raises(Rejected, match="interrupted run"):
         NewDatabase(target.client, "lost", 120)
