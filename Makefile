@@ -114,9 +114,9 @@ site: $(VENV)/.site ## Build the documentation site in target/site/html
 	@$(BIN)/python tools/build_site.py
 	@echo "To read it: $(PYTHON) -m http.server --bind 127.0.0.1 --directory target/site/html"
 
-pictures: build ## Regenerate the screenshots (needs Chromium)
-	@$(BIN)/python -m tests.cluster.console.pictures
-	@$(BIN)/python -m tests.cluster.examples.communities_picture
+screenshots: build ## Regenerate the screenshots (needs Chromium)
+	@$(BIN)/python -m tests.cluster.console.screenshots
+	@$(BIN)/python -m tests.cluster.examples.communities_screenshot
 
 # ---- Builds
 

@@ -17,7 +17,7 @@ from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/against_neo4j.md"
-CHART = ROOT / "docs/pictures/against_neo4j.svg"
+CHART = ROOT / "docs/images/against_neo4j.svg"
 
 #: The title of each row of the chart, by the first part of a query's name.
 GROUPS = {

@@ -21,7 +21,7 @@ export function Backups({ view }: { view: ClusterView }) {
       <h2>Backups</h2>
       {lags.length === 0 ? (
         <>
-          <p>No archiver has reported. This command keeps every transaction in a directory or in S3:</p>
+          <p>No archiver has reported. This command archives every transaction to a directory or S3:</p>
           <Command words={["samyama archive", address, "--to archive"]} />
         </>
       ) : (
@@ -42,7 +42,7 @@ export function Backups({ view }: { view: ClusterView }) {
           </tbody>
         </table>
       )}
-      <p>This command makes one backup of all databases and users while the cluster runs:</p>
+      <p>This command takes an online backup of all databases and users:</p>
       <Command words={["samyama backup", address, "--to cluster.backup"]} />
     </section>
   );

@@ -84,7 +84,7 @@ function diagnoseDatabases(databases: DatabaseOnNode[]): Finding[] {
   return [
     {
       level: "bad",
-      message: `No leader for ${shown}. Reads and writes wait there.`,
+      message: `No leader for ${shown}. Reads and writes are blocked.`,
       remedy:
         "An election takes less than a second. If this persists, a majority of the nodes cannot reach each other: check the network.",
     },
@@ -157,7 +157,7 @@ function diagnoseMember(member: Member): Finding[] {
   for (const row of behind.slice(0, 3)) {
     warn(
       `Node ${row.serverId} is ${Math.round(Number(row.lagMillis) / 1000)} s behind in ${row.database}.`,
-      "It catches up by itself if its disk and its link are fast enough. Compare its flush times with those of the others.",
+      "It catches up automatically if its disk and network are fast enough. Compare flush latency across nodes.",
     );
   }
   if ((flushTime(member, 0.99) ?? 0) > FLUSH_WARNING_MICROS) {

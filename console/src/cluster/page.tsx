@@ -31,7 +31,7 @@ function Verdict({ view }: { view: ClusterView }) {
 
 function healthySummary({ members }: ClusterView): string {
   const voters = members.filter((member) => member.voter).length;
-  if (voters === 1) return "One node runs. No other node has the data, so keep backups, or add two nodes.";
+  if (voters === 1) return "This is a single node without replicas, so keep backups, or add two nodes.";
   return `All ${members.length} nodes are up. ${Math.floor((voters - 1) / 2)} of them can fail without downtime.`;
 }
 

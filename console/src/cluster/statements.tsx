@@ -48,7 +48,7 @@ export function SlowStatements({ view }: { view: ClusterView }) {
   return (
     <section>
       <h2>Slow statements</h2>
-      {slow.length === 0 && <p class="quiet">None that took longer than the setting log.slow_query_ms.</p>}
+      {slow.length === 0 && <p class="quiet">No statement exceeded log.slow_query_ms.</p>}
       <ul class="running">
         {slow.slice(0, SLOW_MAX).map((row) => (
           <li key={`${row.atMillis} ${row.node} ${row.query}`}>

@@ -51,13 +51,13 @@ export default function GraphView({ data }: { data: GraphData }) {
     : "";
   return (
     <div class="graph">
-      <div class="picture">
+      <div class="graph-view">
         <div
           class="canvas"
           ref={element}
           tabIndex={0}
           role="application"
-          aria-label={`Picture of a graph: ${size}. Arrows move it, + and - zoom.`}
+          aria-label={`Graph visualization: ${size}. Arrow keys pan, + and - zoom.`}
         />
         <div class="graph-buttons">
           <button aria-label="Zoom in" onClick={() => state.drawing.value?.zoom(1.5)}>

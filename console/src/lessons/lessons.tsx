@@ -44,7 +44,7 @@ export function Lessons() {
         <button class="main" onClick={() => void change(createExample(), true)}>
           Load the example
         </button>
-        <p class="quiet">It adds 18 nodes to “{database.value}”. One click removes them again.</p>
+        <p class="quiet">It adds 18 nodes to “{database.value}”. You can remove them with one click.</p>
         {message.value && (
           <p class="bad" role="alert">
             {message.value}

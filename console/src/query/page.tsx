@@ -16,7 +16,7 @@ const COMMAND_KEY = /Mac|iPhone|iPad/.test(navigator.userAgent) ? "⌘" : "Ctrl"
 
 function saveText(): void {
   if (mayBeSecret(text.value)) return alert("Queries that may contain a password are not saved.");
-  const name = prompt("Name of the query", text.value.split("\n")[0]?.slice(0, 60));
+  const name = prompt("Query name", text.value.split("\n")[0]?.slice(0, 60));
   if (name?.trim()) save(name.trim(), text.value);
 }
 
@@ -48,7 +48,7 @@ export default function QueryPage() {
   const result = results.value[selected.value];
   return (
     <main class="query">
-      <h1 class="unseen">Query</h1>
+      <h1 class="visually-hidden">Query</h1>
       <Sidebar />
       <section class="work" aria-label="Editor and result">
         <Editor onRun={() => void runText()} />

@@ -48,7 +48,7 @@ function Saved() {
 }
 
 function History() {
-  if (history.value.length === 0) return <p class="quiet">What you run is listed here, in this browser only.</p>;
+  if (history.value.length === 0) return <p class="quiet">Your queries appear here. They are stored only in this browser.</p>;
   return (
     <>
       <ul class="history">

@@ -97,7 +97,7 @@ export function TimeTravelNotice() {
         {pointInTime.value}
       </span>
       <button disabled={isRunning()} onClick={() => readAsOf(undefined)}>
-        Back to the present
+        Exit time travel
       </button>
     </span>
   );

@@ -101,7 +101,7 @@ function ConsensusLine({ timeline }: { timeline: Consensus }) {
 
 /** Summarizes the plan's main cost. */
 function advice(steps: Step[], hasRun: boolean): string {
-  if (!hasRun) return "This statement was only planned. PROFILE in place of EXPLAIN runs it and measures each step.";
+  if (!hasRun) return "This statement was only planned. Use PROFILE instead of EXPLAIN to run it and measure each operator.";
   const total = sum(steps, "timeMs");
   const slowest = steps.reduce((a, b) => (b.timeMs > a.timeMs ? b : a));
   const share = total > 0 ? Math.round((slowest.timeMs / total) * 100) : 0;
@@ -123,11 +123,11 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
       <table>
         <thead>
           <tr>
-            <th>Step</th>
+            <th>Operator</th>
             {hasRun && <th class="number">Time</th>}
             {hasRun && <th class="number">Hits</th>}
             {hasRun && <th class="number">Rows</th>}
-            <th class="number">Expected rows</th>
+            <th class="number">Estimated rows</th>
           </tr>
         </thead>
         <tbody>

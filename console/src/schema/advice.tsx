@@ -33,10 +33,10 @@ export function Advice({ schema }: { schema: Schema }) {
   }, [schema]);
   return (
     <section>
-      <h2>What to index</h2>
+      <h2>Index suggestions</h2>
       {missing.value === undefined && (
         <p class="quiet" role="status">
-          Looking at recent statements…
+          Analyzing recent statements…
         </p>
       )}
       {missing.value?.length === 0 && <p>Nothing. Recent statements find their nodes quickly.</p>}

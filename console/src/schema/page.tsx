@@ -24,7 +24,7 @@ function Diagram({ schema }: { schema: Schema }) {
   }, [schema, isDark.value]);
   return (
     <div
-      class="schema-picture"
+      class="schema-diagram"
       ref={element}
       role="img"
       aria-label="Labels and the relationships between them. The tables below list them."
@@ -123,7 +123,7 @@ export default function SchemaPage() {
   }
   return (
     <main class="schema">
-      <h1 class="unseen">Schema</h1>
+      <h1 class="visually-hidden">Schema</h1>
       <Diagram schema={schema.value} />
       <div class="schema-facts">
         <section>

@@ -25,7 +25,7 @@ __all__ = [
 ]
 
 BUILT = Path(samyama.__file__).parent / "_engine/console"
-SCREENSHOTS = ROOT / "target/pictures"
+SCREENSHOTS = ROOT / "target/screenshots"
 CHROMIUM = next(
     filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
 )

@@ -226,7 +226,7 @@ def test_the_history_page_shows_deletions_and_the_earlier_graph(console: Console
     console.run("MATCH (n:Lost) RETURN n")
     page.get_by_role("application").dblclick()
     expect(page.get_by_text("1 neighbour added.")).to_be_visible()
-    page.get_by_role("button", name="Back to the present").click()
+    page.get_by_role("button", name="Exit time travel").click()
     console.run("MATCH (n:Lost) RETURN count(n)")
     expect(page.get_by_role("cell")).to_have_text(["0"])
     page.get_by_text("Time travel", exact=True).click()
@@ -310,10 +310,10 @@ DRAW = """async () => {
     drawGraph(box, { nodes, relationships }),
     drawPlan(box, { operatorType: "ProduceResults", args: {}, children: [], rows: 1, dbHits: 2, time: 3000 }),
   ];
-  const pictures = box.querySelectorAll("canvas").length;
+  const canvases = box.querySelectorAll("canvas").length;
   const step = box.lastElementChild.shadowRoot.querySelector("td").textContent;
   remove.forEach((end) => end());
-  return [pictures, step, box.innerHTML];
+  return [canvases, step, box.innerHTML];
 }"""
 
 

@@ -1,6 +1,6 @@
 """Takes screenshots for the README and the tutorial, and of all pages in two widths and both themes.
 
-``python -m tests.cluster.console.pictures`` is what ``make pictures`` runs.
+``python -m tests.cluster.console.screenshots`` is what ``make screenshots`` runs.
 """
 
 from __future__ import annotations
@@ -21,11 +21,11 @@ from tests.support.paths import ROOT
 
 from samyama.testing import Cluster
 
-TUTORIAL = ROOT / "docs/tutorial/pictures"
+TUTORIAL = ROOT / "docs/tutorial/images"
 IN_TUTORIAL = ("graph", "plan", "cluster")
 #: Narrower than a desktop, so that the text is legible in a document.
 DOCUMENT: ViewportSize = {"width": 1280, "height": 860}
-#: Short enough that the commands below the picture are on the first screen of the README.
+#: Short enough that the commands below the image are on the first screen of the README.
 README: ViewportSize = {"width": 1400, "height": 680}
 PROFILE = """PROFILE MATCH (a:Person)-[:KNOWS]-(friend)-[:KNOWS]-(other)
 RETURN a.name AS name, count(DISTINCT other) AS others ORDER BY others DESC LIMIT 3"""
@@ -96,7 +96,7 @@ def take(page: Page, name: str) -> None:
     if name == "graph":
         page.set_viewport_size(README)
         settle(page)
-        page.screenshot(path=ROOT / "docs/pictures/console.png")
+        page.screenshot(path=ROOT / "docs/images/console.png")
     for size in (PHONE, DESKTOP):
         page.set_viewport_size(size)
         for colours in ("dark", "light"):

@@ -1,6 +1,6 @@
 """Takes a screenshot of the notebook ``communities.ipynb`` for the how-to, with the code that draws in a notebook.
 
-``python -m tests.cluster.examples.communities_picture`` is a part of ``make pictures``.
+``python -m tests.cluster.examples.communities_screenshot`` is a part of ``make screenshots``.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from tests.cluster.console.browser import open_page
 from tests.support.paths import ROOT
 
 NOTEBOOK = ROOT / "examples/notebook/communities.ipynb"
-SCREENSHOT = ROOT / "docs/pictures/communities.png"
+SCREENSHOT = ROOT / "docs/images/communities.png"
 ORIGIN = "http://localhost/"
 RENDER = """async ([source, drawn]) => {
   const widget = await import(URL.createObjectURL(new Blob([source], { type: "text/javascript" })));
@@ -25,9 +25,9 @@ RENDER = """async ([source, drawn]) => {
 #: The layout is done when the image has not changed for this long.
 STABLE_MS = 3_000
 IS_STABLE = """() => {
-  const before = window.picture;
-  window.picture = document.querySelector("canvas").toDataURL();
-  return window.picture === before;
+  const before = window.lastFrame;
+  window.lastFrame = document.querySelector("canvas").toDataURL();
+  return window.lastFrame === before;
 }"""
 
 
