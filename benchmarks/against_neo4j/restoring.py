@@ -27,8 +27,8 @@ def _restore_s(backup: Path, nodes: int, relationships: int) -> float:
     with Cluster(nodes, directory=backup.with_suffix(".restored")) as cluster:
         database = ["--database", "social"] if backup.is_file() else []
         elapsed_s = _timed_s("restore", backup, "--to", cluster.uri, *database)
-        copies = [copy for node in cluster for copy in node.status().databases]
-        assert max(copy.relationships for copy in copies) == relationships, copies
+        replicas = [replica for node in cluster for replica in node.status().databases]
+        assert max(replica.relationships for replica in replicas) == relationships, replicas
         return elapsed_s
 
 

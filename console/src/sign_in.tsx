@@ -54,7 +54,7 @@ export function SignIn({ settings }: { settings: NodeSettings }) {
         <h1>{expired.value ? "Choose a new password" : "Sign in"}</h1>
         {expired.value ? (
           <>
-            <p class="quiet">The password of {expired.value.user} must be changed.</p>
+            <p class="muted">The password of {expired.value.user} must be changed.</p>
             <label key="next">
               New password
               <input name="next" type="password" autocomplete="new-password" required minLength={8} autofocus />
@@ -80,7 +80,7 @@ export function SignIn({ settings }: { settings: NodeSettings }) {
         <button class="main" disabled={isBusy.value}>
           {isBusy.value ? "Signing in…" : expired.value ? "Change password" : "Sign in"}
         </button>
-        <p class="quiet">
+        <p class="muted">
           Samyama {settings.version}, node {settings.node}
         </p>
       </form>

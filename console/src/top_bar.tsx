@@ -32,7 +32,7 @@ export function TopBar() {
         ))}
       </nav>
       <div class="where">
-        <span class="quiet">{leadership(databases.value, database.value)}</span>
+        <span class="muted">{leadership(databases.value, database.value)}</span>
         <select
           aria-label="Database"
           value={database.value ?? ""}

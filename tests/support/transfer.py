@@ -14,9 +14,9 @@ from samyama import Session
 from samyama._cli import main
 
 
-def command(*words: object) -> tuple[int, str]:
+def command(*arguments: object) -> tuple[int, str]:
     """Run ``samyama`` in this process, and return its exit code and output."""
-    result = CliRunner().invoke(main, list(map(str, words)), catch_exceptions=False)
+    result = CliRunner().invoke(main, list(map(str, arguments)), catch_exceptions=False)
     return result.exit_code, result.output
 
 

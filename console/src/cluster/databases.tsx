@@ -54,7 +54,7 @@ export function Databases({ view }: { view: ClusterView }) {
           </tbody>
         </table>
       </div>
-      {rows.length > DATABASES_MAX && <p class="quiet">and {rows.length - DATABASES_MAX} more</p>}
+      {rows.length > DATABASES_MAX && <p class="muted">and {rows.length - DATABASES_MAX} more</p>}
     </section>
   );
 }
@@ -69,15 +69,15 @@ export function Elections({ view }: { view: ClusterView }) {
   return (
     <section>
       <h2>Elections in the last hour</h2>
-      {recent.length === 0 && <p class="quiet">None.</p>}
+      {recent.length === 0 && <p class="muted">None.</p>}
       <ol class="elections">
         {recent.slice(0, ELECTIONS_MAX).map((election) => (
           <li key={`${election.database} ${election.term} ${election.leader}`}>
-            <span class="quiet">{time(election.at)}</span> {election.database}: {describe(election)}
+            <span class="muted">{time(election.at)}</span> {election.database}: {describe(election)}
           </li>
         ))}
       </ol>
-      {recent.length > ELECTIONS_MAX && <p class="quiet">and {recent.length - ELECTIONS_MAX} more</p>}
+      {recent.length > ELECTIONS_MAX && <p class="muted">and {recent.length - ELECTIONS_MAX} more</p>}
     </section>
   );
 }

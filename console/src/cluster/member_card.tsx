@@ -69,11 +69,11 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
     >
       <h2>
         Node {member.id}{" "}
-        <span class={member.connectionError ? "bad" : "quiet"}>
+        <span class={member.connectionError ? "bad" : "muted"}>
           {member.connectionError ? "unreachable" : leads(member, view)}
         </span>
       </h2>
-      <p class="quiet">{member.bolt}</p>
+      <p class="muted">{member.bolt}</p>
       {member.unreachableSince !== undefined && <p>Since {new Date(member.unreachableSince).toLocaleTimeString()}</p>}
       {member.rejection !== undefined && <p>{member.rejection}</p>}
       {node && (

@@ -41,7 +41,7 @@ export default function ClusterPage() {
   if (!view)
     return (
       <main class="cluster">
-        <p class="quiet" role="status">
+        <p class="muted" role="status">
           Contacting the nodes…
         </p>
       </main>

@@ -2,7 +2,7 @@
 import { useSignal } from "@preact/signals";
 import { duration } from "../result/outcome.ts";
 import { asProblem } from "../server/errors.ts";
-import { type ClusterView, endTransaction } from "./watch.ts";
+import { type ClusterView, terminateTransaction } from "./watch.ts";
 
 const SLOW_MAX = 10;
 
@@ -11,7 +11,7 @@ export function Transactions({ view }: { view: ClusterView }) {
   const running = view.members.flatMap((member) => member.transactions.map((row) => ({ ...row, member })));
   running.sort((a, b) => a.startTime.localeCompare(b.startTime));
   const end = (bolt: string, id: string) =>
-    void endTransaction(bolt, id).catch((error: unknown) => (problem.value = asProblem(error).message));
+    void terminateTransaction(bolt, id).catch((error: unknown) => (problem.value = asProblem(error).message));
   return (
     <section>
       <h2>Running transactions</h2>
@@ -20,20 +20,20 @@ export function Transactions({ view }: { view: ClusterView }) {
           {problem.value}
         </p>
       )}
-      {running.length === 0 && <p class="quiet">None.</p>}
+      {running.length === 0 && <p class="muted">None.</p>}
       <ul class="running">
         {running.map(({ member, transactionId, username, currentQuery, startTime, status }) => (
           <li key={transactionId + member.id}>
             <div>
               <code>{currentQuery || "(between two statements)"}</code>
-              <p class="quiet">
+              <p class="muted">
                 {duration(Math.max(0, Date.now() - Date.parse(startTime)))} on node {member.id}
                 {username && ` by ${username}`}, {transactionId}
                 {status !== "Running" && <strong> {status}</strong>}
               </p>
             </div>
             <button aria-label={`End ${transactionId}`} onClick={() => end(member.bolt, transactionId)}>
-              End
+              Terminate
             </button>
           </li>
         ))}
@@ -48,13 +48,13 @@ export function SlowStatements({ view }: { view: ClusterView }) {
   return (
     <section>
       <h2>Slow statements</h2>
-      {slow.length === 0 && <p class="quiet">No statement exceeded log.slow_query_ms.</p>}
+      {slow.length === 0 && <p class="muted">No statement exceeded log.slow_query_ms.</p>}
       <ul class="running">
         {slow.slice(0, SLOW_MAX).map((row) => (
           <li key={`${row.atMillis} ${row.node} ${row.query}`}>
             <div>
               <code>{row.query}</code>
-              <p class="quiet">
+              <p class="muted">
                 {duration(Number(row.elapsedMillis))} on node {row.node} at{" "}
                 {new Date(Number(row.atMillis)).toLocaleTimeString()}
                 {row.username && ` by ${row.username}`}

@@ -154,7 +154,7 @@ export function watchCluster(): () => void {
   };
 }
 
-export async function endTransaction(bolt: string, id: string): Promise<void> {
+export async function terminateTransaction(bolt: string, id: string): Promise<void> {
   const session = driverOf(bolt).session({ database: "system" });
   try {
     await session.run("TERMINATE TRANSACTIONS $id", { id });

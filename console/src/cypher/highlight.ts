@@ -64,7 +64,7 @@ const style = HighlightStyle.define([
   { tag: [tags.number, tags.atom], color: "var(--code-number)" },
   { tag: tags.typeName, color: "var(--code-label)" },
   { tag: tags.function(tags.variableName), color: "var(--code-function)" },
-  { tag: tags.comment, color: "var(--quiet)", fontStyle: "italic" },
+  { tag: tags.comment, color: "var(--muted)", fontStyle: "italic" },
 ]);
 
 export const cypherHighlighting = [language, syntaxHighlighting(style)];

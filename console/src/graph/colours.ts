@@ -30,13 +30,13 @@ export function colourOf(label: string | undefined): string {
 export interface Palette {
   background: string;
   text: string;
-  quiet: string;
+  muted: string;
   line: string;
   selected: string;
 }
 
 export function paletteFor(isDark: boolean): Palette {
   return isDark
-    ? { background: "#15181c", text: "#e4e7eb", quiet: "#9aa5b1", line: "#667180", selected: "#f2c14e" }
-    : { background: "#ffffff", text: "#20262d", quiet: "#5b6672", line: "#a3adb8", selected: "#1d1f22" };
+    ? { background: "#15181c", text: "#e4e7eb", muted: "#9aa5b1", line: "#667180", selected: "#f2c14e" }
+    : { background: "#ffffff", text: "#20262d", muted: "#5b6672", line: "#a3adb8", selected: "#1d1f22" };
 }

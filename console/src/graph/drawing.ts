@@ -69,7 +69,7 @@ export class Drawing {
       onZoom: (factor, at) => this.#zoomAt(factor, at),
       onDrag: (id, dx, dy) => this.#drag(id, dx, dy),
       onDragEnd: () => this.#drop(),
-      onTap: (at) => this.choose((this.#nodeAt(at) ?? this.#lineAt(at))?.item.id),
+      onTap: (at) => this.select((this.#nodeAt(at) ?? this.#lineAt(at))?.item.id),
       onDoubleTap: (at) => {
         const node = this.#nodeAt(at);
         if (node) this.#events.onExpand(node.item);
@@ -287,7 +287,7 @@ export class Drawing {
     return nearest && distance(nearest) < (2 * LINE_PIXELS) / this.#camera.scale ? nearest : undefined;
   }
 
-  choose(id: string | undefined): void {
+  select(id: string | undefined): void {
     this.#selected = id;
     const selected = id === undefined ? undefined : (this.scene.nodes.get(id) ?? this.scene.lines.get(id));
     this.#events.onSelect(selected?.item);
@@ -301,7 +301,7 @@ export class Drawing {
 
   hide(id: string): void {
     this.scene.remove(id);
-    this.choose(undefined);
+    this.select(undefined);
   }
 
   restyle(style: GraphStyle, palette: Palette): void {

@@ -44,7 +44,7 @@ function lineAsSvg(line: SceneLine, palette: Palette, isDetailed: boolean): stri
   const stroke = `fill="none" stroke="${palette.line}"`;
   if (!isDetailed) return `<path d="M${at(line.from)}L${at(line.to)}" ${stroke} stroke-opacity="0.5"/>`;
   const type = (position: Point, degrees: number) =>
-    `<text transform="translate(${at(position)}) rotate(${degrees.toFixed(1)})" dy="-3" font-size="10" fill="${palette.quiet}">${escape(line.item.type)}</text>`;
+    `<text transform="translate(${at(position)}) rotate(${degrees.toFixed(1)})" dy="-3" font-size="10" fill="${palette.muted}">${escape(line.item.type)}</text>`;
   if (line.from === line.to) {
     const { x, y, radius, top } = loopOf(line);
     return `<circle cx="${x.toFixed(1)}" cy="${y.toFixed(1)}" r="${radius.toFixed(1)}" ${stroke}/>${type({ x, y: top }, 0)}`;

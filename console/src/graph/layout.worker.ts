@@ -10,7 +10,7 @@ import {
   type SimulationNodeDatum,
 } from "d3-force";
 import { type LayoutRequest, NODE_RADIUS } from "./layout_types.ts";
-import { forceOffLines } from "./off_lines.ts";
+import { forceAvoidEdges } from "./avoid_edges.ts";
 
 /** Small graphs get longer edges, to fit long type names. */
 const FEW_NODES = 8;
@@ -58,8 +58,8 @@ onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
     .force("y", forceY(0).strength(0.08));
   if (!isLarge) simulation.force("collide", forceCollide(NODE_RADIUS * 2));
   if (!isLarge && links.length <= SPARSE_LINKS_MAX) {
-    const offLines = forceOffLines(nodes, links, NODE_RADIUS * 1.6);
-    simulation.force("off lines", (alpha) => alpha < UNTANGLED_ALPHA && offLines());
+    const avoidEdges = forceAvoidEdges(nodes, links, NODE_RADIUS * 1.6);
+    simulation.force("off lines", (alpha) => alpha < UNTANGLED_ALPHA && avoidEdges());
   }
 
   const pause = reportEveryMs(nodes.length);

@@ -61,7 +61,7 @@ export function paint(
       palette.text,
     );
     context.font = `${TYPE_PIXELS / scale}px ${FONT}`;
-    if (scale >= TYPE_SCALE_MIN && part.isDetailed) write(context, placer.types(lines), palette, palette.quiet);
+    if (scale >= TYPE_SCALE_MIN && part.isDetailed) write(context, placer.types(lines), palette, palette.muted);
   }
   context.restore();
 }

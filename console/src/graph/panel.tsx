@@ -20,7 +20,7 @@ export function Panel({ state }: { state: GraphState }) {
         <RelationshipPanel item={item} />
       )}
       {item !== undefined && (
-        <button onClick={() => state.drawing.value?.choose(undefined)}>Back to the overview</button>
+        <button onClick={() => state.drawing.value?.select(undefined)}>Back to the overview</button>
       )}
     </aside>
   );
@@ -28,7 +28,7 @@ export function Panel({ state }: { state: GraphState }) {
 
 function Properties({ of }: { of: Record<string, unknown> }) {
   const entries = Object.entries(of).toSorted(([a], [b]) => a.localeCompare(b));
-  if (entries.length === 0) return <p class="quiet">No properties.</p>;
+  if (entries.length === 0) return <p class="muted">No properties.</p>;
   return (
     <dl>
       {entries.map(([key, value]) => (
@@ -74,7 +74,7 @@ function NodePanel({ state, node }: { state: GraphState; node: GraphNode }) {
         </button>
       </div>
       <Properties of={node.properties} />
-      <p class="quiet">{node.id}</p>
+      <p class="muted">{node.id}</p>
     </>
   );
 }
@@ -84,7 +84,7 @@ function RelationshipPanel({ item }: { item: GraphRelationship }) {
     <>
       <h2>{item.type}</h2>
       <Properties of={item.properties} />
-      <p class="quiet">{item.id}</p>
+      <p class="muted">{item.id}</p>
     </>
   );
 }
@@ -137,7 +137,7 @@ function Overview({ state }: { state: GraphState }) {
         <tbody>
           {labels.map(({ name, count, keys }) => (
             <tr key={name}>
-              <td>{name ? <Label name={name} /> : <span class="quiet">none</span>}</td>
+              <td>{name ? <Label name={name} /> : <span class="muted">none</span>}</td>
               <td class="number">{count.toLocaleString("en")}</td>
               <td>
                 <select
@@ -175,7 +175,7 @@ function Overview({ state }: { state: GraphState }) {
         </select>
       </label>
       <FindNode state={state} nodes={nodes} />
-      <p class="quiet">Click a node for its properties. Double-click it for its neighbours. Drag it to pin it.</p>
+      <p class="muted">Click a node for its properties. Double-click it for its neighbours. Drag it to pin it.</p>
     </>
   );
 }
@@ -203,7 +203,7 @@ function FindNode({ state, nodes }: { state: GraphState; nodes: GraphNode[] }) {
         onInput={(event) => (search.value = event.currentTarget.value)}
       />
       {found.map((node) => (
-        <button key={node.id} class="line" onClick={() => state.drawing.value?.choose(node.id)}>
+        <button key={node.id} class="line" onClick={() => state.drawing.value?.select(node.id)}>
           <span class="dot" style={{ background: colourOf(node.labels[0]) }} /> {captionOf(node, undefined)}
         </button>
       ))}

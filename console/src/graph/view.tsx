@@ -70,7 +70,7 @@ export default function GraphView({ data }: { data: GraphData }) {
           <button onClick={() => void saveImage(state, "png")}>PNG</button>
           <button onClick={() => void saveImage(state, "svg")}>SVG</button>
         </div>
-        <p class="graph-message quiet" role="status">
+        <p class="graph-message muted" role="status">
           {state.message.value || size}
         </p>
       </div>

@@ -44,7 +44,7 @@ export function Lessons() {
         <button class="main" onClick={() => void change(createExample(), true)}>
           Load the example
         </button>
-        <p class="quiet">It adds 18 nodes to “{database.value}”. You can remove them with one click.</p>
+        <p class="muted">It adds 18 nodes to “{database.value}”. You can remove them with one click.</p>
         {message.value && (
           <p class="bad" role="alert">
             {message.value}
@@ -61,7 +61,7 @@ export function Lessons() {
             <button class="line" aria-expanded={opened.value === at} onClick={() => show(at)}>
               {title}
             </button>
-            {opened.value === at && <p class="quiet">{explanation}</p>}
+            {opened.value === at && <p class="muted">{explanation}</p>}
           </li>
         ))}
       </ol>

@@ -6,7 +6,7 @@ CREATE path = (:Person {name: 'Me'})-[:LIVES_IN]->(:Town {name: 'My town'})
 RETURN path`;
 
 export function OwnGraph() {
-  if (text.value.trim()) return <p class="result-line quiet">Click Run to see the result.</p>;
+  if (text.value.trim()) return <p class="result-line muted">Click Run to see the result.</p>;
   return (
     <div class="result-line">
       <p>Results appear here. If a query returns nodes, they are drawn as a graph.</p>

@@ -43,10 +43,10 @@ const looks = EditorView.theme({
   "&": { maxHeight: "40vh", backgroundColor: "var(--background)", color: "var(--text)" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { font: "14px/1.55 var(--mono)", overflow: "auto", minHeight: "4.6em" },
-  ".cm-gutters": { backgroundColor: "transparent", border: "0", color: "var(--quiet)" },
+  ".cm-gutters": { backgroundColor: "transparent", border: "0", color: "var(--muted)" },
   ".cm-content": { caretColor: "var(--text)" },
   ".cm-cursor": { borderColor: "var(--text)" },
-  ".cm-placeholder": { color: "var(--quiet)" },
+  ".cm-placeholder": { color: "var(--muted)" },
   ".cm-tooltip": {
     backgroundColor: "var(--raised)",
     border: "1px solid var(--line)",

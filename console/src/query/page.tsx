@@ -36,7 +36,7 @@ function Statements() {
     <div class="statements" role="tablist" aria-label="Statements">
       {results.value.map((result, i) => (
         <button key={result.key} role="tab" aria-selected={selected.value === i} onClick={() => (selected.value = i)}>
-          <span class={result.state === "failed" ? "bad" : "quiet"}>{i + 1}</span> <code>{result.statement}</code>
+          <span class={result.state === "failed" ? "bad" : "muted"}>{i + 1}</span> <code>{result.statement}</code>
         </button>
       ))}
     </div>
@@ -70,7 +70,7 @@ export default function QueryPage() {
           <button disabled={!text.value.trim()} onClick={saveText}>
             Save
           </button>
-          <span class="quiet hint">{COMMAND_KEY}+Enter runs, Ctrl+Space completes</span>
+          <span class="muted hint">{COMMAND_KEY}+Enter runs, Ctrl+Space completes</span>
           <TimeTravelNotice />
         </div>
         <Statements />

@@ -26,7 +26,7 @@ function Section({ title, children }: { title: string; children: ComponentChildr
 }
 
 function Saved() {
-  if (saved.value.length === 0) return <p class="quiet">Click “Save” to add the current query here.</p>;
+  if (saved.value.length === 0) return <p class="muted">Click “Save” to add the current query here.</p>;
   return (
     <ul>
       {saved.value.map(({ name, text }) => (
@@ -48,7 +48,7 @@ function Saved() {
 }
 
 function History() {
-  if (history.value.length === 0) return <p class="quiet">Your queries appear here. They are stored only in this browser.</p>;
+  if (history.value.length === 0) return <p class="muted">Your queries appear here. They are stored only in this browser.</p>;
   return (
     <>
       <ul class="history">
@@ -68,7 +68,7 @@ function History() {
 function Parameters() {
   return (
     <>
-      <p class="quiet">
+      <p class="muted">
         A map in Cypher. Statements use its values as <code>$name</code>.
       </p>
       <textarea

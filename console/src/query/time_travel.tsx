@@ -42,7 +42,7 @@ function Row({ txId, atMillis, executingUser, ...counts }: Transaction) {
       <p>
         <b>{String(txId)}</b> {atMillis !== null && new Date(Number(atMillis)).toLocaleString()} {executingUser}
       </p>
-      <p class="quiet">{summary.map(([what, count]) => `${count} ${what}`).join(", ")}</p>
+      <p class="muted">{summary.map(([what, count]) => `${count} ${what}`).join(", ")}</p>
       <div class="row">
         <button disabled={isRunning()} onClick={() => showChanges(txId)}>
           Show changes
@@ -77,7 +77,7 @@ export function TimeTravel() {
           onChange={(event) => readAsOf(event.currentTarget.value.trim() || undefined)}
         />
       </label>
-      {problem.value && <p class="quiet">{problem.value}</p>}
+      {problem.value && <p class="muted">{problem.value}</p>}
       <ul>
         {transactions.value.map((row) => (
           <Row key={row.txId} {...row} />

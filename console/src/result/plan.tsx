@@ -92,7 +92,7 @@ function ConsensusLine({ timeline }: { timeline: Consensus }) {
           </li>
         ))}
       </ol>
-      <p class="quiet">
+      <p class="muted">
         Entry {String(timeline.index)} of the log, term {String(timeline.term)}
       </p>
     </section>
@@ -144,7 +144,7 @@ export function PlanView({ plan, hasRun }: { plan: Operator; hasRun: boolean }) 
           ))}
         </tbody>
       </table>
-      <p class="quiet">
+      <p class="muted">
         A step gets its rows from the steps below it that are further to the right.
         {hasRun && " Hits are accesses to the store."}
       </p>

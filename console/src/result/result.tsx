@@ -29,7 +29,7 @@ function Json({ result }: { result: StatementResult }) {
     <div class="scroll">
       <pre tabIndex={0}>{text}</pre>
       {result.rows.length > JSON_ROWS_MAX && (
-        <p class="quiet">The first {JSON_ROWS_MAX} rows. The file has all of them.</p>
+        <p class="muted">The first {JSON_ROWS_MAX} rows. The file has all of them.</p>
       )}
     </div>
   );
@@ -40,7 +40,7 @@ export function ResultView({ result }: { result: StatementResult }) {
   const graph = useMemo(() => collectGraph(result.rows), [result]);
   if (result.state === "running")
     return (
-      <p class="result-line quiet" role="status">
+      <p class="result-line muted" role="status">
         Running…
       </p>
     );
@@ -50,7 +50,7 @@ export function ResultView({ result }: { result: StatementResult }) {
         <p class="problem">
           <Message text={result.problem.message} />
         </p>
-        <p class="quiet">{result.problem.code}</p>
+        <p class="muted">{result.problem.code}</p>
         {isUnreachable(result.problem) && (
           <p>
             This node is unreachable. <a href="#cluster">The Cluster page</a> shows which are up. Each of them has a
@@ -81,7 +81,7 @@ export function ResultView({ result }: { result: StatementResult }) {
             </button>
           ))}
         </div>
-        <span class="quiet" role="status">
+        <span class="muted" role="status">
           {describeOutcome(result)}
         </span>
         {result.rows.length > 0 && (
@@ -99,7 +99,7 @@ export function ResultView({ result }: { result: StatementResult }) {
       </div>
       <Notices result={result} />
       {view === "Graph" && (
-        <Suspense fallback={<p class="result-line quiet">Drawing…</p>}>
+        <Suspense fallback={<p class="result-line muted">Drawing…</p>}>
           <GraphView data={graph} />
         </Suspense>
       )}

@@ -14,14 +14,14 @@ function Cell({ value }: { value: unknown }) {
       <details>
         <summary>
           <span class="dot" style={{ background: colourOf(labels[0]) }} /> {caption}{" "}
-          <span class="quiet">{labels.join(", ")}</span>
+          <span class="muted">{labels.join(", ")}</span>
         </summary>
         <code>{asText(value)}</code>
       </details>
     );
   }
   if (typeof value === "string") return <>{value}</>;
-  if (value === null || value === undefined) return <span class="quiet">null</span>;
+  if (value === null || value === undefined) return <span class="muted">null</span>;
   if (isRelationship(value) || typeof value === "object") return <code>{asText(value)}</code>;
   return <>{asText(value)}</>;
 }
@@ -62,7 +62,7 @@ export function Table({ columns, rows }: { columns: string[]; rows: unknown[][] 
           Show more ({(rows.length - shown.value).toLocaleString("en")} left)
         </button>
       )}
-      {rows.length === 0 && <p class="quiet">No rows.</p>}
+      {rows.length === 0 && <p class="muted">No rows.</p>}
     </div>
   );
 }

@@ -16,7 +16,7 @@ function Missing({ label, key, example, statements }: Omit<MissingIndex, "key"> 
         </b>
         : without an index, {count(statements, "recent statement looks", "recent statements look")} at every {label}.
       </p>
-      <p class="quiet">
+      <p class="muted">
         <code>{example}</code>
       </p>
       <p>
@@ -35,7 +35,7 @@ export function Advice({ schema }: { schema: Schema }) {
     <section>
       <h2>Index suggestions</h2>
       {missing.value === undefined && (
-        <p class="quiet" role="status">
+        <p class="muted" role="status">
           Analyzing recent statements…
         </p>
       )}

@@ -53,7 +53,7 @@ function Labels({ schema }: { schema: Schema }) {
             <td>
               {indexesOf(name)
                 .map((index) => `${index.properties?.join(", ")}${index.owningConstraint ? " (unique)" : ""}`)
-                .join("; ") || <span class="quiet">none</span>}
+                .join("; ") || <span class="muted">none</span>}
             </td>
           </tr>
         ))}
@@ -63,7 +63,7 @@ function Labels({ schema }: { schema: Schema }) {
 }
 
 function Connections({ schema }: { schema: Schema }) {
-  if (schema.connections.length === 0) return <p class="quiet">None.</p>;
+  if (schema.connections.length === 0) return <p class="muted">None.</p>;
   return (
     <table>
       <thead>
@@ -107,7 +107,7 @@ export default function SchemaPage() {
   if (!schema.value)
     return (
       <main class="schema">
-        <p class="quiet" role="status">
+        <p class="muted" role="status">
           Reading…
         </p>
       </main>

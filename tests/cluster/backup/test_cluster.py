@@ -121,12 +121,12 @@ def backup(source: Cluster, tmp_path_factory: pytest.TempPathFactory) -> SimpleN
     assert result.returncode == 0, result.stderr
     lists = [run_query(node, query) for query in LISTS]
     return SimpleNamespace(
-        path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), said=result.stdout
+        path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), output=result.stdout
     )
 
 
 def test_restore_into_a_cluster_of_another_size_is_complete(backup: SimpleNamespace) -> None:
-    assert "old.books: 3 nodes, 0 relationships" in backup.said
+    assert "old.books: 3 nodes, 0 relationships" in backup.output
     assert {
         stat.S_IMODE(path.stat().st_mode) & 0o077 for path in (backup.path, *backup.path.iterdir())
     } == {0}

@@ -19,8 +19,8 @@ def test_a_cluster_forms_writes_and_stops() -> None:
         )
         assert records[0].data() == {"sum": 45, "count": 10}
         show = "SHOW DATABASES YIELD name, writer, currentStatus WHERE name = 'neo4j' RETURN currentStatus, writer"
-        copies = sorted(tuple(record) for record in driver.execute_query(show).records)
-        assert copies == [("online", False), ("online", False), ("online", True)]
+        replicas = sorted(tuple(record) for record in driver.execute_query(show).records)
+        assert replicas == [("online", False), ("online", False), ("online", True)]
         cluster.wait_converged()
         assert cluster.nodes[-1].stop() == 0
 

@@ -41,7 +41,7 @@ def valid_history() -> list[RegisterOperation]:
 
 
 def find_violations(records: list[RegisterOperation]) -> list[str]:
-    return check_history("planted", 0, records, [], 1.0).violations
+    return check_history("injected", 0, records, [], 1.0).violations
 
 
 def test_a_valid_history_is_accepted() -> None:

@@ -60,10 +60,10 @@ public class OrdinaryUse {
                 try {
                     session.executeWriteWithoutResult(tx -> {
                         tx.run("CREATE (:" + name + " {i: 100})").consume();
-                        throw new IllegalStateException("planted");
+                        throw new IllegalStateException("injected");
                     });
                     throw new AssertionError("expected the function's error");
-                } catch (IllegalStateException planted) {
+                } catch (IllegalStateException injected) {
                     // expected
                 }
                 long sum = session.executeRead(tx -> tx.run("MATCH (n:" + name + ") RETURN sum(n.i)").single().get(0).asLong());
@@ -141,8 +141,8 @@ public class OrdinaryUse {
             for (Object sent : values) {
                 Map<String, Object> parameters = new HashMap<>();
                 parameters.put("value", sent);
-                Object came = value(driver, "RETURN $value", parameters).asObject();
-                expect(Objects.equals(sent, came), "sent " + sent + ", came " + came);
+                Object received = value(driver, "RETURN $value", parameters).asObject();
+                expect(Objects.equals(sent, received), "sent " + sent + ", received " + received);
             }
             byte[] bytes = {0, -1, 127};
             expect(Arrays.equals(value(driver, "RETURN $value", Map.of("value", bytes)).asByteArray(), bytes), "bytes");

@@ -67,13 +67,13 @@ var checks = []check{
 		}); err != nil {
 			return err
 		}
-		planted := errors.New("planted")
+		injected := errors.New("injected")
 		if _, err := session.ExecuteWrite(ctx, func(tx neo4j.ManagedTransaction) (any, error) {
 			if _, err := tx.Run(ctx, "CREATE (:"+name+" {i: 100})", nil); err != nil {
 				return nil, err
 			}
-			return nil, planted
-		}); !errors.Is(err, planted) {
+			return nil, injected
+		}); !errors.Is(err, injected) {
 			return fmt.Errorf("expected the function's error, got %v", err)
 		}
 		sum, err := session.ExecuteRead(ctx, func(tx neo4j.ManagedTransaction) (any, error) {
@@ -213,24 +213,24 @@ var checks = []check{
 			neo4j.DateOf(time.Date(2024, 2, 29, 0, 0, 0, 0, time.UTC)),
 		}
 		for _, sent := range values {
-			came, err := value(ctx, d, "RETURN $value", map[string]any{"value": sent})
+			received, err := value(ctx, d, "RETURN $value", map[string]any{"value": sent})
 			if err != nil {
 				return fmt.Errorf("%v: %w", sent, err)
 			}
-			if !reflect.DeepEqual(sent, came) {
-				return fmt.Errorf("sent %#v, came %#v", sent, came)
+			if !reflect.DeepEqual(sent, received) {
+				return fmt.Errorf("sent %#v, received %#v", sent, received)
 			}
 		}
 		for _, sent := range []time.Time{
 			time.Date(2024, 7, 1, 12, 30, 15, 5, stockholm),
 			time.Date(1969, 12, 31, 23, 59, 59, 999999999, time.FixedZone("Offset", -19800)),
 		} {
-			came, err := value(ctx, d, "RETURN $value", map[string]any{"value": sent})
+			received, err := value(ctx, d, "RETURN $value", map[string]any{"value": sent})
 			if err != nil {
 				return err
 			}
-			if !came.(time.Time).Equal(sent) {
-				return fmt.Errorf("sent %v, came %v", sent, came)
+			if !received.(time.Time).Equal(sent) {
+				return fmt.Errorf("sent %v, received %v", sent, received)
 			}
 		}
 		return nil

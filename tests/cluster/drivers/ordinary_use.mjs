@@ -65,7 +65,7 @@ checks.managed_transactions = async driver => {
   const error = await raised(() =>
     session.executeWrite(async tx => {
       await tx.run(`CREATE (:${name} {i: 100})`)
-      throw new RangeError('planted')
+      throw new RangeError('injected')
     })
   )
   assert.ok(error instanceof RangeError)

@@ -178,7 +178,7 @@ def a_transient_failure_retries_the_function(driver: Driver, _: str) -> None:
         attempts.append(1)
         transaction.run("RETURN 1").consume()
         if len(attempts) == 1:
-            raise TransientError("planted")
+            raise TransientError("injected")
         return len(attempts)
 
     with driver.session() as session:

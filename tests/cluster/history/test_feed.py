@@ -14,7 +14,7 @@ import samyama
 from samyama._engine.config.schema import History
 from samyama.changes import feed as feed_module
 
-SWITCH = "ALTER DATABASE neo4j SET OPTION txLogEnrichment $mode"
+SET_MODE = "ALTER DATABASE neo4j SET OPTION txLogEnrichment $mode"
 RANDOM_WRITES = (
     "CREATE (:A {k: $k, x: 1})-[:R {w: $k}]->(:B {k: $k + 1})",
     "MATCH (a {k: $k}), (b {k: $k + 1}) WITH a, b LIMIT 3 CREATE (b)-[:S]->(a)",
@@ -31,7 +31,7 @@ RANDOM_WRITES = (
 @pytest.fixture
 def db() -> Iterator[samyama.Database]:
     with samyama.open() as database:
-        database.execute(SWITCH, mode="FULL")
+        database.execute(SET_MODE, mode="FULL")
         yield database
 
 
@@ -57,7 +57,7 @@ def test_events_match_the_neo4j_format(db: samyama.Database) -> None:
     after = current(db)
     query = "CREATE (p:Person {name: 'Ada', age: 36})-[r:KNOWS {id: 1}]->(p) RETURN elementId(p), elementId(r)"
     [[node, relationship]] = db.execute(samyama.Query(query, {"app": "shop"})).values()
-    db.execute(SWITCH, mode="DIFF")
+    db.execute(SET_MODE, mode="DIFF")
     db.execute("MATCH (p:Person) SET p:Countess, p.age = 37")
     rows = db.execute("CALL db.cdc.query($after)", after=after).data()
     ada = {"elementId": node, "labels": ["Person"], "keys": {"Person": [{"name": "Ada"}]}}
@@ -122,16 +122,16 @@ def test_a_copy_from_the_feed_equals_the_source(
     db: samyama.Database, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed_module, "BATCH_CHANGES_MAX", 3)
-    db.execute(SWITCH, mode=mode)
+    db.execute(SET_MODE, mode=mode)
     db.execute("UNWIND range(0, 9) AS k CREATE (n:A {k: k})-[:R]->(n)")
-    draw, mirror, position = random.Random(mode), Mirror(), "snapshot"
+    rng, mirror, position = random.Random(mode), Mirror(), "snapshot"
     for _ in range(60):
         # Each reader takes a few changes, even within the snapshot, and the next one continues from its position.
         feed = samyama.ChangeFeed(db, after=position, follow=False)
         with db.begin() as transaction:
-            for write in draw.choices(RANDOM_WRITES, k=draw.randint(1, 4)):
-                transaction.run(write, k=draw.randrange(10)).consume()
-        for _, change in zip(range(draw.randint(1, 8)), feed, strict=False):
+            for write in rng.choices(RANDOM_WRITES, k=rng.randint(1, 4)):
+                transaction.run(write, k=rng.randrange(10)).consume()
+        for _, change in zip(range(rng.randint(1, 8)), feed, strict=False):
             mirror.apply(change.event, mode)
         position = feed.position
     for change in samyama.ChangeFeed(db, after=position, follow=False):
@@ -143,7 +143,7 @@ def test_no_change_is_skipped_without_an_error() -> None:
     with samyama.open(settings=samyama.Settings(history=History(bytes_max=100_000))) as db:
         assert code(db, "") == "DatabaseError.ChangeDataCapture.Disabled"
         db.execute("CREATE DATABASE other OPTIONS {txLogEnrichment: 'FULL'} WAIT")
-        db.execute(SWITCH, mode="FULL")
+        db.execute(SET_MODE, mode="FULL")
         with db.session(database="other") as session:
             foreign = session.run("CALL db.cdc.current()").value()[0]
         for after in (foreign, "nonsense", current(db)[:-2]):
@@ -154,12 +154,12 @@ def test_no_change_is_skipped_without_an_error() -> None:
             {"select": "r", "start": {"operation": "c"}},
         ):
             assert code(db, current(db), selector) == "ClientError.Statement.ArgumentError"
-        holes = (
-            ["ALTER DATABASE neo4j REMOVE OPTION txLogEnrichment", "CREATE ()", SWITCH],
+        gaps = (
+            ["ALTER DATABASE neo4j REMOVE OPTION txLogEnrichment", "CREATE ()", SET_MODE],
             ["UNWIND range(1, 2000) AS i CREATE ({i: i})"],
             ["UNWIND range(1, 200) AS i CREATE ({i: i})"] * 20,
         )
-        for statements in holes:
+        for statements in gaps:
             after = current(db)
             for statement in statements:
                 db.execute(statement, mode="FULL")
@@ -202,6 +202,6 @@ def test_a_small_update_of_a_large_entity_is_captured_as_a_difference(db: samyam
     )
     after = current(db)
     db.execute("MATCH (n) SET n.x = 5 SET n.x = 1")
-    db.execute(SWITCH, mode="DIFF")
+    db.execute(SET_MODE, mode="DIFF")
     db.execute("MATCH (n) SET n.x = 2")
     assert [event["state"]["after"]["properties"] for event in events(db, after)] == [{"x": 2}]

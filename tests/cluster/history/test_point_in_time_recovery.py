@@ -132,14 +132,14 @@ def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> 
         runner.switch_to(cluster)
         runner.run_block(restore)
         for name in DATABASES:
-            due = {
+            expected = {
                 number
                 for db, number, at_us in acknowledged
                 if db == name and at_us < archived_us[name]
             }
             result = administer(cluster.node(1), "MATCH (w:Write) RETURN w.number", db=name).rows
-            assert due
-            assert due <= {number for [number] in result}
+            assert expected
+            assert expected <= {number for [number] in result}
 
 
 @pytest.fixture(autouse=True)

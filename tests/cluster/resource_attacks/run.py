@@ -202,7 +202,7 @@ class AttackRun:
                 )
 
     def _watch(self) -> None:
-        was_stopped: dict[int, bool] = {}
+        was_over_limit: dict[int, bool] = {}
         is_last = False
         while not is_last:
             is_last = self._stop_requested.wait(0.2)
@@ -213,9 +213,9 @@ class AttackRun:
                     self._report(f"node {node.id} exited:\n{node.log_tail(10)}")
                     return self._stop_requested.set()
                 self.peak_bytes = max(self.peak_bytes, peak_bytes)
-                if peak_bytes > PEAK_BYTES_MAX and not was_stopped.get(node.id):
+                if peak_bytes > PEAK_BYTES_MAX and not was_over_limit.get(node.id):
                     self._report(f"node {node.id} used {peak_bytes / LIMIT_BYTES:.0%} of its limit")
-                was_stopped[node.id] = peak_bytes > PEAK_BYTES_MAX
+                was_over_limit[node.id] = peak_bytes > PEAK_BYTES_MAX
 
     def _probe(self) -> None:
         """Log in as the administrator, and run a statement that is not in the plan cache."""

@@ -56,7 +56,7 @@ def privilege_sets(row: Row) -> Iterator[tuple[set[str], bool]]:
     yield required | denied_elsewhere, True
 
 
-def basic_privileges(row: Row) -> set[str]:
+def prerequisites(row: Row) -> set[str]:
     """Return the prerequisite privileges, except those that the row tests."""
     result = {"ACCESS ON DATABASE whole", "EXECUTE PROCEDURE body.* ON DBMS"}
     if not any(" ON GRAPH " in requirement for requirement in row.needs):
@@ -122,7 +122,7 @@ class Matrix:
         named = {
             re.sub("mine|theirs", name_form.format(r"\g<0>"), privilege) for privilege in grants
         }
-        self.hold(basic_privileges(row) | named)
+        self.hold(prerequisites(row) | named)
         node = self.leader(row)
         if path == "through a follower":
             node = next(other for other in self.cluster if other is not node)

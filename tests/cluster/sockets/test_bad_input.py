@@ -103,10 +103,10 @@ def exchange(connection: BoltConnection, payload: bytes) -> tuple[list[Structure
     failure = ""
     try:
         connection.send_raw(payload)
-        due = count_messages(payload)
-        while due:
+        pending = count_messages(payload)
+        while pending:
             responses.append(connection.receive())
-            due -= responses[-1].tag != RECORD
+            pending -= responses[-1].tag != RECORD
         connection.send_raw(RESET)
         while responses[-1:] != [Structure(SUCCESS, [{}])]:
             responses.append(connection.receive())

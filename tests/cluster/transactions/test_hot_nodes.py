@@ -87,7 +87,7 @@ def test_the_retry_counter_works() -> None:
         def work(transaction: neo4j.ManagedTransaction) -> int:
             attempts.append(1)
             if len(attempts) == 1:
-                raise neo4j.exceptions.TransientError("planted")
+                raise neo4j.exceptions.TransientError("injected")
             return int(transaction.run("RETURN 1 AS one").single(strict=True)["one"])
 
         with driver.session() as session:

@@ -34,11 +34,11 @@ def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
     graph, query = generate_graph(choices, 5), check.make(choices)
     bench.load(graph)
     try:
-        fault = check.run(bench, query, choices)
+        violation = check.run(bench, query, choices)
     except Inconclusive:
         assume(False)
         return
-    assert fault is None, f"{fault.kind}\n{graph.create()}\n{query.text}\n{fault.executed}"
+    assert violation is None, f"{violation.kind}\n{graph.create()}\n{query.text}\n{violation.executed}"
 
 
 @EXAMPLES

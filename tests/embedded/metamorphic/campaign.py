@@ -58,13 +58,13 @@ class Finding:
     check: str
     graph: GraphSpec
     query: Query
-    fault: Violation
+    violation: Violation
 
     @property
     def signature(self) -> tuple[str, str, str]:
         """The key for deduplicating findings."""
-        first = self.fault.executed[0][1] if self.fault.executed else None
-        return self.check, self.fault.kind, "" if first is None else first.message[:30]
+        first = self.violation.executed[0][1] if self.violation.executed else None
+        return self.check, self.violation.kind, "" if first is None else first.message[:30]
 
 
 @dataclass
@@ -160,15 +160,15 @@ class Campaign:
         try:
             if query.text in self._too_slow:
                 raise Inconclusive
-            fault = self._attempt(check, query, choices)
+            violation = self._attempt(check, query, choices)
         except Inconclusive:
             self.tally.inconclusive[check.name] += 1
             return None
         self.tally.checks[check.name] += 1
-        if fault is not None:
+        if violation is not None:
             self.tally.differences[check.name] += 1
-            self._report(number, check, query, choices.decisions, fault)
-        return fault
+            self._report(number, check, query, choices.decisions, violation)
+        return violation
 
     def _attempt(self, check: Check, query: Query, choices: Choices) -> Violation | None:
         try:
@@ -186,9 +186,9 @@ class Campaign:
             return Violation("exception: " + traceback.format_exc(limit=-2))
 
     def _report(
-        self, number: int, check: Check, query: Query, decisions: list[int], fault: Violation
+        self, number: int, check: Check, query: Query, decisions: list[int], violation: Violation
     ) -> None:
-        finding = Finding(number, check.name, self.bench.spec, query, fault)
+        finding = Finding(number, check.name, self.bench.spec, query, violation)
         self._seen[finding.signature] += 1
         if self._seen[finding.signature] <= 3 and self.reduces > 0:
             self.reduces -= 1
@@ -203,13 +203,13 @@ class Campaign:
         def recheck(graph: GraphSpec, query: Query) -> Violation | None:
             self.bench.load(graph)
             try:
-                fault = self._attempt(check, query, Choices(Recorded(decisions)))
+                violation = self._attempt(check, query, Choices(Recorded(decisions)))
             except Inconclusive:
                 return None
-            if fault is None:
+            if violation is None:
                 return None
-            equivalent = dataclasses.replace(finding, fault=fault).signature == signature
-            return fault if equivalent else None
+            equivalent = dataclasses.replace(finding, violation=violation).signature == signature
+            return violation if equivalent else None
 
         graph, query = finding.graph, finding.query
         if recheck(graph, query) is None:
@@ -226,6 +226,6 @@ class Campaign:
             smaller = dataclasses.replace(query, clauses=[text])
             query = smaller if recheck(graph, smaller) is not None else query
         graph = reduce_graph(graph, lambda candidate: recheck(candidate, query) is not None)
-        fault = recheck(graph, query)
-        assert fault is not None, "the reduced case still fails"
-        return Finding(finding.number, finding.check, graph, query, fault)
+        violation = recheck(graph, query)
+        assert violation is not None, "the reduced case still fails"
+        return Finding(finding.number, finding.check, graph, query, violation)

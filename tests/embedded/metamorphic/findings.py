@@ -30,14 +30,14 @@ def _format_result(result: QueryResult) -> str:
 def _wrong_query(finding: Finding) -> tuple[str, QueryResult] | None:
     """Return the query that disagrees with the reference, and its expected result."""
     oracle = Oracle(finding.graph)
-    for text, result in finding.fault.executed:
+    for text, result in finding.violation.executed:
         query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)
         try:
-            right = oracle.run_query(text, writes=finding.query.writes)
+            expected = oracle.run_query(text, writes=finding.query.writes)
         except StepLimitExceeded:
             continue
-        if compare(query, result, right) is not None:
-            return text, right
+        if compare(query, result, expected) is not None:
+            return text, expected
     return None
 
 
@@ -47,11 +47,11 @@ def _replay_command(finding: Finding, seed: int) -> str:
 
 def describe(finding: Finding, seed: int) -> str:
     lines = [
-        f"== {finding.check}: {finding.fault.kind}",
+        f"== {finding.check}: {finding.violation.kind}",
         f"   again: {_replay_command(finding, seed)}",
         f"graph: {finding.graph.create()}",
     ]
-    for text, result in finding.fault.executed:
+    for text, result in finding.violation.executed:
         lines += [*(f"  {line}" for line in text.splitlines()), _format_result(result)]
     actual = _wrong_query(finding)
     if actual is not None:
@@ -64,15 +64,15 @@ def save_regression(finding: Finding, seed: int, directory: Path) -> Path | None
     result = _wrong_query(finding)
     if result is None:
         return None
-    text, right = result
+    text, expected = result
     setup = [] if not finding.graph.nodes else [finding.graph.create()]
     if finding.check == "indexed":
         setup = [*INDEXES, *setup]
-    title = f"{finding.check.replace('_', ' ').capitalize()}: {finding.fault.kind}"
+    title = f"{finding.check.replace('_', ' ').capitalize()}: {finding.violation.kind}"
     description = f"Found by `{_replay_command(finding, seed)}`."
     query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)
     digest = hashlib.sha256(re.sub(r"\d+", "0", text).encode()).hexdigest()[:8]
     path = directory / f"found_{finding.check}_{digest}.md"
     directory.mkdir(parents=True, exist_ok=True)
-    path.write_text(page(title, description, setup, query, right), "utf-8")
+    path.write_text(page(title, description, setup, query, expected), "utf-8")
     return path

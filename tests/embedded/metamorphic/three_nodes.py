@@ -86,10 +86,10 @@ class ThreeNodes:
                 rows = [tuple(self._canonical(value) for value in record) for record in result]
             except Neo4jError as error:
                 diagnostics = error.diagnostic_record or {}
-                words = tuple(
+                classification = tuple(
                     str(diagnostics.get(key, "")) for key in ("_error_type", "_phase", "_detail")
                 )
-                return QueryResult(error=words, message=error.message or "")  # type: ignore[arg-type]
+                return QueryResult(error=classification, message=error.message or "")  # type: ignore[arg-type]
         return QueryResult(columns, rows)
 
     def _canonical(self, value: Any) -> Canonical:

@@ -18,7 +18,7 @@ from tests.embedded.tck.runner import run_scenario
 from tests.embedded.tck.suite import Scenario, Suite, SuiteMissing, find_suite
 from tests.support.paths import ROOT
 
-EXIT_FAILED, EXIT_WRONG_USE = 1, 2
+EXIT_FAILED, EXIT_USAGE = 1, 2
 
 
 @click.command()
@@ -48,7 +48,7 @@ def main(
         suite = find_suite()
     except SuiteMissing as error:
         click.echo(f"tests.embedded.tck: {error}", err=True)
-        sys.exit(EXIT_WRONG_USE)
+        sys.exit(EXIT_USAGE)
     path = report or ROOT / "reports" / f"tck-{adapter_name}.json"
     scenarios = [s for s in suite.scenarios(folder, name) if not s.ignored]
     if failed:
@@ -56,7 +56,7 @@ def main(
         scenarios = [scenario for scenario in scenarios if scenario.id in known]
     if not scenarios:
         click.echo("tests.embedded.tck: no scenario matches", err=True)
-        sys.exit(EXIT_WRONG_USE)
+        sys.exit(EXIT_USAGE)
     started = time.monotonic()
     outcomes = _run(suite, scenarios, adapter_name, verbose=verbose, stop=stop)
     click.echo(summary(outcomes))

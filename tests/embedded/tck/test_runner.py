@@ -117,7 +117,7 @@ def columns(*names: str) -> Callable[[Outcome], Outcome]:
 A = Node(frozenset({"A"}), {"num": 1, "list": [1, 2]})
 B = Node(frozenset({"B"}), {"name": "it's"})
 T = Relationship("T", {"w": 0.5})
-FAULT = QueryFailure("TypeError", "runtime", "InvalidArgumentType", "planted")
+FAULT = QueryFailure("TypeError", "runtime", "InvalidArgumentType", "injected")
 
 FAULTS: list[tuple[str, str, Callable[[Outcome], Outcome]]] = [
     ("scalars", "values", cell(0, 0, 2)),
@@ -198,7 +198,7 @@ def test_permitted_differences_pass(
 def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
     def corrupt(state: State) -> State:
         actual = sorted(getattr(state, kind), key=repr)
-        return replace(state, **{kind: frozenset([*actual, "planted"] if more else actual[1:])})
+        return replace(state, **{kind: frozenset([*actual, "injected"] if more else actual[1:])})
 
     # An error implies that nothing was changed, although no step says so.
     assert (

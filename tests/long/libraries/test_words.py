@@ -9,16 +9,16 @@ import samyama
 from samyama.errors import SamyamaError
 
 
-def test_errors_have_the_words_that_libraries_look_for() -> None:
-    words = tomllib.loads(Path(__file__).with_name("words.toml").read_text("utf-8"))["word"]
+def test_errors_have_the_messages_that_libraries_match() -> None:
+    cases = tomllib.loads(Path(__file__).with_name("words.toml").read_text("utf-8"))["case"]
     problems = []
     with samyama.open() as db:
-        for word in words:
+        for case in cases:
             code, message = "", ""
             try:
-                db.execute(word["statement"]).consume()
+                db.execute(case["statement"]).consume()
             except SamyamaError as error:
                 code, message = error.code, error.message
-            if code != word.get("code", "") or word.get("message", "") not in message:
-                problems.append(f"{word['statement']}\n  {code}\n  {message}")
+            if code != case.get("code", "") or case.get("message", "") not in message:
+                problems.append(f"{case['statement']}\n  {code}\n  {message}")
     assert not problems, "\n".join(problems)

@@ -11,7 +11,7 @@ import click
 from tests.support.generators.choices import Choices, Recorded, Seeded, shrink
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
-from tests.unit.fuzz.inputs import corpus, text_of
+from tests.unit.fuzz.inputs import corpus, generate_input
 from tests.unit.fuzz.properties import PropertyViolation, check_text
 
 PROGRESS_S = 10.0
@@ -19,22 +19,22 @@ PROGRESS_S = 10.0
 
 @click.command()
 @click.option("--minutes", type=float, default=1.0)
-@click.option("--texts", type=int, help="Stop after this many inputs.")
+@click.option("--inputs", type=int, help="Stop after this many inputs.")
 @click.option("--seed", default=1, help="Seed for the input generator.")
 @click.option("--findings", default=20, help="Stop after this many findings.")
 @click.option("--json", "report", type=click.Path(path_type=Path), help="The summary.")
-def main(minutes: float, texts: int | None, seed: int, findings: int, report: Path | None) -> None:
+def main(minutes: float, inputs: int | None, seed: int, findings: int, report: Path | None) -> None:
     """Fuzz the Cypher front end."""
     started = last_report = time.monotonic()
     counts: Counter[str] = Counter()
     failures: list[str] = []
     number = 0
     click.echo(f"{len(corpus()):,} seed inputs")
-    while time.monotonic() - started < minutes * 60 and (texts is None or number < texts):
+    while time.monotonic() - started < minutes * 60 and (inputs is None or number < inputs):
         choices = Choices(Seeded(seed * 1_000_003 + number))
         number += 1
         try:
-            counts["parsed" if check_text(text_of(choices)) else "rejected"] += 1
+            counts["parsed" if check_text(generate_input(choices)) else "rejected"] += 1
         except PropertyViolation as failure:
             counts["broken"] += 1
             failures.append(_format_failure(_reduce(choices, failure)))
@@ -50,7 +50,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
     summary = {
         "seed": seed,
         "seconds": round(seconds, 1),
-        "texts": number,
+        "inputs": number,
         **counts,
         "findings": failures,
     }
@@ -61,7 +61,7 @@ def main(minutes: float, texts: int | None, seed: int, findings: int, report: Pa
 
 def _line(number: int, counts: Counter[str], seconds: float) -> str:
     return (
-        f"{number:,} texts, {number / max(seconds, 0.001):,.0f}/s, {counts['parsed']:,} parsed, "
+        f"{number:,} inputs, {number / max(seconds, 0.001):,.0f}/s, {counts['parsed']:,} parsed, "
         f"{counts['rejected']:,} rejected, {counts['broken']:,} broken, {seconds:,.0f} s"
     )
 
@@ -77,7 +77,7 @@ def _reduce(choices: Choices, failure: PropertyViolation) -> PropertyViolation:
     def still_fails(decisions: list[int]) -> bool:
         nonlocal best
         try:
-            check_text(text_of(Choices(Recorded(decisions))))
+            check_text(generate_input(Choices(Recorded(decisions))))
         except PropertyViolation as other:
             if _kind(other) == _kind(failure):
                 best = other
@@ -85,7 +85,7 @@ def _reduce(choices: Choices, failure: PropertyViolation) -> PropertyViolation:
         return False
 
     def size(decisions: list[int]) -> int:
-        return len(text_of(Choices(Recorded(decisions))))
+        return len(generate_input(Choices(Recorded(decisions))))
 
     shrink(choices.decisions, still_fails, size, tries=400)
     return _shrink_input(best)

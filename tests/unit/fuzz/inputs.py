@@ -14,7 +14,7 @@ from tests.support.generators.writes import generate_write
 from tests.support.markdown import blocks
 from tests.support.paths import ROOT
 
-__all__ = ["mutate", "text_of"]
+__all__ = ["mutate", "generate_input"]
 
 _NUMBERS = (
     "9223372036854775807",
@@ -77,7 +77,7 @@ _WORDS = """
     REPORT STATUS ERROR CONTINUE BREAK FAIL USE CYPHER EXPLAIN PROFILE USING SCAN JOIN SEEK NORMALIZED true
     false null x n r p a b $p $0 `q` A B R
 """.split()
-_SIGNS = (
+_PUNCTUATION = (
     "( ) [ ] { } , . .. : :: ; | || & ! % + - * / ^ = <> < > <= >= =~ += -> <- -- <-- --> -[ ]-> <-[ ]- ' \" "
     "` $ // /* */ \\ ? @ # ~ \n \t"
 ).split(" ")
@@ -129,7 +129,7 @@ def _suite() -> list[str]:
     return [action.query for action in actions if isinstance(action, Execute | SetUp)]
 
 
-def text_of(choices: Choices) -> str:
+def generate_input(choices: Choices) -> str:
     form = choices.weighted((55, mutate), (30, grammar), (14, nested), (1, long))
     return form(choices)
 
@@ -139,7 +139,7 @@ def text_of(choices: Choices) -> str:
 
 def _token(choices: Choices) -> str:
     pool = choices.weighted(
-        (40, _WORDS), (35, _SIGNS), (10, _NUMBERS), (8, _STRINGS), (7, _UNICODE)
+        (40, _WORDS), (35, _PUNCTUATION), (10, _NUMBERS), (8, _STRINGS), (7, _UNICODE)
     )
     return choices.pick(pool)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from tests.support.generators.choices import Choices, Seeded
-from tests.unit.fuzz.inputs import corpus, mutate, text_of
+from tests.unit.fuzz.inputs import corpus, mutate, generate_input
 from tests.unit.fuzz.properties import PropertyViolation, check_text
 
 from samyama._cypher.compile import compile as compile_text
@@ -17,7 +17,7 @@ INPUTS = 500
 def test_a_short_fuzz_run_passes() -> None:
     counts = {True: 0, False: 0}
     for number in range(INPUTS):
-        counts[check_text(text_of(Choices(Seeded(number))))] += 1
+        counts[check_text(generate_input(Choices(Seeded(number))))] += 1
     assert counts[True] > INPUTS / 10, "some inputs are valid"
     assert counts[False] > INPUTS / 10, "some inputs are invalid"
 
@@ -116,7 +116,7 @@ def test_violations_are_reported() -> None:
         properties._check_error("abc", error)
 
     def fails(_: str) -> None:
-        raise UnexpectedError("planted")
+        raise UnexpectedError("injected")
 
-    with pytest.raises(PropertyViolation, match="Wrong: planted"):
+    with pytest.raises(PropertyViolation, match="Wrong: injected"):
         properties._call_checked("abc", fails, "parse")

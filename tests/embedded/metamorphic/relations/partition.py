@@ -65,8 +65,8 @@ class Partition:
             query_with(ast.Unary(0, 0, "IS NULL", predicate)),
         ]
         base = Query([unfiltered], query.columns)
-        fault = check_partition(bench, base, parts)
-        if fault is not None:
+        violation = check_partition(bench, base, parts)
+        if violation is not None:
             # Report the query with the predicate.
-            fault.executed[0], fault.executed[1] = fault.executed[1], fault.executed[0]
-        return fault
+            violation.executed[0], violation.executed[1] = violation.executed[1], violation.executed[0]
+        return violation

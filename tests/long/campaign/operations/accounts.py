@@ -82,9 +82,9 @@ def _assign(run: Run, user: User, role: str) -> None:
 
 def _set(run: Run, role: str, privilege: Privilege, *, is_assigned: bool = True) -> None:
     """Grant or deny a privilege, or revoke it."""
-    words = f"{'DENY' if privilege.is_denied else 'GRANT'} {ACTIONS[privilege.action]}"
-    words = words.replace("$target", "*") if privilege.target == "*" else words
-    query = f"{words} TO $role" if is_assigned else f"REVOKE {words} FROM $role"
+    clause = f"{'DENY' if privilege.is_denied else 'GRANT'} {ACTIONS[privilege.action]}"
+    clause = clause.replace("$target", "*") if privilege.target == "*" else clause
+    query = f"{clause} TO $role" if is_assigned else f"REVOKE {clause} FROM $role"
     _command(run, query, role=role, target=privilege.target_name)
     others = [item for item in run.model.roles[role] if item != privilege]
     run.model.roles[role] = others + [privilege] * is_assigned

@@ -36,10 +36,10 @@ def server_for(run: Run, database: Database) -> Iterator[Server]:
         yield Server(run.cluster.uri, database.name, ADMIN.name, ADMIN.password, retry_s=retry_s)
     except (SamyamaError, OSError, ValueError) as error:
         run.trace(repr(error))
-        word = getattr(error, "code", "").rpartition(".")[2]
-        if run.has_fault or word in ("HistoryNotKept", *run.allowed_rejections()):
+        code_name = getattr(error, "code", "").rpartition(".")[2]
+        if run.has_fault or code_name in ("HistoryNotKept", *run.allowed_rejections()):
             raise Skip from None
-        raise Finding(f"unexpected {word or type(error).__name__}", str(error)) from None
+        raise Finding(f"unexpected {code_name or type(error).__name__}", str(error)) from None
 
 
 def _allowed_states(before: Database, database: Database) -> Database:

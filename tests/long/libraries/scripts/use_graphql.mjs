@@ -108,7 +108,7 @@ const OPERATIONS = {
   "the cast after the deletion": CAST,
 };
 
-const REFUSED = {
+const REJECTED = {
   "create another's note": `mutation { createNotes(input: [{ owner: "bob" }]) { notes { text } } }`,
   "give a note away": `mutation { updateNotes(update: { owner: { set: "bob" } }) { notes { text } } }`,
   "violate a constraint": `mutation { createMovies(input: [{ title: "Memento" }]) { movies { title } } }`,
@@ -141,7 +141,7 @@ for (const [name, source] of Object.entries(OPERATIONS)) {
     return data;
   });
 }
-for (const [name, source] of Object.entries(REFUSED)) {
+for (const [name, source] of Object.entries(REJECTED)) {
   // The library translates these server errors into its own.
   await step(`rejected: ${name}`, async () => (await execute(source)).errors[0].message);
 }

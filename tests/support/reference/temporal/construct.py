@@ -168,7 +168,7 @@ def _source(fields: Mapping[str, Any], part: str) -> Any:
     if whole is not None and ("date" in fields or "time" in fields):
         _invalid("a datetime together with a date or a time")
     if whole is not None and (date_of(whole) is None or time_of(whole) is None):
-        fail("TypeError", "InvalidArgumentValue", "expected both a date and a time")
+        fail("TypeError", "InvalidArgumentValue", "target_zone both a date and a time")
     return fields.get(part, whole)
 
 
@@ -222,18 +222,18 @@ def _local_datetime_from_map(fields: Mapping[str, Any]) -> LocalDateTime:
 
 def _time_from_map(fields: Mapping[str, Any]) -> Time:
     source = _source(fields, "time")
-    source_zone, expected, clock = zone_of(source), _requested_zone(fields), _clock(fields)
+    source_zone, target_zone, clock = zone_of(source), _requested_zone(fields), _clock(fields)
     day = date_of(source) or 0
     if isinstance(source, DateTime):
         value = in_zone(day * DAY_NS + clock, source_zone)
-        value = convert(value, source_zone if expected is None else expected)
+        value = convert(value, source_zone if target_zone is None else target_zone)
         return Time(value.ns % DAY_NS, value.offset)
     if source_zone is None:
-        offset = in_zone(day * DAY_NS + clock, expected).offset
+        offset = in_zone(day * DAY_NS + clock, target_zone).offset
         return Time(clock, offset)
     assert isinstance(source_zone, int), "a time has an offset"
     offset = (
-        source_zone if expected is None else convert(DateTime(clock, source_zone), expected).offset
+        source_zone if target_zone is None else convert(DateTime(clock, source_zone), target_zone).offset
     )
     return Time((clock + (offset - source_zone) * SECOND_NS) % DAY_NS, offset)
 
@@ -241,11 +241,11 @@ def _time_from_map(fields: Mapping[str, Any]) -> Time:
 def _datetime_from_map(fields: Mapping[str, Any]) -> DateTime:
     local = _days(fields) * DAY_NS + _clock(fields)
     source_zone = zone_of(_source(fields, "time"))
-    expected = _requested_zone(fields)
+    target_zone = _requested_zone(fields)
     if source_zone is None:
-        return in_zone(local, expected)
+        return in_zone(local, target_zone)
     value = in_zone(local, source_zone)
-    return value if expected is None else convert(value, expected)
+    return value if target_zone is None else convert(value, target_zone)
 
 
 _FROM_MAP: dict[str, Callable[[Mapping[str, Any]], Any]] = {

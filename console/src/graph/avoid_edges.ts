@@ -4,7 +4,7 @@ import type { SimulationNodeDatum } from "d3-force";
 const STRENGTH = 0.5;
 
 /** `links` are pairs of indexes into `nodes`. Each step compares every node with every link, so it suits small graphs. */
-export function forceOffLines(nodes: SimulationNodeDatum[], links: [number, number][], clearance: number): () => void {
+export function forceAvoidEdges(nodes: SimulationNodeDatum[], links: [number, number][], clearance: number): () => void {
   return () => {
     for (const [start, end] of links) {
       const [{ x: fromX = 0, y: fromY = 0 } = {}, { x: toX = 0, y: toY = 0 } = {}] = [nodes[start], nodes[end]];
