@@ -169,7 +169,7 @@ class Etcd:
 
 
 class Samyama:
-    """The load generator for a running cluster of Samyama."""
+    """The load generator for a running Samyama cluster."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -271,7 +271,7 @@ def design_targets(
         for _ in range(3)
     ]
     ratio = statistics.median(cluster_rate / single_rate for single_rate, cluster_rate in pairs)
-    yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
+    yield ["three nodes versus one: write P50", "1.5 times", f"{ratio:.1f} times"]
     yield ["two data centres: a write", "15 / 45 ms", latency(remote)]
     yield ["one node: reads / writes per second", "150,000 / 80,000", throughput(single)]
     yield ["three nodes: reads / writes per second", "50,000 / 25,000", throughput(three)]
@@ -343,7 +343,7 @@ def main() -> None:
             _print(
                 console,
                 "Original design targets",
-                ["", "promised", "measured"],
+                ["", "target", "measured"],
                 lambda: design_targets(single, three, remote, duration_ms),
             )
     console.log(f"took {time.monotonic() - start_s:.0f} s")

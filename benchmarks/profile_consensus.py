@@ -1,6 +1,6 @@
 """Shows where the CPU time of writes and linearizable reads goes on three nodes. Needs ``perf``.
 
-It prints the microseconds that one request costs all nodes and the load generator together, as a table of Markdown.
+It prints the microseconds that one request costs all nodes and the load generator together, as a Markdown table.
 ``docs/architecture/replication.md`` explains the results.
 """
 
@@ -85,7 +85,7 @@ def loads(cluster: Cluster, connection: BoltConnection) -> Iterator[tuple[str, L
 
 
 def main() -> None:
-    columns = ["load", "a second", "all", *PARTS]
+    columns = ["load", "per second", "total", *PARTS]
     print("|", " | ".join(columns), "|\n" + "| --- " * len(columns) + "|")
     # Polling would count as work.
     with (

@@ -143,7 +143,7 @@ def _load(db: samyama.Database, vectors: Any) -> Iterator[str]:
     yield f"CREATE VECTOR INDEX: {created - started:.2f} s"
     while db.execute("SHOW VECTOR INDEXES YIELD populationPercent").value() != [100]:
         time.sleep(0.5)
-    yield f"the build in the background: {time.process_time() - created:.1f} s"
+    yield f"background build: {time.process_time() - created:.1f} s"
 
 
 def _measure_usearch(vectors: Any, queries: Any, exact: _Results) -> Iterator[str]:
@@ -156,8 +156,8 @@ def _measure_usearch(vectors: Any, queries: Any, exact: _Results) -> Iterator[st
     neighbours = _run_queries(
         lambda query: index.search(query, NEIGHBOURS, threads=1).keys.tolist(), queries, PASSES
     )
-    yield neighbours.compare_with(exact, "usearch, its defaults")
-    yield f"the build of usearch: {built_s:.1f} s"
+    yield neighbours.compare_with(exact, "usearch (defaults)")
+    yield f"usearch build: {built_s:.1f} s"
 
 
 @click.command()

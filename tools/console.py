@@ -59,7 +59,7 @@ def node() -> Path | None:
 def npm() -> list[str]:
     """The command that runs npm. Node.js must be installed."""
     program = node()
-    assert program is not None, "npm is a part of Node.js, which is not installed"
+    assert program is not None, "npm is part of Node.js, which is not installed"
     return [str(program), str(program.parent.parent / "lib/node_modules/npm/bin/npm-cli.js")]
 
 

@@ -58,7 +58,7 @@ def _mentioned_paths(text: str) -> Iterator[str]:
 
 
 def _first_name(module: list[str], path: str) -> str | None:
-    """Returns the first name of a path, counted from the root of the crate.
+    """Returns the first name of a path, relative to the crate root.
 
     Returns None for a path into another crate.
     """

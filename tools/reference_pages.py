@@ -1,4 +1,4 @@
-"""Generates the pages whose content is defined in the code, such as the reference of the settings.
+"""Generates the pages whose content is defined in the code, such as the configuration reference.
 
 ``python tools/reference_pages.py`` writes the pages that have changed. ``tests/unit/repository/test_references.py``
 checks that the pages in the tree are up to date.

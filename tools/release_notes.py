@@ -1,4 +1,4 @@
-"""Prints the section of ``CHANGELOG.md`` for a tag. It fails if the tag does not name the version of the package."""
+"""Prints the section of ``CHANGELOG.md`` for a tag. It fails if the tag does not match the package version."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[1]
 
 
 def release_notes(tag: str, version: str, changelog: str) -> str:
-    """Returns the text below the heading of the version.
+    """Returns the text below the version's heading.
 
     Raises:
         ValueError: The tag names another version, or the changelog has no section for it.

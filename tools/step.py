@@ -36,7 +36,7 @@ CARGO_PROGRESS_ENV = {"CARGO_TERM_PROGRESS_WHEN": "always", "CARGO_TERM_PROGRESS
 SOURCE_BYTES_PER_UNIT = 7_000
 #: Without optimisation our crates shrink much more than the dependencies, many of which are macros and C.
 SOURCE_BYTES_PER_UNIT_UNOPTIMISED = 25_000
-#: Fewer crates are too small a sample of the speed of the machine. A rebuild therefore gets no estimate.
+#: Fewer crates are too small a sample of the machine's speed. A rebuild therefore gets no estimate.
 COMPILED_CRATES_MIN = 40
 FAILURE_CHARACTERS_MAX = 400
 
@@ -148,7 +148,7 @@ class Step:
         return self._line(progress(output, left_s if is_cold else None) or "running")
 
     def report(self) -> None:
-        """Prints the result of a command that has ended."""
+        """Prints the result of a finished command."""
         code = self.process.returncode
         # Text before a carriage return is a progress bar that a terminal would have overwritten.
         lines = [line.rpartition("\r")[2] for line in re.split(r"\r?\n", self._output())]

@@ -46,7 +46,7 @@ class Run:
 
     #: The number of relationships, for example ``10 M``.
     size: str
-    #: Neo4j's elapsed time divided by Samyama's, by the name of the query.
+    #: Neo4j's elapsed time divided by Samyama's, by query name.
     ratios: dict[str, float]
 
     @property

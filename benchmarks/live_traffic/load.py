@@ -56,7 +56,7 @@ def reset(driver: neo4j.Driver) -> None:
 
 
 class LiveLoad:
-    """Sets up a pattern, and runs it in any number of phases. Each worker has a driver, like a process of a service."""
+    """Sets up a pattern, and runs it in any number of phases. Each worker has a driver, like an application process."""
 
     def __init__(
         self, drivers: list[neo4j.Driver], pattern: Pattern, isolation: str = "serializable"

@@ -48,7 +48,7 @@ class Measurement(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     value: float
-    #: The times of the baselines, measured right before or after this metric.
+    #: Baseline times, measured right before or after this metric.
     baselines_us: dict[str, float]
     #: What ``floor`` and ``goal`` apply to. See ``Metric.ratio``.
     ratio: float

@@ -10,7 +10,7 @@ export function Transactions({ view }: { view: ClusterView }) {
   const problem = useSignal("");
   const running = view.members.flatMap((member) => member.transactions.map((row) => ({ ...row, member })));
   running.sort((a, b) => a.startTime.localeCompare(b.startTime));
-  const end = (bolt: string, id: string) =>
+  const terminate = (bolt: string, id: string) =>
     void terminateTransaction(bolt, id).catch((error: unknown) => (problem.value = asProblem(error).message));
   return (
     <section>
@@ -25,14 +25,14 @@ export function Transactions({ view }: { view: ClusterView }) {
         {running.map(({ member, transactionId, username, currentQuery, startTime, status }) => (
           <li key={transactionId + member.id}>
             <div>
-              <code>{currentQuery || "(between two statements)"}</code>
+              <code>{currentQuery || "(idle in transaction)"}</code>
               <p class="muted">
                 {duration(Math.max(0, Date.now() - Date.parse(startTime)))} on node {member.id}
                 {username && ` by ${username}`}, {transactionId}
                 {status !== "Running" && <strong> {status}</strong>}
               </p>
             </div>
-            <button aria-label={`End ${transactionId}`} onClick={() => end(member.bolt, transactionId)}>
+            <button aria-label={`Terminate ${transactionId}`} onClick={() => terminate(member.bolt, transactionId)}>
               Terminate
             </button>
           </li>

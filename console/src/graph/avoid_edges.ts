@@ -1,10 +1,14 @@
-/** A force for the layout. It moves nodes away from the lines of other nodes, which would seem to end at them. */
+/** A layout force that pushes nodes off unrelated edges, which would otherwise seem to end at them. */
 import type { SimulationNodeDatum } from "d3-force";
 
 const STRENGTH = 0.5;
 
 /** `links` are pairs of indexes into `nodes`. Each step compares every node with every link, so it suits small graphs. */
-export function forceAvoidEdges(nodes: SimulationNodeDatum[], links: [number, number][], clearance: number): () => void {
+export function forceAvoidEdges(
+  nodes: SimulationNodeDatum[],
+  links: [number, number][],
+  clearance: number,
+): () => void {
   return () => {
     for (const [start, end] of links) {
       const [{ x: fromX = 0, y: fromY = 0 } = {}, { x: toX = 0, y: toY = 0 } = {}] = [nodes[start], nodes[end]];

@@ -15,11 +15,11 @@ import { type GraphStyle, Scene, type SceneLine, type SceneNode } from "./scene.
 export interface DrawingEvents {
   onSelect(item: GraphNode | GraphRelationship | undefined): void;
   onExpand(node: GraphNode): void;
-  /** Called once the layout has settled, with the time since they were added. */
+  /** Called once the layout has settled, with the time that it took. */
   onSettled(elapsedMs: number): void;
 }
 
-/** With more relationships than this, they are plain lines without arrowheads and types. */
+/** Above this count, relationships are plain lines without arrowheads and types. */
 export const DETAILED_MAX = 500;
 const SCALE = { min: 0.02, max: 5 };
 /** Margin in pixels, for captions and the bottom buttons. */

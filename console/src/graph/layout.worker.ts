@@ -59,7 +59,7 @@ onmessage = ({ data }: MessageEvent<LayoutRequest>) => {
   if (!isLarge) simulation.force("collide", forceCollide(NODE_RADIUS * 2));
   if (!isLarge && links.length <= SPARSE_LINKS_MAX) {
     const avoidEdges = forceAvoidEdges(nodes, links, NODE_RADIUS * 1.6);
-    simulation.force("off lines", (alpha) => alpha < UNTANGLED_ALPHA && avoidEdges());
+    simulation.force("avoid edges", (alpha) => alpha < UNTANGLED_ALPHA && avoidEdges());
   }
 
   const pause = reportEveryMs(nodes.length);

@@ -8,7 +8,7 @@ export interface LayoutRequest {
   positions: Float32Array;
   /** Which nodes are pinned. */
   fixed: boolean[];
-  /** Pairs of indexes of nodes. */
+  /** Pairs of node indexes. */
   links: [number, number][];
   /** 1 for a new layout; less if only a few nodes were added. */
   alpha: number;

@@ -20,7 +20,7 @@ const CELL_PIXELS = 3;
 /** Candidate positions of a type along its line, best first. */
 const FRACTIONS = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8];
 
-/** Keeps a grid of the cells that are in use. All lengths are in units of the scene. */
+/** Keeps a grid of the cells that are in use. All lengths are in scene units. */
 export class TextPlacer {
   readonly #used = new Set<number>();
   readonly #nodes: SceneNode[];

@@ -48,7 +48,8 @@ function Saved() {
 }
 
 function History() {
-  if (history.value.length === 0) return <p class="muted">Your queries appear here. They are stored only in this browser.</p>;
+  if (history.value.length === 0)
+    return <p class="muted">Your queries appear here. They are stored only in this browser.</p>;
   return (
     <>
       <ul class="history">

@@ -101,7 +101,8 @@ function ConsensusLine({ timeline }: { timeline: Consensus }) {
 
 /** Summarizes the plan's main cost. */
 function advice(steps: Step[], hasRun: boolean): string {
-  if (!hasRun) return "This statement was only planned. Use PROFILE instead of EXPLAIN to run it and measure each operator.";
+  if (!hasRun)
+    return "This statement was only planned. Use PROFILE instead of EXPLAIN to run it and measure each operator.";
   const total = sum(steps, "timeMs");
   const slowest = steps.reduce((a, b) => (b.timeMs > a.timeMs ? b : a));
   const share = total > 0 ? Math.round((slowest.timeMs / total) * 100) : 0;

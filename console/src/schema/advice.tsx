@@ -14,7 +14,7 @@ function Missing({ label, key, example, statements }: Omit<MissingIndex, "key"> 
         <b>
           {label}({key})
         </b>
-        : without an index, {count(statements, "recent statement looks", "recent statements look")} at every {label}.
+        : without an index, {count(statements, "recent statement scans", "recent statements scan")} every {label}.
       </p>
       <p class="muted">
         <code>{example}</code>

@@ -36,7 +36,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
-FIRST_PASSWORD = "that of the new cluster"
+FIRST_PASSWORD = "the initial password"
 CATALOG = f"""
 CREATE DATABASE films TOPOLOGY 2 PRIMARIES 1 SECONDARY WAIT
 CREATE DATABASE `old.books` TOPOLOGY 1 PRIMARY WAIT
@@ -153,7 +153,7 @@ def test_restore_into_a_cluster_of_another_size_is_complete(backup: SimpleNamesp
         with pytest.raises(BoltFailure, match="Constraint"):
             run_query(node, "CREATE (:Person {id: 1})", "neo4j")
         [[id]] = run_query(node, "CREATE (n) RETURN elementId(n)", "neo4j")
-        assert id.rpartition(":")[2] == "54", "the id of a deleted node is not used again"
+        assert id.rpartition(":")[2] == "54", "the id of a deleted node is not reused"
         run_query(node, "START DATABASE `old.books` WAIT")
         assert run_query(node, "MATCH (b:Book) RETURN sum(b.i)", "old.books") == [[6]]
 
@@ -279,7 +279,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     run_query(node, "CREATE DATABASE large TOPOLOGY 1 PRIMARY WAIT")
     [listed] = [entry for entry in node.status().listed if entry.name == "large"]
     host = source.node(listed.primaries[0])
-    # The graph has to be larger than the buffers of the sockets.
+    # The graph has to be larger than the socket buffers.
     run_query(
         host,
         "WITH reduce(s = 'x', i IN range(1, 20) | s + s) AS s UNWIND range(1, 40) AS i CREATE ({s: s + i})",

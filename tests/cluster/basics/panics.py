@@ -141,7 +141,7 @@ def _uncached_query(harness: PanicCluster, node: Node) -> str:
 
 
 def _command(harness: PanicCluster, node: Node) -> str:
-    return harness.run(node, "CREATE OR REPLACE ROLE struck", "w")
+    return harness.run(node, "CREATE OR REPLACE ROLE probe", "w")
 
 
 def _read(harness: PanicCluster, node: Node) -> str:
@@ -197,7 +197,7 @@ CASES = (
     PanicCase("apply", "applying, on the leader", False, _write),
     PanicCase("apply", "applying, on a follower", False, _wait, True),
     PanicCase("apply", "applying to `system`", True, _command),
-    PanicCase("log", "the log's writer", True, _write),
+    PanicCase("log", "the log writer", True, _write),
     PanicCase("watcher", "the consensus monitor", True, _wait),
     PanicCase("consensus", "the consensus core", True, _write),
     PanicCase("replication", "sending entries to a follower", True, _write),
@@ -211,12 +211,12 @@ def cases(size: int) -> list[PanicCase]:
     return [c for c in CASES if size > 1 or (c.site not in NEEDS_PEER and not c.on_follower)]
 
 
-def inject(node: Node, harness: str) -> int:
+def inject(node: Node, site: str) -> int:
     """Make ``node`` panic once at the given site. Return the HTTP status, which is 404 if injection is disabled."""
     host, port = node.http.rsplit(":", 1)
     connection = http.client.HTTPConnection(host, int(port), timeout=10)
     try:
-        connection.request("POST", f"/failpoints/{harness}", headers={"X-Samyama-Request": "1"})
+        connection.request("POST", f"/failpoints/{site}", headers={"X-Samyama-Request": "1"})
         return connection.getresponse().status
     finally:
         connection.close()

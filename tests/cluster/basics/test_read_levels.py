@@ -86,7 +86,7 @@ def test_lease_reads_contact_only_the_leader() -> None:
                 assert all(lease_read(node) == (i, "linearizable") for node in cluster.followers())
         old.kill()
         new = cluster.wait_for_leader(other_than=old.id)
-        wait_until("a lease of the next leader", lambda: lease_read(new) == (29, "lease"))
+        wait_until("the next leader's lease", lambda: lease_read(new) == (29, "lease"))
 
 
 def test_without_leases_a_read_contacts_a_quorum() -> None:

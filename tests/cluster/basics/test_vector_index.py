@@ -50,7 +50,7 @@ def test_the_graph_is_saved_and_a_corrupt_file_is_replaced(tmp_path: Path) -> No
         return [*tmp_path.rglob("*.hnsw")]
 
     def start(*statements: str) -> tuple[int, bytes]:
-        """Return the time and the content of the file, once it is complete."""
+        """Return the file's mtime and content, once it is complete."""
         with samyama.open(tmp_path) as database:
             for statement in (*statements, "CALL db.awaitIndexes()"):
                 database.execute(statement).consume()
@@ -71,7 +71,7 @@ def test_the_graph_is_saved_and_a_corrupt_file_is_replaced(tmp_path: Path) -> No
         assert saved() == []
 
 
-def test_waiting_for_an_index_ends_after_its_timeout(tmp_path: Path) -> None:
+def test_waiting_for_an_index_times_out(tmp_path: Path) -> None:
     with samyama.open(tmp_path) as database:
         database.execute("CREATE ()").consume()
         # The builder reads this file before it begins, which blocks until the test writes it.

@@ -285,7 +285,7 @@ def test_large_results_do_not_exhaust_node_memory() -> None:
         wait_until("one call alone to succeed", lambda: call(0) == 30_000_000, 60)
 
 
-def test_a_call_ends_at_its_time_limit() -> None:
+def test_a_call_times_out() -> None:
     procedures = Procedures(modules=(user_code.__file__,), timeout_ms=200)
     with (
         samyama.open(settings=Settings(procedures=procedures)) as db,

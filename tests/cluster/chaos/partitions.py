@@ -219,7 +219,7 @@ def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
     )
     console.print(
         f"{serials.acknowledged} writes acknowledged, lost {len(serials.lost)}, duplicated {len(serials.duplicated)}; "
-        f"{serials.unknown} of unknown outcome. All graphs equal after each healing."
+        f"{serials.unknown} of unknown outcome. All graphs converged after each partition."
     )
     if path is not None:
         write_report(path, report)

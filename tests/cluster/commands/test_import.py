@@ -208,7 +208,7 @@ def test_bad_rows_are_listed_and_only_skipped_if_that_is_allowed(
     ]
 
 
-def test_duplicate_nodes_and_bad_relationships_are_skipped_each_by_its_own_option() -> None:
+def test_duplicate_nodes_and_bad_relationships_have_separate_skip_options() -> None:
     arguments = "--nodes n.csv --relationships R=r.csv"
     contents = {"n": "id:ID,n:int\na,1\na,2\nb,3\n", "r": ":START_ID,:END_ID\na,c\na,b\n"}
     assert "no node has the key 'c'" in run(f"--skip-duplicate-nodes {arguments}", 1, **contents)
@@ -298,7 +298,7 @@ def test_arrow_uuids_keep_their_type() -> None:
     ]
 
 
-def test_values_that_no_property_can_have_are_rejected() -> None:
+def test_unstorable_values_are_rejected() -> None:
     table = pa.table({"at": pa.array([2**62, 0], pa.timestamp("s")), "list": [[1], [None]]})
     with pa.ipc.new_file("n.arrow", table.schema) as writer:
         writer.write_table(table)
@@ -368,7 +368,7 @@ def test_a_bad_file_is_reported_and_nothing_is_created(
     assert message in run(f"--nodes good.csv {arguments}", 1, good=":ID\n1\n", f=text)
 
 
-def test_a_directory_that_exists_is_not_touched() -> None:
+def test_an_existing_directory_is_not_touched() -> None:
     run("--nodes n.csv", n="a\n1\n")
     repeated = CliRunner().invoke(main, ["import", "--to", "db", "--nodes", "n.csv,n.csv"])
     assert (repeated.exit_code, run_query("MATCH (n) RETURN n.a")) == (2, [["1"]])

@@ -74,7 +74,7 @@ def failures(console: Console, cluster: Cluster) -> Iterator[str]:
     second = cluster.wait_for_leader(other_than=first.id)
     with cluster.driver(second) as driver, driver.session() as session:
         session.begin_transaction().run("MATCH (p:Person) RETURN p").consume()
-        page.get_by_role("button", name="End").wait_for()
+        page.get_by_role("button", name="Terminate").wait_for()
         page.get_by_role("heading", name="Needs attention").wait_for()
         yield "one-down"
     second.kill()

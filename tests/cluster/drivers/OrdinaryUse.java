@@ -40,7 +40,7 @@ public class OrdinaryUse {
         } catch (Neo4jException error) {
             return error;
         }
-        throw new AssertionError("an error was due");
+        throw new AssertionError("expected an error");
     }
 
     static {

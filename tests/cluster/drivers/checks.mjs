@@ -14,7 +14,7 @@ export async function raised (work) {
   } catch (error) {
     return error
   }
-  assert.fail(`an error was due, there came ${JSON.stringify(result)}`)
+  assert.fail(`expected an error, got ${JSON.stringify(result)}`)
 }
 
 /** Runs all checks, and prints a line of JSON about each. Returns the number of failures. */

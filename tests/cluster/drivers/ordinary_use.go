@@ -40,7 +40,7 @@ func value(ctx context.Context, d neo4j.DriverWithContext, text string, p map[st
 		return nil, err
 	}
 	if len(result.Records) != 1 {
-		return nil, fmt.Errorf("one row was due, there are %d", len(result.Records))
+		return nil, fmt.Errorf("expected one row, got %d", len(result.Records))
 	}
 	return result.Records[0].Values[0], nil
 }

@@ -595,9 +595,9 @@ def values_equal(sent: Any, received: Any) -> bool:
 def scalars_round_trip(driver: Driver, _: str) -> None:
     for value in SCALARS:
         received = round_trip(driver, value)
-        assert values_equal(value, received), f"sent {value!r}, came {received!r}"
+        assert values_equal(value, received), f"sent {value!r}, got {received!r}"
         persisted = store_and_read(driver, value)
-        assert values_equal(value, persisted), f"stored {value!r}, came {persisted!r}"
+        assert values_equal(value, persisted), f"stored {value!r}, got {persisted!r}"
     assert math.isnan(round_trip(driver, math.nan))
     assert round_trip(driver, None) is None
 

@@ -100,7 +100,7 @@ def fetch_or_skip(fetch: Callable[..., T], *arguments: str) -> T:
 
 
 def check_output(name: str, completed: subprocess.CompletedProcess[str]) -> None:
-    """Check that the driver of this name has run all checks of its script, and that none has failed."""
+    """Check that the named driver ran all checks in its script, and that none failed."""
     lines = [json.loads(line) for line in completed.stdout.splitlines() if line.startswith("{")]
     assert lines, f"the script printed nothing: {completed.stderr}"
     plan, results = lines[0], lines[1:]

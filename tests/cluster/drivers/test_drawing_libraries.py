@@ -19,7 +19,7 @@ def test_neovis_draws_a_graph(nodes: int) -> None:
     with Cluster(nodes) as cluster:
         result = command((cluster.followers() or cluster.nodes)[0].bolt)
     assert result.returncode == 0, result.stdout + result.stderr
-    # The messages of the browser's console can come before or after the result.
+    # Browser console messages can come before or after the result.
     drawn = json.loads([line for line in result.stdout.splitlines() if line.startswith("{")][-1])
     assert drawn == {"nodes": ["a", "b"], "relationships": 1}
 

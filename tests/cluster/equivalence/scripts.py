@@ -60,7 +60,7 @@ def feature_scripts() -> list[Script]:
         for block in markdown.blocks(page.path, "cypher"):
             queries, parameters = features.parameters_of(block)
             statements += [Statement(text, parameters) for text in markdown.statements(queries)]
-        # Whether a number of primaries is possible depends on the size of the cluster.
+        # The possible number of primaries depends on the cluster size.
         statements = [statement for statement in statements if "TOPOLOGY" not in statement.text]
         scripts.append(_with_other_writes(page.path.stem, statements, Choices(Seeded(0))))
     return scripts

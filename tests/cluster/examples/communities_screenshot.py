@@ -1,6 +1,6 @@
-"""Takes a screenshot of the notebook ``communities.ipynb`` for the how-to, with the code that draws in a notebook.
+"""Takes a screenshot of the notebook ``communities.ipynb`` for the how-to, using the notebook widget.
 
-``python -m tests.cluster.examples.communities_screenshot`` is a part of ``make screenshots``.
+``python -m tests.cluster.examples.communities_screenshot`` is part of ``make screenshots``.
 """
 
 from __future__ import annotations

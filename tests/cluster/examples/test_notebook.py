@@ -22,7 +22,7 @@ def execute(name: str, directory: Path) -> Any:
 
 
 def outputs(notebook: Any) -> dict[str, Any]:
-    """Return what each cell shows last, by the id of the cell."""
+    """Return what each cell shows last, by cell id."""
     cells = notebook["cells"]
     return {cell["id"]: cell["outputs"][-1].get("data") for cell in cells if cell.get("outputs")}
 

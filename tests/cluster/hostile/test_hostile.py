@@ -119,7 +119,7 @@ def test_a_node_survives_every_hostile_query_over_bolt(cluster: Cluster) -> None
         before = session.run(counts).data()
         for query in HOSTILE:
             try:
-                # Reading every row, because the rest of a result that is discarded is not computed.
+                # Read every row, because discarded rows are not computed.
                 for _ in session.run(_with_timeout(query.text, query.timeout_s), query.parameters):
                     pass
                 code = None

@@ -274,7 +274,7 @@ def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path)
 
 
 def test_a_member_is_recognised_without_its_peers_file(tmp_path: Path) -> None:
-    """A member that has joined later need not have that file, and the first one may lose it."""
+    """A member that joined later may not have that file, and the first one may lose it."""
     with Cluster(1, spares=1) as cluster:
         cluster.join()
         with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:

@@ -49,7 +49,7 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
 
 
 def test_indexing_a_long_string_does_not_block_other_databases_on_followers() -> None:
-    """The longest write is compared with the time of the indexing, so the speed of the machine does not matter."""
+    """The longest write is compared with the indexing time, so machine speed does not matter."""
     text = " ".join(f"w{i * 7919 % 1_000_003:x}" for i in range(250_000))
     # The readers wait for the indexing, which takes a slow machine longer than a read usually waits.
     settings = {"reads": {"timeout_ms": 100_000}}

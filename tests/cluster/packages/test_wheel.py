@@ -27,7 +27,7 @@ from samyama.testing.ports import PortBlock
 
 pytestmark = pytest.mark.cluster
 SYSTEM_PYTHON = "/usr/bin/python3"
-#: NetworkX has no types. Reading the two large libraries would take most of the time of the check.
+#: NetworkX has no types. Reading the two large libraries would take most of the check's time.
 MYPY_SETTINGS = """
 [mypy]
 [mypy-networkx.*,huggingface_hub.*,numpy.*]

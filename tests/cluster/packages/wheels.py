@@ -1,4 +1,4 @@
-"""Makes a wheel from the engine that ``make build`` has built, without compiling anything.
+"""Packages the engine from ``make build`` as a wheel, without compiling anything.
 
 ``make wheel`` makes the wheel that is shipped. It has the same name, the same metadata and the same files, but its
 engine is optimised further. ``python -m tests.cluster.packages.wheels DIRECTORY`` makes one by hand.

@@ -1,4 +1,4 @@
-"""Reads the typed JSON of the Query API into the values that Bolt would have sent, without the help of the product."""
+"""Reads the typed JSON of the Query API into the values that Bolt would have sent, without using product code."""
 
 from __future__ import annotations
 

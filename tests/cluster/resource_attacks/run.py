@@ -37,9 +37,9 @@ __all__ = [
 
 LIMIT_BYTES = 512_000_000
 PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
-#: An attacker disconnects after this time without a response. The nodes have no query timeout, as by default.
+#: An attacker disconnects after this time without a response. The nodes have no query timeout, which is the default.
 CLIENT_TIMEOUT_S = 5.0
-#: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
+#: Data written by attacks is deleted this often, so that the graph is sometimes full and sometimes not.
 CLEANUP_INTERVAL_S = 60.0
 IDLE_TIMEOUT_S = 120
 _PF_FORKNOEXEC = 0x40

@@ -45,7 +45,7 @@ def _password(source: random.Random) -> bytes:
     return HANDSHAKE + HELLO + message(0x6A, login)
 
 
-#: What is sent over each new connection, by the kind of the attack.
+#: What is sent over each new connection, by attack type.
 ATTACKS: dict[str, Callable[[random.Random], bytes]] = {
     "bolt": _bolt,
     "http": _http,

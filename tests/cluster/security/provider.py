@@ -28,7 +28,7 @@ ALGORITHMS = {
 
 
 class Provider:
-    """``keys``: the algorithm and the private key by the name of the key."""
+    """``keys``: the algorithm and the private key by key name."""
 
     def __init__(self, algorithm: str = "ES256") -> None:
         self.keys: dict[str, tuple[str, Any]] = {}

@@ -2,7 +2,7 @@
 
 A cell of the matrix is a row, what the user holds, how the databases are named, and the path of the statement.
 ``make long NAME=privileges`` tries all cells. CI tries each row with everything that the user can hold, and
-takes the names and paths in turn.
+rotates through the names and paths.
 """
 
 from __future__ import annotations
@@ -184,7 +184,7 @@ def http_status(node: Node, row: Row, user: str | None) -> int:
 
 
 def write_procedures(path: Path) -> None:
-    """Define a procedure for each query. Commands cannot be bodies, and get into a procedure only as a string."""
+    """Define a procedure for each query. Commands cannot be bodies, so they are passed as strings."""
     definitions = (
         f'[[procedure]]\nsignature = "body.row{number}() :: (found :: INTEGER)"\n'
         f'mode = "{row.kind.upper()}"\nbody = {json.dumps(row.text)}\n'

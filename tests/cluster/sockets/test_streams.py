@@ -39,10 +39,10 @@ def exchange(connection: BoltConnection, *requests: tuple[Any, ...]) -> list[Any
     """
     connection.send(*requests)
     result: list[Any] = []
-    due = len(requests)
-    while due:
+    pending = len(requests)
+    while pending:
         response = connection.receive()
-        due -= response.tag != RECORD
+        pending -= response.tag != RECORD
         if response.tag == FAILURE:
             result.append(response.fields[0]["neo4j_code"])
         elif response.tag == RECORD:
@@ -57,7 +57,7 @@ ZERO = "Neo.ClientError.Statement.ArithmeticError"
 
 
 @pytest.mark.parametrize(
-    ("requests", "due"),
+    ("requests", "expected"),
     [
         ([(PULL, {"n": -1})], [[1], [0], ZERO]),
         ([(PULL, {"n": 1000})], [[1], [0], ZERO]),
@@ -69,12 +69,12 @@ ZERO = "Neo.ClientError.Statement.ArithmeticError"
     ],
 )
 def test_rows_arrive_before_a_later_error(
-    connection: BoltConnection, requests: list[tuple[Any, ...]], due: list[Any]
+    connection: BoltConnection, requests: list[tuple[Any, ...]], expected: list[Any]
 ) -> None:
     """Matches Neo4j 5.26, request by request."""
-    assert exchange(connection, (RUN, DIVISIONS, {}, {}), *requests) == due
+    assert exchange(connection, (RUN, DIVISIONS, {}, {}), *requests) == expected
     begin = (BEGIN, {"mode": "r"})
-    assert exchange(connection, begin, (RUN, DIVISIONS, {}, {}), *requests) == [None, *due]
+    assert exchange(connection, begin, (RUN, DIVISIONS, {}, {}), *requests) == [None, *expected]
 
 
 def test_a_late_error_arrives_after_all_preceding_rows(connection: BoltConnection) -> None:

@@ -67,7 +67,7 @@ def test_sixty_four_clients_merge_the_same_keys(nodes: int, constrained: bool, k
         for call in outcome.calls:
             seen[call.key].add(call.value)
         assert all(len(values) == 1 for values in seen.values()), (
-            "clients saw different nodes of one key"
+            "clients saw different nodes for one key"
         )
         counts = driver.execute_query("MATCH (m:M) RETURN m.key AS key, count(*) AS count").records
         assert {record["key"]: record["count"] for record in counts} == dict.fromkeys(

@@ -146,7 +146,7 @@ def compare_queries(
 def _run_parallel(
     work: Callable[[Task, Sides], Result], tasks: Iterable[Task], connect: Callable[[], Sides]
 ) -> Iterator[Result]:
-    """Results in the order of the tasks. Each thread has its own connections."""
+    """Results in task order. Each thread has its own connections."""
     connected = threading.local()
 
     def run(task: Task) -> Result:

@@ -115,7 +115,7 @@ def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
         # Neo4j does not count what a procedure changes.
         reply.summary.pop("stats", None)
     if "CALL apoc.schema." in line:
-        # APOC declares procedures as writers that only read the schema.
+        # APOC declares these read-only schema procedures as writes.
         reply.summary["type"] = "r"
     if "CALL apoc.import.csv" in line:
         # APOC declares that it changes the schema.

@@ -118,7 +118,7 @@ class KnownDifferences:
         self.used: Counter[str] = Counter()
 
     def exemption(self, statements: tuple[str, ...], ours: str, theirs: str) -> str | None:
-        """The name of the entry that allows this difference. ``statements`` are notations of one statement."""
+        """The name of the entry that allows this difference. ``statements`` are variants of one statement."""
         for name, entry in self.entries.for_outcome(ours, theirs).items():
             if any(entry.matches(statement, ours, theirs) for statement in statements):
                 self.used[name] += 1

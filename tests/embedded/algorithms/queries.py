@@ -18,10 +18,10 @@ RunQuery = Callable[[str, dict[str, Any]], list[list[Any]]]
 
 #: Some results depend on id order, and Neo4j reuses the ids of deleted nodes.
 _CREATE = """
-    UNWIND $nodes AS one CREATE (gap), (n) DELETE gap WITH n ORDER BY id(n) WITH collect(n) AS nodes
-    UNWIND $nodes AS one WITH nodes, one, nodes[one.properties.k] AS n SET n = one.properties, n:$(one.labels)
-    WITH DISTINCT nodes UNWIND $relationships AS one
-    WITH one, nodes[one[0]] AS a, nodes[one[1]] AS b CREATE (a)-[:$(one[2]) {w: one[3]}]->(b)"""
+    UNWIND $nodes AS row CREATE (gap), (n) DELETE gap WITH n ORDER BY id(n) WITH collect(n) AS nodes
+    UNWIND $nodes AS row WITH nodes, row, nodes[row.properties.k] AS n SET n = row.properties, n:$(row.labels)
+    WITH DISTINCT nodes UNWIND $relationships AS row
+    WITH row, nodes[row[0]] AS a, nodes[row[1]] AS b CREATE (a)-[:$(row[2]) {w: row[3]}]->(b)"""
 _NODES = "{A: {properties: $keys}, B: {properties: $keys}}"
 _KEYS = ["k", "seed", "x", "y", "vector", "set"]
 #: The relationships of each projection.

@@ -142,7 +142,7 @@ def test_invalid_session_options_are_rejected() -> None:
 
 @pytest.fixture
 def ctrl_c() -> Iterator[None]:
-    """Let SIGINT raise KeyboardInterrupt. Python ignores it if the tests were started in the background of a shell."""
+    """Let SIGINT raise KeyboardInterrupt. Python ignores it if the tests were started as a background job."""
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
     yield
     signal.signal(signal.SIGINT, before)

@@ -88,7 +88,7 @@ def test_results(db: samyama.Database, query: str, values: list[object]) -> None
             "RETURN user.inverse(0)",
             r"function `user.inverse`.*ZeroDivisionError.*user_code, line \d+",
         ),
-        ("RETURN user.misbehave('refuse')", "not today$"),
+        ("RETURN user.misbehave('reject')", "not today$"),
         ("RETURN user.misbehave('object')", "expected a Cypher value, got object"),
         ("RETURN user.misbehave('long float')", "expected a Cypher value, got longdouble"),
         ("RETURN user.misbehave('record')", "expected a Cypher value, got ndarray"),

@@ -1,4 +1,4 @@
-"""The engine against the reference interpreter: reading queries, queries that may fail, and writes."""
+"""The engine against the reference interpreter: read queries, queries that may fail, and writes."""
 
 from __future__ import annotations
 

@@ -38,12 +38,14 @@ def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
     except Inconclusive:
         assume(False)
         return
-    assert violation is None, f"{violation.kind}\n{graph.create()}\n{query.text}\n{violation.executed}"
+    assert violation is None, (
+        f"{violation.kind}\n{graph.create()}\n{query.text}\n{violation.executed}"
+    )
 
 
 @EXAMPLES
 @given(st.data())
-def test_reading_queries_agree(bench: Bench, data: st.DataObject) -> None:
+def test_reads_agree(bench: Bench, data: st.DataObject) -> None:
     _check(bench, data, Reads())
 
 

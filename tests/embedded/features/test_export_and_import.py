@@ -44,8 +44,8 @@ RELATIONSHIPS = st.lists(
 )
 CREATE = """
     UNWIND range(0, size($nodes) - 1) AS i CREATE (n:$($nodes[i][0])) SET n = $nodes[i][1], n.position = i
-    WITH collect(n) AS all UNWIND $relationships AS one
-    WITH one, all[one[0] % size(all)] AS a, all[one[2] % size(all)] AS b CREATE (a)-[r:$(one[1])]->(b) SET r = one[3]"""
+    WITH collect(n) AS all UNWIND $relationships AS row
+    WITH row, all[row[0] % size(all)] AS a, all[row[2] % size(all)] AS b CREATE (a)-[r:$(row[1])]->(b) SET r = row[3]"""
 CONTENT = """
     MATCH (n) RETURN apoc.coll.sort(labels(n)) AS names, properties(n) AS properties UNION ALL
     MATCH (a)-[r]->(b) RETURN [a.position, type(r), b.position] AS names, properties(r) AS properties"""

@@ -172,7 +172,7 @@ def test_every_procedure_runs() -> None:
 
 
 def test_a_function_sees_what_all_rows_have_written() -> None:
-    """The table says which functions read the graph. One that is missing there would see a part of the changes."""
+    """The table says which functions read the graph. One that is missing there would see partial changes."""
     with samyama.open() as db:
         db.execute("CREATE (:A {x: 0, y: 0})")
         write = "UNWIND [1, 2] AS i MATCH (a:A) SET a.x = i, a.y = i, a:$('L' + i) CREATE (a)-[:R]->() WITH a"

@@ -73,7 +73,7 @@ def main() -> int:
     print(
         f"{len(results)} searches; Neo4j rejects {results.count(None)}, and finds nothing for {results.count([])}"
     )
-    print(f"The same: {dict(same)}")
+    print(f"Matching: {dict(same)}")
     return int(mismatches > 0 or same["first hit"] < 0.95 * len(results))
 
 

@@ -48,7 +48,7 @@ def _replay_command(finding: Finding, seed: int) -> str:
 def describe(finding: Finding, seed: int) -> str:
     lines = [
         f"== {finding.check}: {finding.violation.kind}",
-        f"   again: {_replay_command(finding, seed)}",
+        f"   replay: {_replay_command(finding, seed)}",
         f"graph: {finding.graph.create()}",
     ]
     for text, result in finding.violation.executed:

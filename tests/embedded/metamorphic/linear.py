@@ -38,7 +38,7 @@ __all__ = [
 
 
 def linear_query(choices: Choices, clauses: int = 3) -> Query:
-    """A query without DISTINCT, grouping, order and windows."""
+    """A query without DISTINCT, grouping, ORDER BY, SKIP or LIMIT."""
     queries = Queries(choices)
     statements: list[str] = []
     scope = Scope()

@@ -14,7 +14,7 @@ from tests.embedded.metamorphic.findings import describe, save_regression
 from tests.embedded.regressions.cases import Regression
 
 SEED = 20_261_126
-#: Checks whose findings are about the rows of reading queries.
+#: Checks whose findings are about the rows of read queries.
 FAULTS = {
     "differential_reads": "drops a row",
     "differential_writes": "counts wrong",

@@ -84,7 +84,7 @@ class Regression:
         if result is None:
             return None
         ours, theirs = table(engine, ordered=self.query.ordered), self.result
-        return f"{result.kind}\nengine: {engine.message}\n{ours}\nright:\n{theirs}"
+        return f"{result.kind}\nengine: {engine.message}\n{ours}\nexpected:\n{theirs}"
 
 
 def _writes(text: str) -> bool:

@@ -1,4 +1,4 @@
-"""The column runtime with chunks of full size: its results, its errors, and when it is used."""
+"""The column runtime with full-size chunks: its results, its errors, and when it is used."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ def test_a_search_beyond_the_limit_is_not_started(database: samyama.Database) ->
     assert [row[0] for row in database.execute(query)] == [1]
 
 
-def test_an_error_of_a_helper_thread_is_reported(database: samyama.Database) -> None:
+def test_an_error_in_a_helper_thread_is_reported(database: samyama.Database) -> None:
     query = "CYPHER runtime=parallel MATCH (a:A) RETURN sum(1 / (a.i - 2500))"
     with pytest.raises(SamyamaError, match="by zero"):
         database.execute(query).consume()

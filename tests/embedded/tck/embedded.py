@@ -26,7 +26,7 @@ class Embedded:
     @contextmanager
     def open(
         self,
-        scenario: Scenario,  # noqa: ARG002 - others treat some scenarios apart
+        scenario: Scenario,  # noqa: ARG002 - other adapters special-case some scenarios
         procedures: Sequence[TableProcedure],
     ) -> Iterator[EmbeddedGraph]:
         with samyama.open(settings=Settings(log=Log(level="error"))) as database:

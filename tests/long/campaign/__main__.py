@@ -24,7 +24,7 @@ def _parse() -> argparse.Namespace:
     add = parser.add_argument
     add("--seed", type=int, default=1, help="the first seed")
     add("--minutes", type=float, default=10, help="no run begins after this time")
-    add("--jobs", type=int, default=1, help="clusters at the same time")
+    add("--jobs", type=int, default=1, help="concurrent clusters")
     add("--steps", type=int, default=STEPS, help="steps of each run")
     kinds = sorted({operation.kind for operation in operations().values()})
     add("--always", nargs="*", default=[], choices=kinds, help="kinds that every run has")
@@ -72,7 +72,7 @@ def _explain(failure: Result, options: argparse.Namespace, budget_s: float) -> N
     print(f"\nSeed {failure.plan.seed}: {small.finding}")
     print(f"  {small.plan.nodes} nodes, {small.plan.settings}")
     print(f"  {', '.join(name for name, _ in small.plan.steps)}")
-    print(f"  The trace and the files of the nodes are in {directory}.")
+    print(f"  The trace and the nodes' files are in {directory}.")
     print(f"  Reproduce: python -m tests.long.campaign --replay {file}")
 
 

@@ -44,10 +44,10 @@ def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
 def _replica_statuses(run: Run, database: Database) -> dict[int, Any]:
     """Return the status of each open replica, by node id. Raises: Unreachable."""
     return {
-        status.id: copy
+        status.id: replica
         for status in run.statuses()
-        for copy in status.databases
-        if copy.name == database.name
+        for replica in status.databases
+        if replica.name == database.name
     }
 
 
@@ -83,8 +83,10 @@ def _wait_until_settled(run: Run, database: Database) -> list[Node]:
 
 def _convergence_problem(database: Database, result: dict[int, Any], members: int) -> str | None:
     primaries, secondaries = database.topology or (members, 0)
-    roles = [copy.role for copy in result.values()]
-    indexes = {i for copy in result.values() for i in (copy.applied_index, copy.last_log_index)}
+    roles = [replica.role for replica in result.values()]
+    indexes = {
+        i for replica in result.values() for i in (replica.applied_index, replica.last_log_index)
+    }
     if (
         len(result) != min(members, primaries + secondaries)
         or len(result) - roles.count("learner") != min(members, primaries)
@@ -96,7 +98,7 @@ def _convergence_problem(database: Database, result: dict[int, Any], members: in
             for id, c in result.items()
         }
         return f"{database.name} should have {primaries} primaries and {secondaries} secondaries, and has {summary}"
-    if len({copy.fingerprint for copy in result.values()}) != 1:
+    if len({replica.fingerprint for replica in result.values()}) != 1:
         raise Finding("wrong content", f"{database.name} differs at the same index: {result}")
     return None
 

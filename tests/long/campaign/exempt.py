@@ -33,7 +33,7 @@ SETTINGS = {
     "cluster.allow_unauthenticated_peers": "It only concerns nodes without the secret.",
     "tls.clients": "The plain client has no TLS. After the handshake nothing differs.",
     "storage.log": "RocksDB needs a separate engine build. `make long NAME=rocksdb` tests it.",
-    "load.csv_web_*": "They need a web server. The rows then take the same path as those of a file.",
+    "load.csv_web_*": "They need a web server. The rows then take the same path as rows from a file.",
     "security.web_origins": "It only decides whether a WebSocket is opened.",
     "shares.percent_by_*": "They only override the randomized percentages for individual names.",
     "shares.bytes_by_database": "It names databases, and rejects growth at the same place as limits.memory_bytes_max.",

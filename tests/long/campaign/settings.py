@@ -76,7 +76,7 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     "tls.peers": FULL_RANGE,
 }
 
-#: The settings that name files, with their names in the directory of a run. `play.py` writes them.
+#: The settings that name files, with their names in the run directory. `play.py` writes them.
 FILES = {
     "load.csv_directory": "csv",
     "procedures.file": "procedures.toml",

@@ -15,7 +15,7 @@ __all__ = ["BENCHMARK_SIZES", "KNOWN", "PARAMETERS", "statements"]
 
 class Known(NamedTuple):
     text: str
-    #: The most rows and database hits on the graphs of the test.
+    #: Maximum rows and database hits on the test graphs.
     work_max: int
 
 

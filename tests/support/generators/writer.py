@@ -26,7 +26,7 @@ class Writer:
         self.queries: Queries | None = None
 
     def of(self, kind: str, scope: Scope, depth: int = 2) -> str:
-        """An expression of the kind."""
+        """An expression of the given kind."""
         if kind.startswith("bag of "):
             return self.bag(element_kind(kind), scope, depth)
         if depth > 0:

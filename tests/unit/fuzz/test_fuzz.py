@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 from tests.support.generators.choices import Choices, Seeded
-from tests.unit.fuzz.inputs import corpus, mutate, generate_input
+from tests.unit.fuzz.inputs import corpus, generate_input, mutate
 from tests.unit.fuzz.properties import PropertyViolation, check_text
 
 from samyama._cypher.compile import compile as compile_text
@@ -118,5 +118,5 @@ def test_violations_are_reported() -> None:
     def fails(_: str) -> None:
         raise UnexpectedError("injected")
 
-    with pytest.raises(PropertyViolation, match="Wrong: injected"):
+    with pytest.raises(PropertyViolation, match="UnexpectedError: injected"):
         properties._call_checked("abc", fails, "parse")

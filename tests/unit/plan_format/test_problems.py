@@ -1,4 +1,4 @@
-"""Every GQL status that compilation can give has its standard text in the Bolt server, which sends both."""
+"""Every GQL status that compilation can raise has its standard text in the Bolt server, which sends both."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ def test_every_status_has_a_description() -> None:
     assert {n: p.gql_status for n, p in problems.items() if p.gql_status not in described} == {}
 
 
-def test_every_code_has_four_parts_and_every_type_is_one_of_the_suite() -> None:
+def test_every_code_has_four_parts_and_a_tck_error_type() -> None:
     types = {"SyntaxError", "TypeError", "ProcedureError", "ParameterMissing"}
     for problem in (p for p in vars(errors).values() if isinstance(p, Problem)):
         assert len(problem.code.split(".")) == 4, problem

@@ -27,8 +27,8 @@ def outcome_block(query: str) -> Block:
         statement = parse(query)
         types = analyse(query, statement, built_in(), {}).types
     except CypherError as error:
-        words = f"{error.error_type} at {error.phase}: {error.detail} ({error.gql_status})"
-        return Block("error", f"{words}\n{error.message}\n")
+        header = f"{error.error_type} at {error.phase}: {error.detail} ({error.gql_status})"
+        return Block("error", f"{header}\n{error.message}\n")
     lines = [f"{name.replace(chr(0), '#')} :: {kind}" for name, kind in types.items()]
     return Block("variables", "\n".join(lines) + "\n")
 

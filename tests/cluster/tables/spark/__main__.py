@@ -34,7 +34,7 @@ def main() -> int:
     directory = CACHE / "spark"
     print(f"Installing {', '.join(ENGINES)} into {directory}, if missing", flush=True)
     python = str(environment(directory, [*ENGINES, *shared, *groups["demo"]], None) / "python")
-    # The package comes from this clone, and the command `samyama` from the environment of the caller.
+    # The package comes from this clone, and the command `samyama` from the caller's environment.
     paths = [str(ROOT / "python"), str(ROOT)]
     variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYSPARK_PYTHON": python}
     variables["PATH"] += os.pathsep + str(Path(sys.executable).parent)

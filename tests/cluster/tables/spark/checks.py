@@ -66,7 +66,7 @@ UNWIND range(0, 419) AS n CREATE (:Odd {
 @pytest.fixture(scope="module")
 def spark(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Any]:
     directory = tmp_path_factory.mktemp("spark")
-    # Two tasks run at a time, and each has four attempts. Relative paths begin in the directory of the JVM.
+    # Two tasks run at a time, and each has four attempts. Paths are relative to the JVM's working directory.
     builder = SparkSession.builder.master("local[2,4]").config(
         map={
             "spark.driver.extraClassPath": jars("graphframes", *GRAPHFRAMES),

@@ -71,7 +71,7 @@ def misbehave(how: str, marker: str = "") -> Any:
     if marker:
         Path(marker).write_text(str(os.getpid()))
     match how:
-        case "refuse":
+        case "reject":
             raise ProcedureError("not today")
         case "object":
             return {"inside": [object()]}

@@ -68,5 +68,8 @@ class Partition:
         violation = check_partition(bench, base, parts)
         if violation is not None:
             # Report the query with the predicate.
-            violation.executed[0], violation.executed[1] = violation.executed[1], violation.executed[0]
+            violation.executed[0], violation.executed[1] = (
+                violation.executed[1],
+                violation.executed[0],
+            )
         return violation

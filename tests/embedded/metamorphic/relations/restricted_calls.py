@@ -95,7 +95,7 @@ def _walk(choices: Choices) -> Query:
 
 
 def _run(choices: Choices) -> Query:
-    """A query whose text is a value."""
+    """A dynamic query."""
     inner = generate_query(choices)
     text = inner.text.replace("\\", "\\\\").replace('"', '\\"')
     call = f'CALL apoc.cypher.run("{text}", {{}}) YIELD value'

@@ -120,7 +120,7 @@ def _account_change(run: Run) -> Iterator[tuple[User, Database]]:
 
 @operation()
 def create_user(run: Run, name: str = "") -> User:
-    """Some names differ from another one only in their case."""
+    """Some names differ from an existing one only in case."""
     names = [account.name for account in run.model.users]
     similar = [candidate.upper() for candidate in names if candidate.upper() not in names]
     user = User(name or run.pick([f"user{run.model.number()}", *similar]), _password(run))

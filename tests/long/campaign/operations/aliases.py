@@ -61,7 +61,7 @@ def move_alias_during_a_write(run: Run) -> None:
         if is_explicit:
             connection.commit()
 
-    # During a fault, nodes would miss the changes of the alias.
+    # During a fault, nodes would miss alias changes.
     run.recover()
     write.record(run.send(action).status)
     run.recover()

@@ -57,7 +57,7 @@ def restore_under_a_new_name(run: Run) -> None:
 
 @operation()
 def restore_a_new_cluster(run: Run) -> None:
-    """A cluster of another size passes the checks of the model, as it was at the time of the backup."""
+    """A cluster of another size matches the model as of the backup."""
     directory, saved = _back_up(run)
     model = Model(
         databases={database.name: copy for database, copy in saved.items()},

@@ -1,4 +1,4 @@
-"""Faults of the connections between the nodes. In a run with these operations, the connections go through proxies."""
+"""Network faults between nodes. In a run with these operations, the connections go through proxies."""
 
 from __future__ import annotations
 

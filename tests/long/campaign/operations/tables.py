@@ -1,4 +1,4 @@
-"""Databases as tables: exports, reads in partitions, and writes of partitions that are repeated."""
+"""Databases as tables: exports, partitioned reads, and retried partition writes."""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ def build_days(fields: Mapping[str, Any], base: int | None) -> int:
     """
     named = [form for form in _FORMS if any(part in fields for part in form)]
     if len(named) > 1:
-        _invalid("parts of different forms of a date")
+        _invalid("fields from different date forms")
     if base is None:
         _require_larger_fields(fields, "year", *(named[0] if named else ()))
     start = from_year_month_day(_integer(fields, "year", 0), 1, 1) if base is None else base
@@ -129,7 +129,7 @@ def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
         if name in fields:
             part = _integer(fields, name, 0)
             if not 0 <= part < larger // unit:
-                _invalid(f"{name} {part} is out of its range")
+                _invalid(f"{name} {part} is out of range")
             ns = part * unit + (0 if larger == SECOND_NS else ns)
             larger = unit
     return (hour * 3600 + minute * 60 + second) * SECOND_NS + ns
@@ -168,7 +168,7 @@ def _source(fields: Mapping[str, Any], part: str) -> Any:
     if whole is not None and ("date" in fields or "time" in fields):
         _invalid("a datetime together with a date or a time")
     if whole is not None and (date_of(whole) is None or time_of(whole) is None):
-        fail("TypeError", "InvalidArgumentValue", "target_zone both a date and a time")
+        fail("TypeError", "InvalidArgumentValue", "expected both a date and a time")
     return fields.get(part, whole)
 
 
@@ -233,7 +233,9 @@ def _time_from_map(fields: Mapping[str, Any]) -> Time:
         return Time(clock, offset)
     assert isinstance(source_zone, int), "a time has an offset"
     offset = (
-        source_zone if target_zone is None else convert(DateTime(clock, source_zone), target_zone).offset
+        source_zone
+        if target_zone is None
+        else convert(DateTime(clock, source_zone), target_zone).offset
     )
     return Time((clock + (offset - source_zone) * SECOND_NS) % DAY_NS, offset)
 
