@@ -60,7 +60,7 @@ engines), and `samyama.testing` (clusters of real
 processes for tests). Sessions, transactions and results have the same names and meanings as in Neo4j's driver. To
 connect to a server, use `samyama.connect` or [that driver](https://pypi.org/project/neo4j/), unchanged.
 
-`make site` fills this page from the docstrings. In Python, `help(samyama)` shows the same texts.
+`make site` fills this page from the docstrings. In Python, `help(samyama)` shows the same content.
 """
 
 
