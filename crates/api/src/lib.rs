@@ -192,7 +192,7 @@ pub trait Session: Send + 'static {
     /// followed by its own PULL or DISCARD. Unless something fails before, they are passed to `run` and
     /// `pull` in order, with the same `Arc`s for `query` and `parameters`. A backend may begin them early, as
     /// long as no statement takes effect before its predecessor has taken effect.
-    fn announce(&mut self, _ahead: Vec<PipelinedStatement>) {}
+    fn announce(&mut self, _pipeline: Vec<PipelinedStatement>) {}
     /// Returns whether a call of [`Session::announce`] is useful before the next pull. The server asks again
     /// before each pull.
     fn supports_lookahead(&self) -> bool {

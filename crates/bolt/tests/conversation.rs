@@ -27,20 +27,20 @@ async fn server() -> std::net::SocketAddr {
 
 async fn client(version: Version) -> Client {
     let stream = TcpStream::connect(server().await).await.expect("connect");
-    let client_config = ClientOptions {
+    let options = ClientOptions {
         versions: vec![version],
         user_agent: Arc::from("test"),
         utc_patch: true,
         auth: Auth::none(),
     };
-    Client::connect(stream, &client_config).await.expect("log in")
+    Client::connect(stream, &options).await.expect("log in")
 }
 
 const NEWEST: Version = Version::new(5, 8);
 
 /// Returns the next response in short form: S for SUCCESS (S+ if there are more records), R for RECORD, I for
 /// IGNORED, and F with the last part of the code for FAILURE.
-async fn short(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>) -> String {
+async fn next_response(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>) -> String {
     let response =
         tokio::time::timeout(Duration::from_secs(10), client.response()).await.expect("receive a response");
     match response {
@@ -59,7 +59,7 @@ async fn short(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>) -> Stri
 async fn responses(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>, count: usize) -> String {
     let mut all = Vec::new();
     for _ in 0..count {
-        all.push(short(client).await);
+        all.push(next_response(client).await);
     }
     all.join(" ")
 }
@@ -81,7 +81,7 @@ async fn every_version_runs_a_statement() {
     run(&mut old, "rows 0");
     old.send_pull(None, None, false);
     old.flush().await.expect("send");
-    short(&mut old).await;
+    next_response(&mut old).await;
     match old.response().await.expect("read the response") {
         Response::Success(map) => {
             assert!(map.contains_key("notifications") && !map.contains_key("statuses"), "{map:?}");
@@ -113,7 +113,7 @@ async fn after_a_failure_the_rest_is_ignored_until_reset() {
     client.send_pull(None, None, false);
     client.flush().await.expect("send");
     // If the RESET has arrived already, the requests before it need not be executed at all.
-    let first = short(&mut client).await;
+    let first = next_response(&mut client).await;
     assert!(first == "F SyntaxError" || first == "I", "{first}");
     assert_eq!(responses(&mut client, 7).await, "I I I S S R S");
 }
@@ -124,7 +124,7 @@ async fn reset_interrupts_the_running_request() {
     run(&mut client, "hang");
     client.send_pull(None, None, false);
     client.flush().await.expect("send");
-    assert_eq!(short(&mut client).await, "S");
+    assert_eq!(next_response(&mut client).await, "S");
     client.send_reset();
     client.flush().await.expect("send");
     assert_eq!(responses(&mut client, 2).await, "I S");
@@ -201,18 +201,18 @@ async fn requests_received_during_a_write_stall_are_processed() {
     let (stream, other_end) = tokio::io::duplex(256);
     let config = Arc::new(ServerConfig::new("http://127.0.0.1:7474/".into(), ProtocolLimits::default()));
     tokio::spawn(serve_stream(other_end, None, Arc::new(Script), config, None));
-    let client_config = ClientOptions {
+    let options = ClientOptions {
         versions: vec![NEWEST],
         user_agent: Arc::from("test"),
         utc_patch: true,
         auth: Auth::none(),
     };
-    let mut client = Client::connect(stream, &client_config).await.expect("log in");
+    let mut client = Client::connect(stream, &options).await.expect("log in");
     for query in ["rows 1000", "rows 1"] {
         run(&mut client, query);
         client.send_pull(None, None, false);
         client.flush().await.expect("send");
-        short(&mut client).await;
+        next_response(&mut client).await;
     }
     assert!(responses(&mut client, 1003).await.ends_with("R S S R S"));
 }

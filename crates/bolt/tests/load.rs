@@ -53,8 +53,8 @@ fn every_response_is_counted_once() {
                 && report.rows <= 2 * (report.operations + (connections * depth) as u64),
             "every result has two rows: {report:?}"
         );
-        let (min, maximum) = (report.latency.p50_us, report.latency.max_us);
-        assert!(min <= maximum && maximum <= 1_000_000, "implausible latencies: {report:?}");
+        let (median, maximum) = (report.latency.p50_us, report.latency.max_us);
+        assert!(median <= maximum && maximum <= 1_000_000, "implausible latencies: {report:?}");
         let in_flight = report.per_s * report.latency.mean_us / 1e6;
         assert!(
             in_flight <= 1.1 * (connections * depth) as f64,
@@ -98,7 +98,7 @@ fn invalid_workloads_get_descriptive_errors() {
     let address = unused_socket.local_addr().expect("get the local address");
     let unreachable = spec(&format!(r#"{{"addresses": ["{address}"], "statement": "x", "duration_ms": 1}}"#));
     assert!(matches!(run(&unreachable, &Plain), Err(LoadError::Connect { .. })), "nothing is listening");
-    for (change, names) in [
+    for (change, field) in [
         (r#""depth": 0"#, "depth"),
         (r#""connections": 1000000"#, "connections"),
         (r#""threads": 2"#, "threads"),
@@ -106,6 +106,6 @@ fn invalid_workloads_get_descriptive_errors() {
     ] {
         let text = format!(r#"{{"addresses": ["{address}"], "statement": "x", "duration_ms": 1, {change}}}"#);
         let error = run(&spec(&text), &Plain).expect_err("the spec is out of range");
-        assert!(error.to_string().contains(names), "{error} does not name {names}");
+        assert!(error.to_string().contains(field), "{error} does not name {field}");
     }
 }

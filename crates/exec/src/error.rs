@@ -147,8 +147,8 @@ impl ExecError {
     }
 
     /// The feature requires a composite database.
-    pub fn requires_composite(what: &str) -> Self {
-        let message = format!("{what} is only supported on composite databases.");
+    pub fn requires_composite(feature: &str) -> Self {
+        let message = format!("{feature} is only supported on composite databases.");
         Self::query("SemanticError", "", codes::SEMANTIC_ERROR, gql::GRAPH_FUNCTION_NEEDS_COMPOSITE, message)
     }
 
@@ -226,9 +226,9 @@ impl ExecError {
 
     /// A function or procedure failed. The message follows Neo4j's format for plugin exceptions, which some
     /// clients parse.
-    pub fn call_failed(what: &str, name: &str, message: &str) -> Self {
+    pub fn call_failed(kind: &str, name: &str, message: &str) -> Self {
         let message =
-            format!("Failed to invoke {what} `{name}`: Caused by: java.lang.RuntimeException: {message}");
+            format!("Failed to invoke {kind} `{name}`: Caused by: java.lang.RuntimeException: {message}");
         let code = codes::PROCEDURE_CALL_FAILED;
         Self::query("ProcedureError", "ProcedureCallFailed", code, gql::PROCEDURE_EXECUTION_ERROR, message)
     }

@@ -11,7 +11,7 @@ pub(crate) struct Checkpoint<'c, 'a>(&'c Context<'a>);
 
 impl Checkpoint<'_, '_> {
     #[inline]
-    pub(crate) fn pass(&self) {
+    pub(crate) fn check(&self) {
         if let Err(error) = self.0.check_if_ticked() {
             // This is not a panic, so no hook runs.
             resume_unwind(Box::new(error));
@@ -37,7 +37,7 @@ pub(crate) fn sort_interruptibly<T>(
 ) -> Result<(), ExecError> {
     interruptibly(context, |checkpoint| {
         items.sort_by(|a, b| {
-            checkpoint.pass();
+            checkpoint.check();
             compare(a, b)
         });
     })

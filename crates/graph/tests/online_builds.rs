@@ -86,10 +86,10 @@ proptest! {
     #[test]
     fn a_build_follows_any_branch(kind in kinds(), branches in vec((0..9_usize, vec(effects(), 0..80), 0..9_usize), 1..6)) {
         let mut versions = vec![populating(Some(kind))];
-        for (parent, effects, is_followed) in branches {
+        for (parent, effects, followed) in branches {
             let mut draft = versions[parent % versions.len()].clone();
             effects.iter().for_each(|effect| drop(draft.apply(effect)));
-            let round = draft.population(INDEX).unwrap().run_round(&versions[is_followed % versions.len()], &|| true);
+            let round = draft.population(INDEX).unwrap().run_round(&versions[followed % versions.len()], &|| true);
             prop_assert_eq!(round.unwrap(), BuildRound::Done);
             let installed = draft.with_index(INDEX);
             prop_assert!(!installed.is_populating(INDEX) && installed.fingerprint() == draft.fingerprint());

@@ -28,7 +28,7 @@ pub const PROCEDURES: &[Native] = &[
                 context.graph_for(Read::Relationship(id)).relationship(id).map(|_| Value::Relationship(id))
             };
             rows(
-                found(&arguments[0], "relationship", find, context)?
+                resolve_all(&arguments[0], "relationship", find, context)?
                     .into_iter()
                     .map(|entity| vec![entity])
                     .collect(),
@@ -42,10 +42,10 @@ pub fn nodes_in(argument: &Value, context: &dyn ProcedureContext) -> Result<Vec<
         context.graph_for(Read::Node(NodeId(id))).node_exists(NodeId(id)).then_some(Value::Node(NodeId(id)))
     };
     let id = |node| if let Value::Node(id) = node { Some(id) } else { None };
-    Ok(found(argument, "node", find, context)?.into_iter().filter_map(id).collect())
+    Ok(resolve_all(argument, "node", find, context)?.into_iter().filter_map(id).collect())
 }
 
-fn found(
+fn resolve_all(
     argument: &Value,
     kind: &str,
     find: impl Fn(u64) -> Option<Value>,

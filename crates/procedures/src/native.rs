@@ -7,7 +7,6 @@ use samyama_exec::procedure::{
 };
 use samyama_graph::{Action, Value};
 
-/// The result of beginning a call.
 pub type OpenResult = Result<Box<dyn RowCursor>, ExecError>;
 
 /// See [`Procedure::open`].

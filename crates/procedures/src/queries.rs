@@ -15,49 +15,49 @@ pub const PROCEDURES: &[Native] = &[
         signature: "apoc.cypher.run(statement :: STRING, params :: MAP) :: (value :: MAP)",
         description: "Run a dynamic read-only query and return each row as a map. Parameters are also available as \
              variables.",
-        ..runs(ProcedureMode::Read, run)
+        ..query_runner(ProcedureMode::Read, run)
     },
     Native {
         signature: "apoc.cypher.doIt(statement :: STRING, params :: MAP) :: (value :: MAP)",
         description: "Run a dynamic query that may write, and return each row as a map. Parameters are also \
              available as variables. A query without RETURN yields no rows.",
-        ..runs(ProcedureMode::Write, run)
+        ..query_runner(ProcedureMode::Write, run)
     },
     Native {
         signature: "apoc.cypher.runWrite(statement :: STRING, params :: MAP) :: (value :: MAP)",
         description: "The same as apoc.cypher.doIt.",
-        ..runs(ProcedureMode::Write, run)
+        ..query_runner(ProcedureMode::Write, run)
     },
     Native {
         signature: "apoc.when(condition :: BOOLEAN, ifQuery :: STRING, elseQuery = '' :: STRING, params = {} :: MAP) \
             :: (value :: MAP)",
         description: "Run one of two queries as apoc.cypher.run does. An empty query returns one empty map.",
-        ..runs(ProcedureMode::Read, when)
+        ..query_runner(ProcedureMode::Read, when)
     },
     Native {
         signature: "apoc.do.when(condition :: BOOLEAN, ifQuery :: STRING, elseQuery :: STRING, params = {} :: MAP) \
             :: (value :: MAP)",
         description: "The same as apoc.when, but the queries may write.",
-        ..runs(ProcedureMode::Write, when)
+        ..query_runner(ProcedureMode::Write, when)
     },
     Native {
         signature: "apoc.case(conditionals :: LIST<ANY>, elseQuery = '' :: STRING, params = {} :: MAP) :: (value :: MAP)",
         description: "Run the query after the first condition in the list that is true, as apoc.when does.",
-        ..runs(ProcedureMode::Read, case)
+        ..query_runner(ProcedureMode::Read, case)
     },
     Native {
         signature: "apoc.do.case(conditionals :: LIST<ANY>, elseQuery = '' :: STRING, params = {} :: MAP) :: (value :: MAP)",
         description: "The same as apoc.case, but the queries may write.",
-        ..runs(ProcedureMode::Write, case)
+        ..query_runner(ProcedureMode::Write, case)
     },
     Native {
         signature: "engine.firstColumn(statement :: STRING, params :: MAP) :: (value :: ANY)",
         is_internal: true,
-        ..runs(ProcedureMode::Read, first_column)
+        ..query_runner(ProcedureMode::Read, first_column)
     },
 ];
 
-const fn runs(mode: ProcedureMode, open: OpenFn) -> Native {
+const fn query_runner(mode: ProcedureMode, open: OpenFn) -> Native {
     Native { mode, runs_query: true, ..Native::read(open) }
 }
 

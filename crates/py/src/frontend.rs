@@ -63,12 +63,12 @@ impl PythonFrontend {
     }
 
     /// Compiles a query. `interrupt` can cancel this compilation but not later work on the thread.
-    fn call(&self, py: Python<'_>, number: u64, request: &CompileRequest) -> PyResult<Vec<u8>> {
+    fn call(&self, py: Python<'_>, id: u64, request: &CompileRequest) -> PyResult<Vec<u8>> {
         let thread = self.thread.bind(py).call0()?.extract()?;
         let arguments = arguments(py, request)?;
-        self.running(py).insert(number, CompilationThread { thread, is_interrupted: false });
+        self.running(py).insert(id, CompilationThread { thread, is_interrupted: false });
         let compiled = self.compile.bind(py).call1(arguments);
-        let ended = self.running(py).remove(&number);
+        let ended = self.running(py).remove(&id);
         if ended.is_some_and(|running| running.is_interrupted) {
             // The compilation may have finished with the exception still pending. Entering a Python function
             // triggers it. `PyThreadState_SetAsyncExc` could clear it instead, but Python would then keep
@@ -78,9 +78,9 @@ impl PythonFrontend {
         document(&compiled?)
     }
 
-    fn raise(&self, py: Python<'_>, number: u64) -> PyResult<()> {
+    fn raise(&self, py: Python<'_>, id: u64) -> PyResult<()> {
         let mut compilations = self.running(py);
-        if let Some(running) = compilations.get_mut(&number) {
+        if let Some(running) = compilations.get_mut(&id) {
             running.is_interrupted = true;
             self.raise_in.bind(py).call1((running.thread, py.get_type::<Interrupted>()))?;
         }
@@ -89,18 +89,18 @@ impl PythonFrontend {
 }
 
 impl Frontend for PythonFrontend {
-    fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
-        in_python(|py| self.call(py, number, request))
+    fn compile(&self, id: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
+        in_python(|py| self.call(py, id, request))
     }
 
     fn compile_slow(
         &self,
-        number: u64,
+        id: u64,
         request: &CompileRequest,
         memory_bytes_max: usize,
         cancel: &CancelFlag,
     ) -> Result<Option<Vec<u8>>, CompileError> {
-        let Some(workers) = &self.workers else { return self.compile(number, request).map(Some) };
+        let Some(workers) = &self.workers else { return self.compile(id, request).map(Some) };
         let cancel = cancel.clone();
         in_python(|py| {
             let is_cancelled = PyCFunction::new_closure(py, None, None, move |_, _| cancel.is_raised())?;
@@ -111,10 +111,10 @@ impl Frontend for PythonFrontend {
         })
     }
 
-    fn interrupt(&self, number: u64) {
+    fn interrupt(&self, id: u64) {
         // An error can be ignored, because the caller repeats the interrupt as long as the compilation runs.
         // This runs no Python code, so it is allowed while the shutdown of the interpreter waits for the compilation.
-        let _ = Python::try_attach(|py| self.raise(py, number));
+        let _ = Python::try_attach(|py| self.raise(py, id));
     }
 
     fn is_closed(&self) -> bool {

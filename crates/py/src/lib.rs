@@ -37,7 +37,7 @@ fn version() -> &'static str {
 #[pyfunction]
 fn functions() -> Vec<(&'static str, (usize, Option<usize>))> {
     let counts = |arity: std::ops::RangeInclusive<usize>| {
-        (*arity.start(), Some(*arity.end()).filter(|max_count| *max_count < usize::MAX))
+        (*arity.start(), Some(*arity.end()).filter(|max| *max < usize::MAX))
     };
     samyama_exec::expression::functions::all()
         .into_iter()

@@ -164,7 +164,7 @@ impl Node {
             routing: None,
             forwarded_by: None,
         };
-        let session = ContainedSession::new(self.inner.backend().connect_program(info));
+        let session = ContainedSession::new(self.inner.backend().connect_embedded(info));
         Ok(Session::new(Arc::clone(&self.inner), session, self.process))
     }
 }

@@ -87,7 +87,6 @@ impl Encryption {
         self.certificates.as_ref().map(|certificates| certificates.expires_in_s())
     }
 
-    /// Returns whether clients use TLS.
     pub fn for_clients(&self) -> TlsUse {
         self.clients
     }

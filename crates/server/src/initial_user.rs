@@ -18,8 +18,7 @@ use samyama_session::node::NodeContext;
 
 /// Neo4j's default user name.
 const NAME: &str = "neo4j";
-/// The environment variable with the initial password.
-const VARIABLE: &str = "SAMYAMA_INITIAL_PASSWORD";
+const PASSWORD_VARIABLE: &str = "SAMYAMA_INITIAL_PASSWORD";
 const GENERATED_BYTES: usize = 15;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -58,7 +57,8 @@ pub async fn ensure_initial_user(node_context: Arc<NodeContext>, file: String) {
     }
     // Another node may have created the user with a different password.
     let stored = node_context.catalog().users.get(NAME).and_then(|user| user.password.clone());
-    let Some(InitialPassword { generated, .. }) = prepared.filter(|ours| Some(&ours.hash) == stored.as_ref())
+    let Some(InitialPassword { generated, .. }) =
+        prepared.filter(|initial| Some(&initial.hash) == stored.as_ref())
     else {
         return;
     };
@@ -77,7 +77,7 @@ pub async fn ensure_initial_user(node_context: Arc<NodeContext>, file: String) {
 }
 
 async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<InitialPassword> {
-    let configured = configured_password(file, std::env::var(VARIABLE).ok())?;
+    let configured = configured_password(file, std::env::var(PASSWORD_VARIABLE).ok())?;
     let is_generated = configured.is_none();
     let password: Arc<str> = configured
         .unwrap_or_else(|| URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; GENERATED_BYTES]>()))
@@ -90,7 +90,7 @@ async fn prepare(node_context: &NodeContext, file: &str) -> io::Result<InitialPa
 fn configured_password(file: &str, variable: Option<String>) -> io::Result<Option<String>> {
     let (text, origin) = if file.is_empty() {
         let Some(text) = variable else { return Ok(None) };
-        (text, VARIABLE.to_owned())
+        (text, PASSWORD_VARIABLE.to_owned())
     } else {
         let origin = format!("security.initial_password_file = {file}");
         let text = std::fs::read_to_string(file)
@@ -128,11 +128,11 @@ mod tests {
             Some("from the variable")
         );
         assert_eq!(configured("", None).ok().flatten(), None);
-        for (file, variable, named) in
-            [("/nowhere", None, "initial_password_file"), ("", Some("short"), VARIABLE)]
+        for (file, variable, expected) in
+            [("/nowhere", None, "initial_password_file"), ("", Some("short"), PASSWORD_VARIABLE)]
         {
             let error = configured(file, variable).expect_err("invalid input").to_string();
-            assert!(error.contains(named), "{error}");
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

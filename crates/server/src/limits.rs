@@ -1,4 +1,4 @@
-//! Fixed limits. Configurable limits are in `config.rs`.
+//! Fixed limits. Configurable ones are in `samyama-config`.
 
 use std::time::Duration;
 

@@ -55,7 +55,11 @@ impl BoltListener {
         bolt.origins =
             Arc::new(OriginAllowlist::new(config.security.web_origins.clone(), Arc::clone(&node_context)));
         let connections_max = files::connections_max(config, files_max);
-        let limit_reason = limit_reason(connections_max < config.limits.connections_max);
+        let limit_reason = if connections_max < config.limits.connections_max {
+            "the open file limit is reached"
+        } else {
+            "limits.connections_max is reached"
+        };
         Self {
             backend,
             connections: Connections::new(
@@ -115,7 +119,7 @@ impl BoltListener {
                 Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "connection lost"),
                 Ok(Err(error)) => {
                     throttle.record(address);
-                    if let ConnectionError::Page(reason) = &error {
+                    if let ConnectionError::OriginRejected(reason) = &error {
                         audit.record(Event::LoginFailed, Actor::new("", address), reason);
                     }
                     match bolt_listener.error_throttle.due() {
@@ -172,10 +176,6 @@ impl BoltListener {
             }
         }
     }
-}
-
-fn limit_reason(is_file_limit: bool) -> &'static str {
-    if is_file_limit { "the open file limit is reached" } else { "limits.connections_max is reached" }
 }
 
 /// Serves clients until the runtime ends.

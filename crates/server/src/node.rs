@@ -77,7 +77,6 @@ pub struct Addresses {
     pub http: Option<SocketAddr>,
 }
 
-/// The thread on which consensus runs.
 struct RaftThread {
     thread: JoinHandle<()>,
     stop: oneshot::Sender<()>,
@@ -103,8 +102,8 @@ impl Node {
         logging::init(config);
         panics::install_hook();
         let lifecycle = Arc::new(Lifecycle::default());
-        let end_node = lifecycle.end_node();
-        let node = panics::with_fatal_handler(end_node, || {
+        let fatal_handler = lifecycle.fatal_handler();
+        let node = panics::with_fatal_handler(fatal_handler, || {
             Self::start_threads(config, frontend, procedures, lifecycle)
         })?;
         failpoints::arm_from_environment();
@@ -128,9 +127,9 @@ impl Node {
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::read_from_directory(&config.node.data_directory, &memory)?;
         let startup = Startup::new(memory, Arc::clone(&lifecycle));
-        let serving = serving_runtime(lifecycle.end_node(), config)?;
+        let serving = serving_runtime(lifecycle.fatal_handler(), config)?;
         let workers = serving.metrics().num_workers();
-        let isolated = is_server.then(|| isolated_runtime(lifecycle.end_node(), workers)).transpose()?;
+        let isolated = is_server.then(|| isolated_runtime(lifecycle.fatal_handler(), workers)).transpose()?;
         let isolation =
             Isolation::new(serving.handle().clone(), isolated.as_ref().unwrap_or(&serving).handle().clone());
         let tickers = (Ticker::start()?, is_server.then(|| Arc::clone(&isolation).watch()).transpose()?);
@@ -204,7 +203,6 @@ impl Node {
         self.addresses
     }
 
-    /// Returns the node's shared state, including its databases.
     pub fn node_context(&self) -> &Arc<NodeContext> {
         &self.node_context
     }
@@ -260,8 +258,8 @@ impl Node {
             }
         }
         threads.serving.block_on(async {
-            let disconnected = self.node_context.lifecycle.stop_blocked_threads();
-            let _ = tokio::time::timeout(THREAD_EXIT_TIMEOUT, disconnected).await;
+            let stopped = self.node_context.lifecycle.stop_blocked_threads();
+            let _ = tokio::time::timeout(THREAD_EXIT_TIMEOUT, stopped).await;
         });
         if let Some(isolated) = threads.isolated {
             isolated.shutdown_timeout(THREAD_EXIT_TIMEOUT);
@@ -351,10 +349,10 @@ async fn serve(
         threshold: (slow_ms > 0).then(|| Duration::from_millis(slow_ms)),
         parameters: config.log.slow_query_parameters,
     };
-    let watched = MeteredBackend::new(Arc::clone(&backend), Arc::clone(&statements), slow);
+    let metered = MeteredBackend::new(Arc::clone(&backend), Arc::clone(&statements), slow);
     let encryption = Arc::clone(&http_state.encryption);
     let bolt_listener = listen::BoltListener::new(
-        Arc::new(watched),
+        Arc::new(metered),
         config,
         Arc::clone(&encryption),
         Arc::clone(&node_context),
@@ -389,7 +387,7 @@ async fn serve(
         procedures_hash: config.procedures_hash.clone(),
         downloads,
         has_caught_up: false.into(),
-        repeated: http::AuditedRequests::default(),
+        audited: http::AuditedRequests::default(),
         queries,
     });
     if address.is_some() && node_context.security.needs_initial_user() {
@@ -518,7 +516,7 @@ fn with_directory_context(directory: &str, error: io::Error) -> io::Error {
 }
 
 /// Creates the serving runtime, with a thread for each core.
-fn serving_runtime(end_node: FatalHandler, config: &Config) -> io::Result<Runtime> {
+fn serving_runtime(fatal_handler: FatalHandler, config: &Config) -> io::Result<Runtime> {
     // Every connection can run a long write, and one user's writes must not starve reads of threads.
     let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -529,7 +527,7 @@ fn serving_runtime(end_node: FatalHandler, config: &Config) -> io::Result<Runtim
         .max_blocking_threads(writes_max + 2 * POOL_THREADS_MAX + COMPOSITES_MAX + STREAMS_WAITING_MAX)
         .thread_name("samyama-serve")
         .on_thread_start(move || {
-            panics::set_fatal_handler(Some(Arc::clone(&end_node)));
+            panics::set_fatal_handler(Some(Arc::clone(&fatal_handler)));
             poller.enter();
         })
         .enable_all()
@@ -537,12 +535,12 @@ fn serving_runtime(end_node: FatalHandler, config: &Config) -> io::Result<Runtim
 }
 
 /// Creates the runtime to which [`Isolation`] moves tasks.
-fn isolated_runtime(end_node: FatalHandler, workers: usize) -> io::Result<Runtime> {
+fn isolated_runtime(fatal_handler: FatalHandler, workers: usize) -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers)
         .thread_name("samyama-isolate")
         .on_thread_start(move || {
-            panics::set_fatal_handler(Some(Arc::clone(&end_node)));
+            panics::set_fatal_handler(Some(Arc::clone(&fatal_handler)));
             samyama_replica::host::pin_tasks_to_thread();
         })
         .enable_all()

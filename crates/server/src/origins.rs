@@ -26,32 +26,28 @@ impl OriginAllowlist {
     }
 
     /// Returns true if the page was served by a member of this cluster, or by another program on the same host.
-    fn is_same_origin(&self, origin: &str, host: &str) -> bool {
+    fn is_trusted_origin(&self, origin: &str, host: &str) -> bool {
         let status = self.node_context.system().raft.status();
         let addresses = || status.members.iter().map(|member| &member.address).chain([&status.address]);
         // With DNS rebinding, an attacker's pages would otherwise appear to come from the same host.
-        let is_rebound = !addresses()
-            .any(|address| is_local_host(host, &address.http) || is_local_host(host, &address.bolt));
+        let is_rebound =
+            !addresses().any(|address| is_own_host(host, &address.http) || is_own_host(host, &address.bolt));
         let Some((_, site)) = origin.split_once("://").filter(|_| !is_rebound) else { return false };
         let is_same = |other: &str| !other.is_empty() && host_of(site).eq_ignore_ascii_case(host_of(other));
         is_same(host)
             || (is_loopback(site) && is_loopback(host))
             || addresses().any(|address| is_same(&address.http) || is_same(&address.bolt))
     }
-
-    fn requires_login(&self) -> bool {
-        self.node_context.security.requires_login()
-    }
 }
 
 impl OriginPolicy for OriginAllowlist {
     fn rejection(&self, origin: &str, host: &str) -> Option<String> {
         let is_allowed = |allowed: &String| allowed == ALL || allowed.eq_ignore_ascii_case(origin);
-        if self.allowed.iter().any(is_allowed) || self.is_same_origin(origin, host) {
+        if self.allowed.iter().any(is_allowed) || self.is_trusted_origin(origin, host) {
             return None;
         }
         // A page can do nothing without a password, and browsers do not supply one automatically.
-        if self.allowed.is_empty() && self.requires_login() {
+        if self.allowed.is_empty() && self.node_context.security.requires_login() {
             return None;
         }
         // The origin is untrusted and may be long.
@@ -60,8 +56,8 @@ impl OriginPolicy for OriginAllowlist {
 }
 
 /// Returns true if a Host header names this node: by an IP address, as localhost, or by its advertised name.
-pub fn is_local_host(named: &str, advertised: &str) -> bool {
-    let host = host_of(named);
+pub fn is_own_host(host_header: &str, advertised: &str) -> bool {
+    let host = host_of(host_header);
     ip_address(host).is_some()
         || host.eq_ignore_ascii_case("localhost")
         || (!host.is_empty() && host.eq_ignore_ascii_case(host_of(advertised)))
@@ -76,13 +72,13 @@ mod tests {
         for host in
             ["127.0.0.1:7474", "[::1]:7474", "localhost", "LOCALHOST:1", "db1.internal:7474", "10.0.0.1"]
         {
-            assert!(is_local_host(host, "db1.internal:7474"), "{host}");
+            assert!(is_own_host(host, "db1.internal:7474"), "{host}");
         }
         for other in
             ["", "evil.example", "evil.example:7474", "db1.internal.evil.example:7474", "localhost.evil:1"]
         {
-            assert!(!is_local_host(other, "db1.internal:7474"), "{other}");
+            assert!(!is_own_host(other, "db1.internal:7474"), "{other}");
         }
-        assert!(!is_local_host("", ""), "an empty name never matches");
+        assert!(!is_own_host("", ""), "an empty name never matches");
     }
 }

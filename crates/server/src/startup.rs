@@ -24,31 +24,31 @@ const MIB: u64 = 1 << 20;
 
 pub struct Startup {
     pub memory: Arc<MemoryManager>,
-    pub node: Arc<Lifecycle>,
+    pub lifecycle: Arc<Lifecycle>,
     /// None until the data directory is open.
     progress: OnceLock<Arc<StartupProgress>>,
     started: Instant,
     /// The number of progress messages logged.
     lines: AtomicU32,
     /// Why startup was aborted.
-    rejection: Arc<OnceLock<String>>,
+    abort_reason: Arc<OnceLock<String>>,
 }
 
 impl Startup {
-    pub fn new(memory: Arc<MemoryManager>, node: Arc<Lifecycle>) -> Self {
+    pub fn new(memory: Arc<MemoryManager>, lifecycle: Arc<Lifecycle>) -> Self {
         Self {
             memory,
-            node,
+            lifecycle,
             progress: OnceLock::new(),
             started: Instant::now(),
             lines: AtomicU32::new(0),
-            rejection: Arc::default(),
+            abort_reason: Arc::default(),
         }
     }
 
     /// Starts monitoring snapshot and log loading, and aborts if memory runs out.
     pub fn watch(&self, progress: &Arc<StartupProgress>) {
-        let (rejection, memory) = (Arc::clone(&self.rejection), Arc::clone(&self.memory));
+        let (abort_reason, memory) = (Arc::clone(&self.abort_reason), Arc::clone(&self.memory));
         let initial_bytes = memory.stats().used_bytes;
         progress.guard(Some(Box::new(move |state, next_bytes| {
             let Some(limit) =
@@ -57,7 +57,7 @@ impl Startup {
                 return true;
             };
             let used_bytes = memory.stats().used_bytes;
-            rejection.get_or_init(|| too_large(state, &limit, used_bytes, initial_bytes));
+            abort_reason.get_or_init(|| too_large(state, &limit, used_bytes, initial_bytes));
             false
         })));
         // A node opens its directory once.
@@ -81,7 +81,7 @@ impl Startup {
 
     /// Fails if startup was aborted.
     pub fn check(&self) -> io::Result<()> {
-        self.rejection
+        self.abort_reason
             .get()
             .map_or(Ok(()), |reason| Err(io::Error::new(io::ErrorKind::OutOfMemory, reason.as_str())))
     }

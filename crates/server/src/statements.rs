@@ -99,7 +99,6 @@ impl Shard {
     }
 }
 
-/// Slow query log settings.
 #[derive(Clone, Copy, Debug)]
 pub struct SlowLog {
     /// Statements that take at least this long are logged. None disables the log.
@@ -147,7 +146,7 @@ impl Backend for ConnectionBackend {
             slow: *slow,
             peer,
             forwarded_by,
-            transaction: false,
+            in_transaction: false,
             statements: Vec::new(),
         }
     }
@@ -176,8 +175,7 @@ pub struct MeteredSession {
     slow: SlowLog,
     peer: Option<SocketAddr>,
     forwarded_by: Option<u64>,
-    /// Whether an explicit transaction is open.
-    transaction: bool,
+    in_transaction: bool,
     statements: Vec<TrackedStatement>,
 }
 
@@ -188,7 +186,6 @@ impl Drop for MeteredSession {
 }
 
 impl MeteredSession {
-    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.session.user()
     }
@@ -261,7 +258,7 @@ impl MeteredSession {
             outcome = outcome.map_or_else(|failure| failure.code.as_str(), |_| "ok"),
             client = self.peer.map(|peer| peer.to_string()),
             forwarded_by = self.forwarded_by,
-            in_transaction = self.transaction,
+            in_transaction = self.in_transaction,
             parameters,
             "slow query"
         );
@@ -287,7 +284,7 @@ impl Session for MeteredSession {
     async fn begin(&mut self, options: TransactionOptions) -> Result<Map, Failure> {
         let result = self.session.begin(options).await;
         match &result {
-            Ok(_) => self.transaction = true,
+            Ok(_) => self.in_transaction = true,
             Err(failure) => self.metrics.shard().record_failure(failure),
         }
         result
@@ -372,7 +369,7 @@ impl Session for MeteredSession {
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let reply = self.session.commit(forward).await;
         self.discard_all();
-        self.transaction = false;
+        self.in_transaction = false;
         match &reply {
             Ok(_) => count(&self.metrics.shard().committed),
             Err(failure) => {
@@ -386,7 +383,7 @@ impl Session for MeteredSession {
     async fn rollback(&mut self) -> Result<(), Failure> {
         let reply = self.session.rollback().await;
         self.discard_all();
-        self.transaction = false;
+        self.in_transaction = false;
         count(&self.metrics.shard().rolled_back);
         reply
     }
@@ -398,7 +395,7 @@ impl Session for MeteredSession {
     async fn reset(&mut self) {
         self.session.reset().await;
         self.discard_all();
-        if std::mem::take(&mut self.transaction) {
+        if std::mem::take(&mut self.in_transaction) {
             count(&self.metrics.shard().rolled_back);
         }
     }
@@ -410,7 +407,7 @@ impl Session for MeteredSession {
     fn logoff(&mut self) {
         self.session.logoff();
         self.discard_all();
-        self.transaction = false;
+        self.in_transaction = false;
     }
 }
 

@@ -104,13 +104,13 @@ fn on_runtime<T>(work: impl Future<Output = T>) -> T {
 async fn connect(node: &Node) -> Client {
     let address = node.addresses().bolt.expect("listen address");
     let stream = tokio::net::TcpStream::connect(address).await.expect("connect");
-    let introduction = ClientOptions {
+    let options = ClientOptions {
         versions: vec![Version::new(5, 8)],
         user_agent: Arc::from("test"),
         utc_patch: true,
         auth: Auth::none(),
     };
-    Client::connect(stream, &introduction).await.expect("log in")
+    Client::connect(stream, &options).await.expect("log in")
 }
 
 fn count(records: &[Vec<u8>]) -> u8 {
@@ -123,20 +123,17 @@ fn statements_bookmarks_and_levels() {
     on_runtime(async {
         let mut client = connect(&node).await;
         let plain = TransactionOptions::default();
-        let (records, summary) =
-            run_query(&mut client, "ONE", Some(&plain)).await.expect("the operation succeeds");
+        let (records, summary) = run_query(&mut client, "ONE", Some(&plain)).await.expect("run the query");
         assert_eq!(records, [[0x91, 0x01]]);
         assert!(summary.contains_key("bookmark") && summary.contains_key("statuses"), "{summary:?}");
-        let (_, summary) =
-            run_query(&mut client, "CREATE", Some(&plain)).await.expect("the operation succeeds");
+        let (_, summary) = run_query(&mut client, "CREATE", Some(&plain)).await.expect("run the query");
         let bookmark = match summary.get("bookmark") {
             Some(Value::String(bookmark)) => Arc::clone(bookmark),
             other => panic!("{other:?}"),
         };
         assert_eq!(bookmark.as_ref(), "samyama:neo4j/1:2");
         let after = TransactionOptions { bookmarks: vec![bookmark], ..TransactionOptions::default() };
-        let (records, _) =
-            run_query(&mut client, "COUNT", Some(&after)).await.expect("the operation succeeds");
+        let (records, _) = run_query(&mut client, "COUNT", Some(&after)).await.expect("run the query");
         assert_eq!(count(&records), 1);
         for (key, value, runs) in
             [("samyama.read", "stale", true), ("samyama.raed", "stale", false), ("mine", "x", true)]
@@ -147,7 +144,7 @@ fn statements_bookmarks_and_levels() {
         }
         let reading = TransactionOptions { read_only: true, ..TransactionOptions::default() };
         let rejected =
-            run_query(&mut client, "CREATE", Some(&reading)).await.expect_err("the write succeeds");
+            run_query(&mut client, "CREATE", Some(&reading)).await.expect_err("a write in READ mode");
         assert_eq!(rejected, "Neo.ClientError.Statement.AccessMode");
         let other_database =
             TransactionOptions { database: Some(Arc::from("other")), ..TransactionOptions::default() };
@@ -166,11 +163,10 @@ fn a_transaction_is_visible_after_commit_and_rolls_back_on_disconnect() {
         first.send_begin(&plain).expect("encode the request");
         first.flush().await.expect("send the request");
         first.response().await.expect("BEGIN response");
-        run_query(&mut first, "CREATE", None).await.expect("the operation succeeds");
-        let (records, _) = run_query(&mut first, "COUNT", None).await.expect("the operation succeeds");
+        run_query(&mut first, "CREATE", None).await.expect("run the query");
+        let (records, _) = run_query(&mut first, "COUNT", None).await.expect("run the query");
         assert_eq!(count(&records), 1, "a transaction sees its own writes");
-        let (records, _) =
-            run_query(&mut second, "COUNT", Some(&plain)).await.expect("the operation succeeds");
+        let (records, _) = run_query(&mut second, "COUNT", Some(&plain)).await.expect("run the query");
         assert_eq!(count(&records), 0, "uncommitted writes are invisible to others");
         first.send_commit();
         first.flush().await.expect("send the request");
@@ -178,10 +174,9 @@ fn a_transaction_is_visible_after_commit_and_rolls_back_on_disconnect() {
         first.send_begin(&plain).expect("encode the request");
         first.flush().await.expect("send the request");
         first.response().await.expect("BEGIN response");
-        run_query(&mut first, "CREATE", None).await.expect("the operation succeeds");
+        run_query(&mut first, "CREATE", None).await.expect("run the query");
         drop(first);
-        let (records, _) =
-            run_query(&mut second, "COUNT", Some(&plain)).await.expect("the operation succeeds");
+        let (records, _) = run_query(&mut second, "COUNT", Some(&plain)).await.expect("run the query");
         assert_eq!(count(&records), 1, "the first committed and the second rolled back");
     });
 }

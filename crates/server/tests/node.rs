@@ -65,7 +65,7 @@ fn a_node_reports_its_status() {
 fn stopping_is_idempotent_and_final() {
     let node = start();
     let http = node.addresses().http.expect("listen address");
-    assert!(node.wait(Duration::from_millis(1)).is_none(), "the operation succeeds");
+    assert!(node.wait(Duration::from_millis(1)).is_none(), "the node is running");
     node.stop(true);
     assert_eq!(node.wait(Duration::from_secs(10)), Some(Ok(())));
     node.stop(false);
@@ -75,14 +75,14 @@ fn stopping_is_idempotent_and_final() {
 
 #[test]
 fn a_configuration_error_names_the_key() {
-    for (from, to, named) in [
+    for (from, to, expected) in [
         ("\"timeout_ms\": 5000", "\"timeout_ms\": \"soon\"", "invalid type"),
         ("\"fsync\": true, ", "", "fsync"),
         ("\"dial\": {}", "\"dial\": {}, \"dail\": 1", "dail"),
         ("\"linearizable\"", "\"eventual\"", "eventual"),
     ] {
         let error = Config::from_json(&SETTINGS.replace(from, to)).expect_err("invalid configuration");
-        assert!(error.to_string().contains(named), "{error}");
+        assert!(error.to_string().contains(expected), "{error}");
     }
     let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
     let address = occupied.local_addr().expect("local address").to_string();

@@ -106,12 +106,12 @@ pub fn as_error(failure: Failure) -> ExecError {
 pub fn intern(text: &str) -> &'static str {
     static INTERNED: Mutex<BTreeSet<&'static str>> = Mutex::new(BTreeSet::new());
     let mut strings = INTERNED.lock();
-    if let Some(cached) = strings.get(text) {
-        return cached;
+    if let Some(interned) = strings.get(text) {
+        return interned;
     }
-    let cached: &'static str = Box::leak(text.into());
-    strings.insert(cached);
-    cached
+    let interned: &'static str = Box::leak(text.into());
+    strings.insert(interned);
+    interned
 }
 
 pub fn from_compile_error(error: &CompileError) -> Failure {

@@ -24,7 +24,7 @@ pub const TRANSCRIPT_BYTES_MAX: usize = 1024 * 1024;
 /// The maximum number of idle forwarding connections per member.
 pub const FORWARD_POOL_MAX: usize = 96;
 
-/// A read that has more rows than this moves from the serving thread to the pool.
+/// A read with more rows moves from the serving thread to the pool.
 pub const INLINE_READ_ROWS_MAX: usize = 2_000;
 
 /// The maximum number of row batches buffered between a pool thread and a connection.
@@ -108,7 +108,7 @@ pub const METADATA_BYTES_MAX: usize = 16 * 1024;
 /// The maximum size of transaction options. Bookmarks are parsed and merged on a serving thread.
 pub const OPTIONS_BYTES_MAX: usize = 1 << 20;
 
-/// A larger batch of rows has a very large row. The other tasks of a serving thread do not wait while it is encoded.
+/// A larger batch contains a huge row, and is encoded without blocking the thread's other tasks.
 pub const INLINE_BATCH_BYTES_MAX: usize = 2 << 20;
 
 /// The maximum number of ids in one SHOW TRANSACTIONS or TERMINATE TRANSACTIONS.

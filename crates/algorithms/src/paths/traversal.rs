@@ -35,7 +35,7 @@ pub fn traverse(input: Traverse<'_>, job: &Computation<'_>) -> Result<ForestOutp
         if targets.contains(&(node as usize)) {
             break;
         }
-        if depth_max.is_none_or(|max_count| (depth as usize) < max_count) {
+        if depth_max.is_none_or(|max| (depth as usize) < max) {
             let new = adjacency
                 .neighbors(node as usize)
                 .iter()

@@ -73,8 +73,8 @@ pub struct Client<S = TcpStream> {
     read_timeout: Option<Duration>,
 }
 
-fn credentials(client_config: &ClientOptions) -> Vec<(&'static str, Value)> {
-    let Auth { scheme, principal, credentials } = &client_config.auth;
+fn credentials(options: &ClientOptions) -> Vec<(&'static str, Value)> {
+    let Auth { scheme, principal, credentials } = &options.auth;
     let fields = [("principal", principal), ("credentials", credentials)];
     let fields = fields.into_iter().filter_map(|(key, text)| Some((key, text.clone()?)));
     let scheme = ("scheme", Arc::clone(scheme));
@@ -83,8 +83,8 @@ fn credentials(client_config: &ClientOptions) -> Vec<(&'static str, Value)> {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// Performs the handshake and logs in.
-    pub async fn connect(mut stream: S, client_config: &ClientOptions) -> Result<Self, ClientError> {
-        stream.write_all(&handshake::encode_proposals(&client_config.versions)).await?;
+    pub async fn connect(mut stream: S, options: &ClientOptions) -> Result<Self, ClientError> {
+        stream.write_all(&handshake::encode_proposals(&options.versions)).await?;
         stream.flush().await?;
         let mut response = [0; 4];
         stream.read_exact(&mut response).await.map_err(|error| match error.kind() {
@@ -101,9 +101,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             ));
         }
         let Some(version) =
-            handshake::decode_choice(response).filter(|selected| client_config.versions.contains(selected))
+            handshake::decode_choice(response).filter(|selected| options.versions.contains(selected))
         else {
-            let versions: Vec<_> = client_config.versions.iter().map(Version::to_string).collect();
+            let versions: Vec<_> = options.versions.iter().map(Version::to_string).collect();
             return Err(ClientError::Protocol(format!(
                 "the server does not speak Bolt {}",
                 versions.join(" or ")
@@ -112,16 +112,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let mut client = Client {
             stream,
             version,
-            dialect: Dialect::new(version, client_config.utc_patch).without_placeholders(),
+            dialect: Dialect::new(version, options.utc_patch).without_placeholders(),
             dechunker: Dechunker::new(),
             interner: Interner::new(),
             out: Vec::new(),
             current: Vec::new(),
             read_timeout: None,
         };
-        client.send_hello(client_config);
+        client.send_hello(options);
         if version.has_logon() {
-            client.send_map(tag::LOGON, &credentials(client_config));
+            client.send_map(tag::LOGON, &credentials(options));
         }
         client.flush().await?;
         client.expect_success().await?;
@@ -145,16 +145,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.stream
     }
 
-    fn send_hello(&mut self, client_config: &ClientOptions) {
-        let mut pairs = vec![("user_agent", Value::String(Arc::clone(&client_config.user_agent)))];
+    fn send_hello(&mut self, options: &ClientOptions) {
+        let mut pairs = vec![("user_agent", Value::String(Arc::clone(&options.user_agent)))];
         if !self.version.has_logon() {
-            pairs.extend(credentials(client_config));
+            pairs.extend(credentials(options));
         }
         if self.version.is_at_least(5, 3) {
             let agent = Map::from_pairs([(Arc::from("product"), Value::from("samyama"))]);
             pairs.push(("bolt_agent", agent.into()));
         }
-        if client_config.utc_patch && !self.version.is_at_least(5, 0) {
+        if options.utc_patch && !self.version.is_at_least(5, 0) {
             pairs.push(("patch_bolt", vec![Value::from("utc")].into()));
         }
         self.send_map(tag::HELLO, &pairs);
@@ -264,11 +264,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
     pub async fn flush(&mut self) -> io::Result<()> {
         for chunk in self.out.chunks(FLUSH_BYTES) {
-            with_read_timeout(self.read_timeout, self.stream.write_all(chunk)).await?;
+            with_timeout(self.read_timeout, self.stream.write_all(chunk)).await?;
         }
         self.out.clear();
         self.out.shrink_to(IDLE_BUFFER_BYTES);
-        with_read_timeout(self.read_timeout, self.stream.flush()).await
+        with_timeout(self.read_timeout, self.stream.flush()).await
     }
 
     /// Waits for the next response.
@@ -312,7 +312,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     async fn read(&mut self) -> io::Result<usize> {
-        with_read_timeout(self.read_timeout, self.stream.read_buf(self.dechunker.reserve_buffer())).await
+        with_timeout(self.read_timeout, self.stream.read_buf(self.dechunker.reserve_buffer())).await
     }
 
     async fn expect_success(&mut self) -> Result<Map, ClientError> {
@@ -324,7 +324,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 }
 
-async fn with_read_timeout<T>(
+async fn with_timeout<T>(
     read_timeout: Option<Duration>,
     io: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {

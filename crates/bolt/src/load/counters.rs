@@ -67,12 +67,12 @@ fn histogram() -> Histogram<u32> {
 }
 
 impl LoadCounters {
-    fn counts(&self, now: Instant) -> bool {
+    fn is_in_window(&self, now: Instant) -> bool {
         self.window.from <= now && now < self.window.until
     }
 
     pub fn completed(&mut self, sent: Instant, now: Instant) {
-        if !self.counts(now) {
+        if !self.is_in_window(now) {
             return;
         }
         self.operations += 1;
@@ -86,14 +86,14 @@ impl LoadCounters {
     }
 
     pub fn failed(&mut self, code: &str, now: Instant) {
-        if self.counts(now) {
+        if self.is_in_window(now) {
             *self.errors.entry(code.to_owned()).or_default() += 1;
         }
     }
 
     /// Counts requests that the server ignored after an earlier failure.
     pub fn ignored(&mut self, count: u64, now: Instant) {
-        if count > 0 && self.counts(now) {
+        if count > 0 && self.is_in_window(now) {
             *self.errors.entry("ignored after a failure".to_owned()).or_default() += count;
         }
     }
@@ -123,14 +123,13 @@ impl LoadCounters {
         }
     }
 
-    /// Computes the report from the counts of all threads. `is_counted` means that the number of requests was
-    /// limited, so the load may have ended before `duration` was over.
-    pub fn report(per_thread: Vec<LoadCounters>, mut duration: Duration, is_counted: bool) -> Report {
+    /// Merges the per-thread counters. With a request limit, the run may have ended before `duration`.
+    pub fn report(per_thread: Vec<LoadCounters>, mut duration: Duration, has_request_limit: bool) -> Report {
         let elapsed = per_thread
             .iter()
             .filter_map(|counters| Some(counters.last_response? - counters.window.from))
             .max();
-        if let Some(elapsed) = elapsed.filter(|_| is_counted) {
+        if let Some(elapsed) = elapsed.filter(|_| has_request_limit) {
             duration = elapsed;
         }
         let mut latency_us = histogram();

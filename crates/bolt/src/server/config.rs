@@ -75,7 +75,7 @@ pub enum ConnectionError {
     #[error("no common protocol version; this server speaks Bolt 6.1, 6.0, 5.8 to 5.6, 5.4 to 5.0 and 4.4")]
     NoCommonVersion,
     #[error("browser connection rejected: {0}")]
-    Page(String),
+    OriginRejected(String),
     #[error("invalid handshake: {0}")]
     Handshake(String),
     #[error("protocol violation: {0}")]

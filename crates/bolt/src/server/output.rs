@@ -26,13 +26,13 @@ pub(super) struct Output<W> {
     /// Bytes of `pending` already written.
     written: usize,
     /// When the current write stall began, if any.
-    progress_at: Option<Instant>,
+    stalled_since: Option<Instant>,
     failed: bool,
 }
 
 impl<W: AsyncWrite + Unpin> Output<W> {
     pub fn new(writer: W) -> Self {
-        Self { writer, pending: Vec::new(), written: 0, progress_at: None, failed: false }
+        Self { writer, pending: Vec::new(), written: 0, stalled_since: None, failed: false }
     }
 
     /// Queues complete messages, leaving `messages` empty.
@@ -70,7 +70,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
 
     /// Returns when the current write stall began, if any.
     pub fn stalled_since(&self) -> Option<Instant> {
-        self.progress_at
+        self.stalled_since
     }
 
     /// Marks the connection as failed, so every later flush fails.
@@ -88,11 +88,11 @@ impl<W: AsyncWrite + Unpin> Output<W> {
                 Poll::Ready(Ok(0)) => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
                 Poll::Ready(Ok(count)) => {
                     self.written += count;
-                    self.progress_at = None;
+                    self.stalled_since = None;
                 }
                 Poll::Ready(Err(error)) => return Poll::Ready(Err(error)),
                 Poll::Pending => {
-                    self.progress_at.get_or_insert_with(Instant::now);
+                    self.stalled_since.get_or_insert_with(Instant::now);
                     return Poll::Pending;
                 }
             }
@@ -100,10 +100,10 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         // The TLS or WebSocket layer may still be buffering bytes.
         let flushed = Pin::new(&mut self.writer).poll_flush(cx);
         if flushed.is_pending() {
-            self.progress_at.get_or_insert_with(Instant::now);
+            self.stalled_since.get_or_insert_with(Instant::now);
         }
         ready!(flushed)?;
-        self.progress_at = None;
+        self.stalled_since = None;
         self.written = 0;
         self.pending.clear();
         if self.pending.capacity() > RETAINED_BUFFER_BYTES {

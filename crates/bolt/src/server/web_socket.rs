@@ -54,7 +54,7 @@ where
         let reply = rejection("403 Forbidden", &format!("{reason}\n"));
         stream.write_all(&reply).await?;
         stream.shutdown().await?;
-        return Err(ConnectionError::Page(reason));
+        return Err(ConnectionError::OriginRejected(reason));
     }
     let mut reply = Vec::new();
     Ok(write_response(&mut reply, &response).is_ok().then_some(reply))

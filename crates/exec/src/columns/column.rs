@@ -110,11 +110,11 @@ impl<'a> ChunkColumn<'a> {
             (ChunkColumn::Booleans(booleans), Cell::Boolean(truth)) => booleans.push(Some(truth)),
             (ChunkColumn::Booleans(booleans), Cell::Null) => booleans.push(None),
             (ChunkColumn::Values(values), _) if !values.is_empty() => values.push(value),
-            _ => self.push_in_new_form(value),
+            _ => self.widen_and_push(value),
         }
     }
 
-    fn push_in_new_form(&mut self, value: Value) {
+    fn widen_and_push(&mut self, value: Value) {
         let rows = self.pushed_rows();
         *self = match Cell::from(&value) {
             Cell::Node(id) if rows == 0 => ChunkColumn::Nodes(vec![id]),

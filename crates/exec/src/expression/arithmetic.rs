@@ -93,8 +93,8 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
             Ok(Value::from(items))
         }
         (Value::String(x), Value::String(y)) => concatenate(&x, &y, context),
-        (Value::String(x), y) if has_text(&y) => concatenate(&x, &text::plain(&y), context),
-        (x, Value::String(y)) if has_text(&x) => concatenate(&text::plain(&x), &y, context),
+        (Value::String(x), y) if has_text(&y) => concatenate(&x, &text::to_unquoted(&y), context),
+        (x, Value::String(y)) if has_text(&x) => concatenate(&text::to_unquoted(&x), &y, context),
         (x, y) => temporal::arithmetic(BinaryOperator::Add, &x, &y),
     }
 }

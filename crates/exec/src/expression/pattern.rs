@@ -253,9 +253,9 @@ impl Translator<'_> {
             while let Some(c) = self.rest.next_if(|c| *c != '}') {
                 bounds.push(c);
             }
-            let (min, max_count) = bounds.split_once(',').unwrap_or((&bounds, ""));
+            let (min, max) = bounds.split_once(',').unwrap_or((&bounds, ""));
             let is_number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
-            if !self.take('}') || min.is_empty() || !is_number(min) || !is_number(max_count) {
+            if !self.take('}') || min.is_empty() || !is_number(min) || !is_number(max) {
                 return Err("illegal repetition".to_owned());
             }
             self.out.push_str(&format!("{bounds}}}"));

@@ -46,7 +46,7 @@ impl Aggregation {
         let mut positions = RowGroups::default();
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
         let (mut key, mut arguments) = (Vec::new(), Vec::new());
-        let (mut others, mut number, mut trigger) = (None, 0, SpillTrigger::default());
+        let (mut overflow, mut number, mut trigger) = (None, 0, SpillTrigger::default());
         while self.input.next(row, context)? {
             context.step()?;
             key.clear();
@@ -59,10 +59,10 @@ impl Aggregation {
             }
             let position = match positions.get(&key) {
                 Some(position) => *position,
-                None if others.is_some() || (!self.keys.is_empty() && trigger.should_spill(context)?) => {
+                None if overflow.is_some() || (!self.keys.is_empty() && trigger.should_spill(context)?) => {
                     number += 1;
                     let sorter =
-                        others.get_or_insert_with(|| Sorter::new(vec![false; key.len()], usize::MAX));
+                        overflow.get_or_insert_with(|| Sorter::new(vec![false; key.len()], usize::MAX));
                     let record = key.drain(..).map(|key| key.0).chain([Value::Integer(number)]);
                     sorter.push(record.chain(arguments.drain(..)).collect(), context)?;
                     continue;
@@ -84,7 +84,7 @@ impl Aggregation {
         for (key, accumulators) in groups {
             results.push(finish_group(key.into_iter().map(|key| key.0).collect(), accumulators)?);
         }
-        self.spilled = others.map(|rows| self.group_sorted(rows, context)).transpose()?;
+        self.spilled = overflow.map(|rows| self.group_sorted(rows, context)).transpose()?;
         Ok(results)
     }
 

@@ -13,7 +13,6 @@ use crate::limits::CSV_RECORD_BYTES_MAX;
 
 const BYTE_ORDER_MARK: &[u8] = "\u{FEFF}".as_bytes();
 
-/// A CSV file that is being read.
 pub struct Reader {
     bytes: std::io::Bytes<BufReader<Box<dyn Read + Send>>>,
     /// A pushed-back byte, returned by the next `take`.
@@ -31,7 +30,7 @@ fn failed(message: String) -> ExecError {
     }
 }
 
-fn parse_error(error: std::io::Error) -> ExecError {
+fn read_error(error: std::io::Error) -> ExecError {
     failed(format!("the file cannot be read: {error}"))
 }
 
@@ -40,7 +39,7 @@ impl Reader {
     /// The file cannot be read.
     pub fn new(mut file: Box<dyn Read + Send>, delimiter: u8) -> Result<Self, ExecError> {
         let mut start = Vec::new();
-        (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(parse_error)?;
+        (&mut file).take(BYTE_ORDER_MARK.len() as u64).read_to_end(&mut start).map_err(read_error)?;
         if start == BYTE_ORDER_MARK {
             start.clear();
         }
@@ -53,7 +52,7 @@ impl Reader {
         if let Some(byte) = self.pushed_back.take() {
             return Ok(Some(byte));
         }
-        self.bytes.next().transpose().map_err(parse_error)
+        self.bytes.next().transpose().map_err(read_error)
     }
 
     /// Returns the next record, or None at the end of the file. An empty field without quotes is None.

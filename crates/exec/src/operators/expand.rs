@@ -46,9 +46,9 @@ impl Expand {
         if !self.into {
             // EXISTS and LIMIT often need only the first relationships of a dense node. A write must read all
             // of them first, because it may change them.
-            let max_count = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
-            self.walk.first_steps_from(from, max_count, context, &mut self.steps);
-            self.unfinished = (self.steps.len() >= max_count).then_some(from);
+            let limit = if context.statement.writes { usize::MAX } else { FIRST_STEPS };
+            self.walk.first_steps_from(from, limit, context, &mut self.steps);
+            self.unfinished = (self.steps.len() >= limit).then_some(from);
             return Ok(());
         }
         let Some(to) = node_at(self.to, row)? else { return Ok(()) };
@@ -58,9 +58,9 @@ impl Expand {
 
     /// Finds the relationships between two bound nodes.
     fn steps_into(&mut self, from: NodeId, to: NodeId, context: &mut Context<'_>) {
-        let sides = self.walk.sides(context);
+        let filter = self.walk.filter(context);
         let graph = context.graph();
-        sides.for_each_between(graph, from, to, |entries| {
+        filter.for_each_between(graph, from, to, |entries| {
             self.steps.extend(
                 entries
                     .iter()
@@ -125,7 +125,7 @@ impl RowOperator for Expand {
             self.exclude.iter().for_each(|slot| add_relationships(&row[*slot], &mut used));
             used.sort_unstable();
             self.walk.record_read(from, self.walk.direction.sides(), context);
-            rows += self.walk.sides(context).count(context.graph(), from, &used);
+            rows += self.walk.filter(context).count(context.graph(), from, &used);
         }
         Ok(rows)
     }

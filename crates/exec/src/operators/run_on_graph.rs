@@ -149,8 +149,8 @@ impl RunOnGraph {
     /// Sends the queries for the next input rows.
     fn send_query(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         // Writes run one at a time, because each must see the previous ones.
-        let max_count = if self.template.writes { 1 } else { IN_FLIGHT_MAX };
-        while self.requested.len() < max_count && !self.is_exhausted {
+        let limit = if self.template.writes { 1 } else { IN_FLIGHT_MAX };
+        while self.requested.len() < limit && !self.is_exhausted {
             context.step()?;
             self.is_exhausted = !self.input.next(row, context)?;
             if !self.is_exhausted {

@@ -27,9 +27,9 @@ impl SpillTrigger {
     /// Returns whether memory usage is high and these rows account for a significant part of it. The
     /// threshold is a third of the limit, because vectors and hash tables double when they grow.
     pub(super) fn is_full(&mut self, context: &Context<'_>) -> bool {
-        let (used, max_count) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
+        let (used, limit) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
         let baseline = *self.baseline_bytes.insert(self.baseline_bytes.unwrap_or(used).min(used));
-        used > max_count / 3 && used - baseline > max_count / 16
+        used > limit / 3 && used - baseline > limit / 16
     }
 
     pub(super) fn should_spill(&mut self, context: &Context<'_>) -> Result<bool, ExecError> {

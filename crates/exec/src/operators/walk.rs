@@ -63,7 +63,7 @@ impl Walk {
     }
 
     #[inline]
-    pub(super) fn sides(&self, context: &mut Context<'_>) -> AdjacencyFilter {
+    pub(super) fn filter(&self, context: &mut Context<'_>) -> AdjacencyFilter {
         AdjacencyFilter { types: self.types.resolve(context), direction: self.direction }
     }
 
@@ -91,22 +91,22 @@ impl Walk {
         self.first_steps_from(from, usize::MAX, context, steps);
     }
 
-    /// Like `steps_from`, but stops when `steps` has `max_count` elements.
+    /// Like `steps_from`, but stops when `steps` has `limit` elements.
     #[inline]
     pub(super) fn first_steps_from(
         &self,
         from: NodeId,
-        max_count: usize,
+        limit: usize,
         context: &mut Context<'_>,
         steps: &mut Vec<TraversalStep>,
     ) {
         self.record_read(from, self.direction.sides(), context);
-        self.sides(context).for_each_while(context.graph(), from, |entries| {
-            steps.extend(entries.iter().take(max_count - steps.len()).map(|entry| TraversalStep {
+        self.filter(context).for_each_while(context.graph(), from, |entries| {
+            steps.extend(entries.iter().take(limit - steps.len()).map(|entry| TraversalStep {
                 relationship: entry.relationship(),
                 neighbor: entry.neighbor(),
             }));
-            steps.len() < max_count
+            steps.len() < limit
         });
     }
 }

@@ -23,7 +23,6 @@ fn equal_lengths(what: &str, a: usize, b: usize) -> Result<(), String> {
     if a == b { Ok(()) } else { Err(format!("{what} differ in number: {a} and {b}")) }
 }
 
-/// The validation context.
 #[derive(Clone, Copy)]
 struct Check {
     slots: u32,

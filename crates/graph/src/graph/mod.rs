@@ -49,9 +49,7 @@ use crate::{
 pub struct Graph {
     /// The names of labels, relationship types and property keys.
     pub(crate) tokens: Tokens,
-    /// Node records by node id.
     pub(crate) nodes: Nodes,
-    /// Relationship records by relationship id.
     pub(crate) relationships: Relationships,
     pub(crate) node_properties: PropertyStore,
     pub(crate) relationship_properties: PropertyStore,

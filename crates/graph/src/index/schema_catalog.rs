@@ -131,9 +131,9 @@ mod tests {
     use crate::LabelId;
 
     #[derive(Clone, Debug, PartialEq)]
-    struct One(Arc<str>, Vec<u16>);
+    struct TestObject(Arc<str>, Vec<u16>);
 
-    impl SchemaObject for One {
+    impl SchemaObject for TestObject {
         fn name(&self) -> &Arc<str> {
             &self.0
         }
@@ -145,12 +145,12 @@ mod tests {
 
     #[test]
     fn lookup_by_name_and_label_reflects_removals() {
-        let covering = |all: &SchemaCatalog<One>, labels: &[u16]| {
+        let covering = |all: &SchemaCatalog<TestObject>, labels: &[u16]| {
             all.covering(labels.iter().map(|label| EntityKind::Node(LabelId(*label)))).to_vec()
         };
         let mut all = SchemaCatalog::default();
         for (number, labels) in [vec![1], vec![1, 2, 1], vec![3]].into_iter().enumerate() {
-            all.insert(all.next_number(), One(number.to_string().into(), labels));
+            all.insert(all.next_number(), TestObject(number.to_string().into(), labels));
         }
         let before = all.clone();
         assert_eq!(

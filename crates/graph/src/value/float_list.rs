@@ -65,7 +65,7 @@ impl FloatList {
     }
 
     /// Returns the numbers, rounded to 32 bits.
-    pub(crate) fn to_singles(&self) -> Arc<[f32]> {
+    pub(crate) fn to_f32(&self) -> Arc<[f32]> {
         match self {
             FloatList::Single(all) => Arc::clone(all),
             FloatList::Double(all) => all.iter().map(|number| *number as f32).collect(),

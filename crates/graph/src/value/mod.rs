@@ -279,6 +279,11 @@ impl From<&str> for Value {
         Value::String(Arc::from(value))
     }
 }
+impl From<&Arc<str>> for Value {
+    fn from(value: &Arc<str>) -> Self {
+        Value::String(Arc::clone(value))
+    }
+}
 impl From<String> for Value {
     fn from(value: String) -> Self {
         Value::String(Arc::from(value))
@@ -287,6 +292,11 @@ impl From<String> for Value {
 impl From<Vec<Value>> for Value {
     fn from(value: Vec<Value>) -> Self {
         Value::List(Arc::new(value))
+    }
+}
+impl<const N: usize> From<[(&str, Value); N]> for Map {
+    fn from(pairs: [(&str, Value); N]) -> Self {
+        Self::from_pairs(pairs.map(|(key, value)| (key.into(), value)))
     }
 }
 impl From<Map> for Value {

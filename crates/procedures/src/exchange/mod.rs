@@ -20,7 +20,6 @@ macro_rules! with_progress {
 }
 use with_progress;
 
-/// Export or import progress.
 struct Progress {
     file: Value,
     source: String,

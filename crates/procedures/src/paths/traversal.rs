@@ -22,7 +22,7 @@ pub enum ResultKind {
 #[derive(Clone, Copy)]
 struct Branch {
     node: NodeId,
-    before: Option<(PathStep, usize)>,
+    parent: Option<(PathStep, usize)>,
     depth: usize,
 }
 
@@ -31,7 +31,7 @@ pub struct Traversal {
     returned: ResultKind,
     branches: Vec<Branch>,
     /// The positions of the branches that are not visited yet.
-    waiting: VecDeque<usize>,
+    frontier: VecDeque<usize>,
     /// Visited nodes or relationships, with their depth for per-level uniqueness.
     visited: FxHashSet<(u64, usize)>,
     results: usize,
@@ -39,9 +39,9 @@ pub struct Traversal {
 
 impl Traversal {
     pub fn new(starts: &[NodeId], options: TraversalOptions, returned: ResultKind) -> Self {
-        let (branches, waiting, visited) = Default::default();
-        let mut traversal = Self { options, returned, branches, waiting, visited, results: 0 };
-        traversal.add(starts.iter().map(|node| Branch { node: *node, before: None, depth: 0 }).collect());
+        let (branches, frontier, visited) = Default::default();
+        let mut traversal = Self { options, returned, branches, frontier, visited, results: 0 };
+        traversal.add(starts.iter().map(|node| Branch { node: *node, parent: None, depth: 0 }).collect());
         traversal
     }
 
@@ -49,18 +49,18 @@ impl Traversal {
         if !self.options.is_breadth_first {
             branches.reverse();
         }
-        self.waiting.extend(self.branches.len()..self.branches.len() + branches.len());
+        self.frontier.extend(self.branches.len()..self.branches.len() + branches.len());
         self.branches.append(&mut branches);
     }
 
     /// Yields a path and all its prefixes.
-    fn backwards(&self, last: Branch) -> impl Iterator<Item = Branch> {
-        successors(Some(last), |branch| branch.before.map(|(_, at)| self.branches[at]))
+    fn ancestors(&self, last: Branch) -> impl Iterator<Item = Branch> {
+        successors(Some(last), |branch| branch.parent.map(|(_, at)| self.branches[at]))
     }
 
     /// Returns a branch's key in `visited`, unless uniqueness is per path.
-    fn claim(&self, branch: &Branch) -> Option<(u64, usize)> {
-        let relationship = branch.before.map(|(step, _)| step.relationship.0);
+    fn visit_key(&self, branch: &Branch) -> Option<(u64, usize)> {
+        let relationship = branch.parent.map(|(step, _)| step.relationship.0);
         match self.options.uniqueness {
             Uniqueness::NodeGlobal => Some((branch.node.0, 0)),
             Uniqueness::NodeLevel => Some((branch.node.0, branch.depth)),
@@ -71,12 +71,12 @@ impl Traversal {
     }
 
     fn is_repeated(&self, branch: &Branch) -> bool {
-        let relationship = |branch: &Branch| branch.before.map(|(step, _)| step.relationship);
-        let mut earlier = self.backwards(*branch).skip(1);
+        let relationship = |branch: &Branch| branch.parent.map(|(step, _)| step.relationship);
+        let mut earlier = self.ancestors(*branch).skip(1);
         match self.options.uniqueness {
             Uniqueness::NodePath => earlier.any(|other| other.node == branch.node),
             Uniqueness::RelationshipPath => earlier.any(|other| relationship(&other) == relationship(branch)),
-            _ => self.claim(branch).is_some_and(|claim| self.visited.contains(&claim)),
+            _ => self.visit_key(branch).is_some_and(|key| self.visited.contains(&key)),
         }
     }
 
@@ -84,28 +84,28 @@ impl Traversal {
         while self.results < self.options.rows_max {
             context.step()?;
             let next = if self.options.is_breadth_first {
-                self.waiting.pop_front()
+                self.frontier.pop_front()
             } else {
-                self.waiting.pop_back()
+                self.frontier.pop_back()
             };
             let Some(at) = next else { break };
             if !self.options.is_breadth_first {
                 self.branches.truncate(at + 1);
             }
             let branch = self.branches[at];
-            if self.claim(&branch).is_some_and(|claim| !self.visited.insert(claim)) {
+            if self.visit_key(&branch).is_some_and(|key| !self.visited.insert(key)) {
                 continue;
             }
             let evaluation =
                 self.options.evaluate(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
             if evaluation.has_more {
-                let mut longer = Vec::new();
+                let mut children = Vec::new();
                 for step in self.options.relationships_at(branch.depth).steps(branch.node, context)? {
                     context.step()?;
-                    let next = Branch { node: step.node, before: Some((step, at)), depth: branch.depth + 1 };
-                    longer.extend((!self.is_repeated(&next)).then_some(next));
+                    let next = Branch { node: step.node, parent: Some((step, at)), depth: branch.depth + 1 };
+                    children.extend((!self.is_repeated(&next)).then_some(next));
                 }
-                self.add(longer);
+                self.add(children);
             }
             if evaluation.is_result {
                 self.results += 1;
@@ -120,9 +120,9 @@ impl Traversal {
     }
 
     fn path(&self, last: Branch) -> Value {
-        let mut steps: Vec<_> = self.backwards(last).filter_map(|branch| Some(branch.before?.0)).collect();
+        let mut steps: Vec<_> = self.ancestors(last).filter_map(|branch| Some(branch.parent?.0)).collect();
         steps.reverse();
-        Value::Path(Arc::new(Path { start: self.backwards(last).last().unwrap_or(last).node, steps }))
+        Value::Path(Arc::new(Path { start: self.ancestors(last).last().unwrap_or(last).node, steps }))
     }
 }
 

@@ -29,13 +29,13 @@ use samyama_session::security::{Actor, CATCH_UP_TIMEOUT, Event, Identity, LoginO
 
 use super::routes::{GetRoute, Route};
 use super::{Handlers, text};
-use crate::origins::is_local_host;
+use crate::origins::is_own_host;
 
 pub const BASIC_CHALLENGE: &str = "Basic realm=\"samyama\", charset=\"UTF-8\"";
 
 /// The parts of a request that identify the caller.
 pub struct RequestOrigin {
-    is_change: bool,
+    is_mutating: bool,
     /// Whether the Host header may differ from this node's name.
     allows_any_host: bool,
     needs_lease: bool,
@@ -86,7 +86,7 @@ impl RequestOrigin {
             Some(String::from_utf8_lossy(value.as_bytes()).into_owned())
         };
         Self {
-            is_change: matches!(route, Route::Post(_) | Route::Query(_)),
+            is_mutating: matches!(route, Route::Post(_) | Route::Query(_)),
             allows_any_host: matches!(
                 route,
                 Route::Query(_) | Route::Get(Some(GetRoute::Root | GetRoute::Probe(_)))
@@ -111,14 +111,14 @@ impl RequestOrigin {
         // A node waiting to join a cluster has no users and no data, and the operator adding it must read its
         // status.
         let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
-        let Some(action) = self.action.filter(|_| requires_login && (self.is_change || !is_waiting)) else {
+        let Some(action) = self.action.filter(|_| requires_login && (self.is_mutating || !is_waiting)) else {
             return Ok(Permission(None));
         };
         let auth = self.credentials();
         if auth.credentials.is_none() {
             let reason = "this endpoint requires a user name and password, or a token";
             audit(Event::LoginFailed, "", reason);
-            return Err(log_in(reason));
+            return Err(unauthorized(reason));
         }
         let client = LoginOrigin { address: self.peer, is_forwarded: false };
         let logged_in = security.log_in(&auth, client).await;
@@ -156,21 +156,21 @@ impl RequestOrigin {
 
     /// Returns why the request is untrusted regardless of its credentials, if it is.
     fn untrusted_reason(&self, handlers: &Handlers) -> Option<&'static str> {
-        let named = match &self.host {
+        let host_header = match &self.host {
             Some(host) => host.as_str(),
             // Browsers always send the header. Some health checks do not.
-            None if !self.is_change => return None,
+            None if !self.is_mutating => return None,
             None => "",
         };
         // A DNS rebinding attacker has no password.
         let skips_host_check = self.allows_any_host && handlers.node_context.security.requires_login();
         if !skips_host_check
-            && !is_local_host(named, &handlers.node_context.system().raft.status().address.http)
+            && !is_own_host(host_header, &handlers.node_context.system().raft.status().address.http)
         {
             return Some("unexpected Host header: use this node's IP address or its advertise.http");
         }
         let is_same_origin =
-            |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);
+            |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == host_header);
         if self.origin.as_ref().is_some_and(|origin| !is_same_origin(origin)) {
             return Some("cross-origin request rejected");
         }
@@ -193,12 +193,12 @@ pub fn http_status(failure: &Failure) -> StatusCode {
 
 fn rejection(failure: &Failure) -> Response<Full<Bytes>> {
     match http_status(failure) {
-        StatusCode::UNAUTHORIZED => log_in(&failure.message),
+        StatusCode::UNAUTHORIZED => unauthorized(&failure.message),
         status => text(status, format!("{}\n", failure.message)),
     }
 }
 
-fn log_in(reason: &str) -> Response<Full<Bytes>> {
+fn unauthorized(reason: &str) -> Response<Full<Bytes>> {
     let mut response = text(StatusCode::UNAUTHORIZED, format!("{reason}\n"));
     response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static(BASIC_CHALLENGE));
     response

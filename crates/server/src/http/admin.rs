@@ -33,7 +33,7 @@ pub async fn respond(
     handlers: &Handlers,
     (origin, permission): (&RequestOrigin, Permission),
     route: Option<PostRoute>,
-    variable: &str,
+    parameter: &str,
     request: Request<Incoming>,
 ) -> HttpResponse {
     if !request.headers().contains_key(CSRF_HEADER) {
@@ -41,14 +41,14 @@ pub async fn respond(
         return text(StatusCode::FORBIDDEN, reason.into()).map(Either::Left);
     }
     let response = match route {
-        Some(PostRoute::Backup) => match backup::respond(handlers, permission, variable).await {
+        Some(PostRoute::Backup) => match backup::respond(handlers, permission, parameter).await {
             Ok(download) => {
                 return download
                     .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
             }
             Err(rejection) => rejection,
         },
-        Some(PostRoute::History) => match archive::history(handlers, permission, variable) {
+        Some(PostRoute::History) => match archive::history(handlers, permission, parameter) {
             Ok(download) => {
                 return download
                     .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
@@ -57,18 +57,18 @@ pub async fn respond(
         },
         Some(PostRoute::Archive) => archive::exchange(handlers, origin, request.into_body()).await,
         Some(PostRoute::Seed) => seed::respond(handlers, origin, request.into_body()).await,
-        Some(PostRoute::Members) => members::respond(handlers, origin, variable, request.into_body()).await,
-        Some(PostRoute::Rebuild) => rebuild(handlers, variable),
-        Some(PostRoute::TransferLeadership) if variable.is_empty() => {
+        Some(PostRoute::Members) => members::respond(handlers, origin, parameter, request.into_body()).await,
+        Some(PostRoute::Rebuild) => rebuild(handlers, parameter),
+        Some(PostRoute::TransferLeadership) if parameter.is_empty() => {
             transfer(target_database(handlers, &request), None).await
         }
-        Some(PostRoute::TransferLeadership) => match variable.parse() {
+        Some(PostRoute::TransferLeadership) => match parameter.parse() {
             Ok(id) => transfer(target_database(handlers, &request), Some(id)).await,
             Err(_) => error_response(StatusCode::BAD_REQUEST, "a member id must be a number", None),
         },
         // Only a process that was started with failpoints can arm one.
-        Some(PostRoute::Failpoint) if failpoints::arm(variable) => {
-            text(StatusCode::OK, format!("{variable} will panic once\n"))
+        Some(PostRoute::Failpoint) if failpoints::arm(parameter) => {
+            text(StatusCode::OK, format!("{parameter} will panic once\n"))
         }
         Some(PostRoute::Failpoint) | None => {
             let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";

@@ -43,9 +43,9 @@ impl AuditedRequests {
         &self,
         user: &str,
         peer: Option<SocketAddr>,
-        (route, variable): (Option<PostRoute>, &str),
+        (route, parameter): (Option<PostRoute>, &str),
     ) -> bool {
-        let database = variable.rsplit_once('/').map_or("", |(database, _)| database);
+        let database = parameter.rsplit_once('/').map_or("", |(database, _)| database);
         let key = (user.to_owned(), peer.map(|peer| peer.ip()), route, format!("{database:.80}"));
         let mut audited = self.0.lock();
         if audited.get(&key).is_some_and(|at| at.elapsed() < AUDIT_INTERVAL) {
@@ -113,17 +113,18 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
 pub fn history(
     handlers: &Handlers,
     permission: Permission,
-    variable: &str,
+    parameter: &str,
 ) -> Result<Response<Download>, Response<Full<Bytes>>> {
-    let requested = variable.rsplit_once('/').and_then(|(named, after)| Some((named, after.parse().ok()?)));
-    let (named, after) = requested.ok_or_else(|| {
+    let requested =
+        parameter.rsplit_once('/').and_then(|(database_id, after)| Some((database_id, after.parse().ok()?)));
+    let (database_id, after) = requested.ok_or_else(|| {
         error_response(StatusCode::BAD_REQUEST, "the path must end with a transaction number", None)
     })?;
     let segments = archive_sources(handlers)
-        .get(named)
+        .get(database_id)
         .and_then(|source| source.history.lock().segments_after(after, RUN_BYTES_TARGET));
     let segments = segments.ok_or_else(|| {
         error_response(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
-    Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, named))
+    Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, database_id))
 }

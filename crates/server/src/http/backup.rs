@@ -40,7 +40,7 @@ const COMMIT_TIME: &str = "x-samyama-commit-time";
 type ErrorResponse = Response<Full<Bytes>>;
 
 enum DatabaseCopy {
-    /// With the commit time of its last transaction, in microseconds since 1970.
+    /// Includes the last commit time, in microseconds since the Unix epoch.
     Running(View, u64),
     Stopped(StoppedCopy),
 }
@@ -48,10 +48,10 @@ enum DatabaseCopy {
 pub async fn respond(
     handlers: &Handlers,
     permission: Permission,
-    named: &str,
+    database_id: &str,
 ) -> Result<Response<Download>, ErrorResponse> {
     let slot = slot(handlers)?;
-    let copy = find(&handlers.node_context, named).await?;
+    let copy = find(&handlers.node_context, database_id).await?;
     let header = match &copy {
         DatabaseCopy::Stopped(StoppedCopy { last, .. }) => {
             (LAST_ENTRY, last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index)))
@@ -60,7 +60,7 @@ pub async fn respond(
     };
     let value = HeaderValue::try_from(header.1.unwrap_or_default())
         .map_err(|error| unavailable(&error.to_string()))?;
-    let mut response = send(move |out| copy.write(out), slot, permission, named);
+    let mut response = send(move |out| copy.write(out), slot, permission, database_id);
     response.headers_mut().insert(header.0, value);
     Ok(response)
 }
@@ -77,10 +77,10 @@ pub(super) fn send(
     write: impl FnOnce(&mut Output) -> io::Result<()> + Send + 'static,
     slot: OwnedSemaphorePermit,
     permission: Permission,
-    named: &str,
+    database_id: &str,
 ) -> Response<Download> {
     let ((encoder, mut encoded), (sender, chunks)) = (mpsc::channel(2), mpsc::channel(2));
-    let named = named.to_owned();
+    let database_id = database_id.to_owned();
     tokio::task::spawn_blocking(move || {
         // Unwind-safe because the replica is only read. The client sees a truncated stream.
         let written = panics::contained(|| {
@@ -91,7 +91,7 @@ pub(super) fn send(
         if let Ok(Err(error)) = written.as_ref().map(Result::as_ref)
             && error.kind() != io::ErrorKind::BrokenPipe
         {
-            tracing::error!(database = named, %error, "could not read the replica for a backup");
+            tracing::error!(database = database_id, %error, "could not read the replica for a backup");
         }
         drop(slot);
     });
@@ -104,19 +104,19 @@ pub(super) fn send(
     Response::new(Download(chunks))
 }
 
-async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, ErrorResponse> {
+async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseCopy, ErrorResponse> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
         return Err(unavailable("this node cannot reach the leader of `system`"));
     }
     if let Some(database) =
-        node_context.databases().into_iter().find(|database| *database.bookmark_prefix == *named)
+        node_context.databases().into_iter().find(|database| *database.bookmark_prefix == *database_id)
     {
         return newest_view(node_context, &database).await;
     }
     let catalog = node_context.catalog();
     let record = catalog
         .standard_databases()
-        .find(|record| *bookmark_prefix(&record.desired.name, record.group) == *named);
+        .find(|record| *bookmark_prefix(&record.desired.name, record.group) == *database_id);
     let record = record.ok_or_else(|| error_response(StatusCode::GONE, "there is no such database", None))?;
     let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / DOWNLOADS_MAX as u64;
     let copy = match node_context.replicas() {
@@ -131,7 +131,7 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, E
 async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
     let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
     let published = database.published();
-    if let Some(reason) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
+    if let Some(reason) = node_context.quarantined(database.group) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
     }
     if published.is_closed || published.index < published.readable_index(index) {

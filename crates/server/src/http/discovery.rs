@@ -38,7 +38,7 @@ pub async fn probe(handlers: &Handlers, probe: Probe, name: &str) -> Response<Fu
     text(if passes { StatusCode::OK } else { StatusCode::NOT_FOUND }, passes.to_string())
 }
 
-/// Returns the page `/db/NAME/cluster/status`.
+/// Serves `/db/NAME/cluster/status`.
 pub async fn cluster_status(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
     let DatabaseLookup::Open(database) = handlers.node_context.database(name) else {
         return text(StatusCode::NOT_FOUND, NOT_SERVED.into());

@@ -61,7 +61,6 @@ impl<'a> MetricsPage<'a> {
         );
     }
 
-    /// Adds a per-database metric.
     fn per_db(&mut self, name: &'static str, value: fn(&DatabaseSample<'a>) -> u64) {
         self.per_db_labelled(name, |database| [(None, value(database))]);
     }
@@ -113,7 +112,7 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
 /// Returns the metrics available during startup.
 pub fn startup_page(startup: &Startup, exposition: Exposition) -> String {
     let mut page = MetricsPage { exposition, databases: Vec::new() };
-    process(&mut page, &startup.node, &startup.memory, startup.percent());
+    process(&mut page, &startup.lifecycle, &startup.memory, startup.percent());
     page.exposition.into_text()
 }
 

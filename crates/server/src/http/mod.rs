@@ -97,7 +97,7 @@ pub struct Handlers {
     pub downloads: Arc<Semaphore>,
     /// Set when the node is first ready. From then on, only `system` affects its readiness.
     pub has_caught_up: AtomicBool,
-    pub repeated: AuditedRequests,
+    pub audited: AuditedRequests,
     pub queries: Queries,
 }
 
@@ -160,9 +160,9 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
             slot: slots.admit(peer, HTTP_CONNECTIONS_MAX),
             logged_in: Default::default(),
         });
-        let [watched, served, owner] = [&client; 3].map(Arc::clone);
+        let [current, served, owner] = [&client; 3].map(Arc::clone);
         let class = move || {
-            watched.logged_in.lock().as_ref().map_or(watched.slot.class(), |connection| connection.class())
+            current.logged_in.lock().as_ref().map_or(current.slot.class(), |connection| connection.class())
         };
         let (http_state, rejections) = (Arc::clone(&http_state), Arc::clone(&rejections));
         let serving = async move {
@@ -269,7 +269,7 @@ async fn respond(
     request: Request<Incoming>,
     client: &HttpClient,
 ) -> HttpResponse {
-    let (route, variable) = Route::resolve(request.method(), request.uri().path());
+    let (route, parameter) = Route::resolve(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
         return match route {
             Route::Query(endpoint) => query::during_startup(&http_state.startup, endpoint, request.headers()),
@@ -277,7 +277,7 @@ async fn respond(
         };
     };
     if let Route::Query(endpoint) = route {
-        return Box::pin(query::respond(handlers, client, endpoint, &variable, request)).await;
+        return Box::pin(query::respond(handlers, client, endpoint, &parameter, request)).await;
     }
     // These responses are not charged to a user, so only the slots bound their memory.
     if client.logged_in.lock().take().is_some() {
@@ -290,23 +290,23 @@ async fn respond(
         Err(rejection) => return rejection.map(Either::Left),
     };
     let response = match route {
-        Route::Get(Some(route)) => get(http_state, handlers, route, &variable, &request).await,
+        Route::Get(Some(route)) => get(http_state, handlers, route, &parameter, &request).await,
         Route::Get(None) => {
             let all =
                 "/console/, /status, /metrics, /health/live, /health/ready, /fingerprints and /log/INDEX";
             text(StatusCode::NOT_FOUND, format!("valid endpoints: {all}\n"))
         }
         Route::Post(route @ Some(PostRoute::Archive | PostRoute::History))
-            if handlers.repeated.was_audited(permission.user(), peer, (route, &variable)) =>
+            if handlers.audited.was_audited(permission.user(), peer, (route, &parameter)) =>
         {
-            return admin::respond(handlers, (&origin, permission), route, &variable, request).await;
+            return admin::respond(handlers, (&origin, permission), route, &parameter, request).await;
         }
         Route::Post(route) => {
             let (user, message) = (permission.user().to_owned(), format!("POST {}", request.uri().path()));
             let audit = &handlers.node_context.security.audit;
             // A change continues after a disconnect, in which case no second audit record is written.
             audit.record(Event::Administration, Actor::new(&user, peer), &message);
-            let response = admin::respond(handlers, (&origin, permission), route, &variable, request).await;
+            let response = admin::respond(handlers, (&origin, permission), route, &parameter, request).await;
             audit.record(
                 Event::Administration,
                 Actor::new(&user, peer),
@@ -340,7 +340,7 @@ async fn get(
     http_state: &Arc<HttpState>,
     handlers: &Handlers,
     route: GetRoute,
-    variable: &str,
+    parameter: &str,
     request: &Request<Incoming>,
 ) -> Response<Full<Bytes>> {
     let found = |page: Option<String>, reason: &str| {
@@ -359,14 +359,14 @@ async fn get(
             NOT_SERVED,
         ),
         GetRoute::LogEntry => found(
-            target_database(handlers, request).and_then(|database| status::trace(&database, variable)),
+            target_database(handlers, request).and_then(|database| status::trace(&database, parameter)),
             "no trace for that entry: request a recent index from the leader of its term\n",
         ),
-        GetRoute::Probe(probe) => discovery::probe(handlers, probe, variable).await,
-        GetRoute::ClusterStatus => discovery::cluster_status(handlers, variable).await,
+        GetRoute::Probe(probe) => discovery::probe(handlers, probe, parameter).await,
+        GetRoute::ClusterStatus => discovery::cluster_status(handlers, parameter).await,
         GetRoute::Root => console::serve_root(handlers, request),
         GetRoute::ConsoleRedirect => console::redirect(),
-        GetRoute::Console => console::respond(handlers, request, variable).await,
+        GetRoute::Console => console::respond(handlers, request, parameter).await,
     }
 }
 

@@ -151,20 +151,20 @@ fn find<T: Copy>(router: &Router<T>, path: &str) -> (Option<T>, String) {
 }
 
 impl Route {
-    /// Returns the route of a request, and the variable part of its path, which may be empty.
+    /// Returns a request's route and its path parameters, which may be empty.
     pub fn resolve(method: &Method, path: &str) -> (Self, String) {
         match (method, find(&QUERIES, path.trim_end_matches('/'))) {
-            (&Method::POST, (Some(endpoint), variable)) => (Self::Query(endpoint), variable),
-            (&Method::DELETE, (Some(Endpoint { api, step: TransactionStep::Continue }), variable)) => {
-                (Self::Query(Endpoint { api, step: TransactionStep::Rollback }), variable)
+            (&Method::POST, (Some(endpoint), parameter)) => (Self::Query(endpoint), parameter),
+            (&Method::DELETE, (Some(Endpoint { api, step: TransactionStep::Continue }), parameter)) => {
+                (Self::Query(Endpoint { api, step: TransactionStep::Rollback }), parameter)
             }
             (&Method::GET | &Method::HEAD, (None, _)) => {
-                let (route, variable) = find(&GET, path);
-                (Self::Get(route), variable)
+                let (route, parameter) = find(&GET, path);
+                (Self::Get(route), parameter)
             }
             (&Method::POST, (None, _)) => {
-                let (route, variable) = find(&POST, path);
-                (Self::Post(route), variable)
+                let (route, parameter) = find(&POST, path);
+                (Self::Post(route), parameter)
             }
             _ => (Self::OtherMethod, String::new()),
         }

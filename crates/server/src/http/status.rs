@@ -98,14 +98,14 @@ fn placements(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
     let open = replicas.members();
     let describe = |record: &Arc<DatabaseRecord>| {
-        let (group, wanted) = (record.group, &record.desired);
+        let (group, desired) = (record.group, &record.desired);
         json!({
-            "name": &*wanted.name,
+            "name": &*desired.name,
             "group": group.0,
             "is_stopped": record.desired.is_stopped,
-            "primaries": wanted.primaries,
-            "secondaries": wanted.secondaries,
-            "preferred_leader": wanted.leader,
+            "primaries": desired.primaries,
+            "secondaries": desired.secondaries,
+            "preferred_leader": desired.leader,
             "state": replicas.state(group).as_ref().map(ReplicaStatus::name),
             "quarantined": replicas.quarantined(group).as_deref(),
             "is_empty": open.iter().any(|member| member.group() == group && member.log().bounds().1.is_none()),
@@ -114,15 +114,16 @@ fn placements(handlers: &Handlers) -> Vec<Value> {
     handlers.node_context.catalog().standard_databases().map(describe).collect()
 }
 
-/// Returns the page `/fingerprints`: the fingerprint of a database's graph after each of the newest entries, oldest first.
+/// Renders `/fingerprints`: the fingerprint of a database's graph after each of the newest entries, oldest
+/// first.
 pub fn fingerprints(handlers: &Handlers, database: &Database) -> String {
     let entry = |(index, fingerprint): (u64, u128)| json!([index, format!("{fingerprint:032x}")]);
     let entries: Vec<Value> = database.replica.fingerprints().into_iter().map(entry).collect();
     json!({ "id": handlers.node_context.settings.node, "entries": entries }).to_string()
 }
 
-/// Returns the page `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in
-/// microseconds since it was proposed. Returns None if this node has no trace of it.
+/// Renders `/log/INDEX`: when the entry was flushed, replicated, committed and applied, in microseconds since
+/// it was proposed. Returns None if this node has no trace of it.
 pub fn trace(database: &Database, index: &str) -> Option<String> {
     let trace = database.raft.trace(index.parse().ok()?)?;
     let followers: serde_json::Map<String, Value> =
@@ -163,7 +164,7 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
             DatabaseLookup::Open(database) if database.is_composite() => {
                 constituent_error(node_context, &database.name).await
             }
-            named => readiness_error(node_context, named).await,
+            lookup => readiness_error(node_context, lookup).await,
         };
     }
     // After this, the catalog is up to date.
@@ -185,7 +186,7 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
     let names = match only {
         Some(_) => catalog.databases.keys().cloned().collect(),
         None if handlers.has_caught_up.load(Ordering::Relaxed) => return None,
-        None => able_to_catch_up(node_context).await,
+        None => recoverable_databases(node_context).await,
     };
     let mut reasons = join_all(names.iter().map(check_database)).await.into_iter().flatten();
     let Some(first) = reasons.next() else {
@@ -198,11 +199,11 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
 
 /// Returns the databases that a starting node waits for, so that a rolling restart does not outrun
 /// replication. Waiting for one that is down everywhere would take all nodes out of service.
-async fn able_to_catch_up(node_context: &NodeContext) -> Vec<Arc<str>> {
+async fn recoverable_databases(node_context: &NodeContext) -> Vec<Arc<str>> {
     let Some(replicas) = node_context.replicas() else { return Vec::new() };
     let (reports, catalog) = (replicas.fetch_reports().await, node_context.catalog());
-    let is_able = |group| reports.has_quorum(group) && replicas.quarantined(group).is_none();
-    let records = catalog.standard_databases().filter(|record| is_able(record.group));
+    let is_recoverable = |group| reports.has_quorum(group) && replicas.quarantined(group).is_none();
+    let records = catalog.standard_databases().filter(|record| is_recoverable(record.group));
     records.map(|record| Arc::clone(&record.desired.name)).collect()
 }
 
@@ -214,7 +215,7 @@ async fn constituent_error(node_context: &NodeContext, composite: &str) -> Optio
     for part in &parts {
         let reason = match node_context.database(part) {
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
-            named => readiness_error(node_context, named).await,
+            lookup => readiness_error(node_context, lookup).await,
         };
         if let Some(reason) = reason {
             return Some(format!("part {part}: {reason}"));
@@ -224,9 +225,9 @@ async fn constituent_error(node_context: &NodeContext, composite: &str) -> Optio
 }
 
 /// Returns why this node cannot serve linearizable reads of a database that it hosts or should host.
-async fn readiness_error(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
+async fn readiness_error(node_context: &NodeContext, lookup: DatabaseLookup) -> Option<String> {
     let quarantined = |reason| format!("the local replica is quarantined, because {reason}");
-    let database = match named {
+    let database = match lookup {
         DatabaseLookup::Open(database) => database,
         DatabaseLookup::Unknown => {
             return Some("the new cluster is waiting for all initial members to connect".into());

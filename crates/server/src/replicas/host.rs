@@ -51,12 +51,12 @@ impl DatabaseHost {
 impl ReplicaHost<Tokio> for DatabaseHost {
     fn desired(&self, _: &RaftStatus) -> DesiredState {
         let (catalog, node_context) = (self.catalog.load(), self.node_context.upgrade());
-        let wanted = |record: &Arc<DatabaseRecord>| {
+        let desired = |record: &Arc<DatabaseRecord>| {
             let has_seed = node_context.as_ref().is_some_and(|node| node.seeds.contains(&record.seed));
             (record.group, DesiredGroup { has_seed, ..record.desired.clone() })
         };
         DesiredState {
-            groups: catalog.standard_databases().map(wanted).collect(),
+            groups: catalog.standard_databases().map(desired).collect(),
             last_group: catalog.last_group,
         }
     }

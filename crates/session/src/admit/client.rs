@@ -29,7 +29,7 @@ pub struct ClientContext {
     pub(crate) info: Arc<ConnectionInfo>,
     pub(crate) identity: Identity,
     /// Credentials that were not verified because authentication is disabled.
-    pub(crate) unchecked: Option<Auth>,
+    pub(crate) deferred_auth: Option<Auth>,
     /// The user that the last transaction asked to impersonate, for the audit log.
     impersonated: Option<String>,
     /// Interrupts the session from another task.
@@ -56,7 +56,7 @@ impl ClientContext {
             registration,
             node_context: Arc::clone(node_context),
             identity: Identity::new(&node_context.security.lease, principal, info.forwarded_by.is_some()),
-            unchecked: None,
+            deferred_auth: None,
             impersonated: None,
             info,
             interrupt,
@@ -81,7 +81,7 @@ impl ClientContext {
             let is_revoked = move || login.user().is_some_and(|user| !user.is_current(&catalog.load()));
             connection.assign(&tenant, Box::new(is_revoked)).map_err(rejected)?;
         }
-        self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);
+        self.deferred_auth = matches!(principal, Principal::Claimed(_)).then_some(auth);
         self.set_principal(principal);
         if let Some(connection) = self.registration.connection() {
             connection.yield_if_limited().await;
@@ -121,12 +121,12 @@ impl ClientContext {
     /// Returns whether authentication was enabled after this client connected without a password check.
     pub(crate) fn needs_login(&self, settings: &TransactionSettings) -> bool {
         let is_unauthorized = |failure: Failure| failure.code == codes::UNAUTHORIZED;
-        self.unchecked.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
+        self.deferred_auth.is_some() && self.security_context(settings).is_err_and(is_unauthorized)
     }
 
     /// Logs in with the credentials sent while authentication was disabled.
     pub(crate) async fn deferred_login(&mut self) -> Result<(), Failure> {
-        match self.unchecked.clone() {
+        match self.deferred_auth.clone() {
             Some(auth) => Box::pin(self.authenticate(auth)).await,
             None => Ok(()),
         }
@@ -169,7 +169,7 @@ impl ClientContext {
     pub(crate) fn check_available(&self) -> Result<(), Failure> {
         if let Some(reason) = self.node_context.lifecycle.failure() {
             return Err(match self.identity.principal() {
-                Principal::Program => failures::embedded_failed(&reason),
+                Principal::Embedded => failures::embedded_failed(&reason),
                 _ => failures::server_failed(&reason),
             });
         }

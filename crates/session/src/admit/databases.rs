@@ -146,7 +146,6 @@ impl SessionDatabase {
         self.memory.charge(bytes).map_err(|error| failures::from_exec_error(&error, false))
     }
 
-    /// Returns whether both are the same database.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.database, &other.database)
     }

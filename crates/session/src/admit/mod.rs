@@ -164,8 +164,8 @@ impl ClientContext {
             && prepared.plan.kind() != PlanKind::Read
             && self.acting_user(settings.impersonated.as_ref()).is_some()
         {
-            let (current, with_name) = Box::pin(self.settings(requested.clone(), true)).await?;
-            (settings, options) = (current, Some(with_name));
+            let (current, resolved) = Box::pin(self.settings(requested.clone(), true)).await?;
+            (settings, options) = (current, Some(resolved));
             (prepared, is_final) = Box::pin(self.prepare_for_routing(&settings, query, parameters)).await?;
         }
         // The forwarding member already chose the database and will look for the outcome in its log. A USE
@@ -175,8 +175,9 @@ impl ClientContext {
                 Box::pin(self.refresh_alias(alias, &settings, open)).await?;
             }
             if let Some(name) = self.named_database(&prepared, &settings) {
-                let (moved, with_name) = Box::pin(self.settings_in(name, &settings, options, open)).await?;
-                (settings, options, is_final) = (moved, Some(with_name), false);
+                let (retargeted, resolved) =
+                    Box::pin(self.settings_in(name, &settings, options, open)).await?;
+                (settings, options, is_final) = (retargeted, Some(resolved), false);
             }
         }
         if !is_final {
@@ -289,7 +290,7 @@ fn check(
     Ok(security)
 }
 
-/// Returns every name that a statement has after USE.
+/// Returns the names in a statement's USE clauses.
 fn graph_names(plan: &Plan) -> impl Iterator<Item = &Arc<str>> {
     plan.database().into_iter().chain(plan.graphs().iter().map(|graph| &graph.name))
 }

@@ -34,10 +34,9 @@ const KNOWN_KEYS: [&str; 7] =
 /// The checked options of one transaction.
 #[derive(Clone)]
 pub struct TransactionSettings {
-    /// The transaction's database.
     pub database: Arc<SessionDatabase>,
-    /// The name of the database for statements without USE: the one with which the transaction began. It differs from
-    /// `database` if the first statement was for another database.
+    /// The database for statements without USE: the one the transaction began in. Differs from `database` if
+    /// the first statement targeted another one.
     pub default_database: Arc<str>,
     pub level: ReadLevel,
     /// The maximum staleness for [`ReadLevel::Bounded`].
@@ -50,7 +49,6 @@ pub struct TransactionSettings {
     pub isolation: IsolationLevel,
     /// Whether it runs a part of a composite statement.
     pub is_part: bool,
-    /// The transaction timeout, if any.
     pub timeout: Option<Duration>,
     /// When the timeout expires.
     pub deadline: Option<Instant>,
@@ -60,9 +58,7 @@ pub struct TransactionSettings {
     pub unnamed: bool,
     /// The minimum notification severity: `WARNING`, `INFORMATION` or `OFF`.
     pub severity: Option<Arc<str>>,
-    /// The disabled notification categories.
     pub disabled: Vec<Arc<str>>,
-    /// The user to impersonate, if any.
     pub impersonated: Option<Arc<str>>,
     /// The client's idempotency key.
     pub client_key: Option<Arc<str>>,
@@ -83,7 +79,7 @@ impl TransactionSettings {
         }
     }
 
-    /// Returns whether the client has chosen the consistency level.
+    /// Returns whether the client set the consistency level.
     pub fn has_explicit_level(&self) -> bool {
         self.metadata.as_ref().is_some_and(|metadata| metadata.get(READ_KEY).is_some())
     }
@@ -99,7 +95,7 @@ impl TransactionSettings {
     /// A linearizable read must see every write acknowledged before `since`, a time by which the client had
     /// already sent it.
     pub fn known_read_index(&self, since: Instant) -> Option<(LogIndex, Option<Duration>)> {
-        let (point, age) = match self.level {
+        let (index, age) = match self.level {
             ReadLevel::Linearizable => (self.database.read_index_since(since)?.0, None),
             ReadLevel::Lease => {
                 let leased = self.database.raft.lease_read_index();
@@ -107,13 +103,13 @@ impl TransactionSettings {
             }
             ReadLevel::Bounded => {
                 let oldest = Instant::now().checked_sub(self.staleness_max)?;
-                let (point, age) = self.database.read_index_since(oldest)?;
-                (point, Some(age))
+                let (index, age) = self.database.read_index_since(oldest)?;
+                (index, Some(age))
             }
             ReadLevel::Bookmark => (0, None),
             ReadLevel::Stale => return Some((0, None)),
         };
-        Some((point.max(self.bookmark), age))
+        Some((index.max(self.bookmark), age))
     }
 }
 
@@ -177,7 +173,6 @@ pub fn check(
     })
 }
 
-/// Estimates the memory that options take.
 pub fn memory_bytes(options: &TransactionOptions) -> usize {
     let strings = options
         .bookmarks
@@ -187,7 +182,6 @@ pub fn memory_bytes(options: &TransactionOptions) -> usize {
     map_bytes(&options.metadata) + strings.map(|text| 32 + text.len()).sum::<usize>()
 }
 
-/// Returns the deadline for an optional timeout.
 pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
 }

@@ -84,7 +84,7 @@ impl ClientContext {
     ) -> Result<(Arc<TransactionSettings>, TransactionOptions), Failure> {
         let check = || options::check(&options, &self.databases, &self.node_context.settings);
         let mut settings = match check() {
-            Err(failure) if targets_database(&failure) => {
+            Err(failure) if is_lookup_failure(&failure) => {
                 Box::pin(self.check_bookmarked_database(&options)).await?;
                 Box::pin(self.wait_for_database(options.database.as_deref().unwrap_or(DEFAULT_DATABASE)))
                     .await?;
@@ -129,20 +129,20 @@ impl ClientContext {
         if settings.is_stale_read() { Ok(()) } else { self.catch_up_with_system(None).await }
     }
 
-    /// Waits until this node has applied every change of `system` that was acknowledged before a request was
+    /// Waits until this node has applied every change to `system` that was acknowledged before a request was
     /// `received`, or before this call if that time is None. A lagging node would otherwise write to an
     /// alias's previous target. Pipelined requests that arrived together share one read index.
     pub(crate) async fn catch_up_with_system(&self, received: Option<Instant>) -> Result<(), Failure> {
         let (system, timeout) = (self.node_context.system(), self.node_context.settings.read_timeout);
-        let point = match received
+        let index = match received
             .and_then(|received| system.read_index_since(received.max(self.last_write_at)))
         {
-            Some((point, _)) => point,
+            Some((index, _)) => index,
             None => {
                 self.interrupt.guard(system.read_index()).await?.map_err(|error| from_read_error(&error))?
             }
         };
-        let is_applied = self.interrupt.guard(system.replica.wait_for(point, timeout)).await?;
+        let is_applied = self.interrupt.guard(system.replica.wait_for(index, timeout)).await?;
         if is_applied { Ok(()) } else { Err(failures::stale_catalog()) }
     }
 
@@ -174,12 +174,12 @@ impl ClientContext {
 
     /// Waits until this node knows the members of a database. It may have just been created.
     pub(crate) async fn wait_for_members(&self, name: &str) -> Result<(), Failure> {
-        let is_elsewhere = || remote_record(&self.node_context, name).is_some();
-        if is_elsewhere() {
+        let is_remote = || remote_record(&self.node_context, name).is_some();
+        if is_remote() {
             return Ok(());
         }
         match self.wait_for_database(name).await {
-            Err(_) if is_elsewhere() => return Ok(()),
+            Err(_) if is_remote() => return Ok(()),
             waited => waited?,
         }
         let database = databases::find(&self.node_context, name)?;
@@ -248,9 +248,9 @@ impl ClientContext {
             _ => return Err(failures::database_mismatch(&settings.database.name, &name)),
         };
         let options = TransactionOptions { database: Some(name), ..options };
-        let (moved, options) = self.settings_from_catalog(options, false).await?;
+        let (retargeted, options) = self.settings_from_catalog(options, false).await?;
         let (deadline, default_database) = (settings.deadline, Arc::clone(&settings.default_database));
-        Ok((Arc::new(TransactionSettings { deadline, default_database, ..(*moved).clone() }), options))
+        Ok((Arc::new(TransactionSettings { deadline, default_database, ..(*retargeted).clone() }), options))
     }
 
     /// Checks that a statement names no other graph, unless its database is composite.
@@ -296,11 +296,11 @@ impl ClientContext {
         // The command is committed, so a failed wait must not be retryable.
         let waited =
             self.interrupt.guard(Box::pin(waiting::wait_for_completion(&self.node_context, target))).await;
-        let Err(missing) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
+        let Err(pending) = waited.unwrap_or_else(|_| Err("the wait was interrupted".into())) else {
             return Ok(());
         };
         let message = format!(
-            "The command has taken effect, but it is not complete for the database `{}`: {missing}. It \
+            "The command has taken effect, but it is not complete for the database `{}`: {pending}. It \
              continues in the background; `samyama cluster status` shows its progress.",
             target.name
         );
@@ -308,6 +308,6 @@ impl ClientContext {
     }
 }
 
-fn targets_database(failure: &Failure) -> bool {
+fn is_lookup_failure(failure: &Failure) -> bool {
     failure.code == codes::DATABASE_NOT_FOUND || failure.code == codes::DATABASE_UNAVAILABLE
 }

@@ -46,7 +46,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     read.retain(|(member, _)| member.voter || has_secondaries);
     let read = addresses(&read);
     members.retain(|(member, _)| member.voter);
-    // The leader comes first. The CLI uses the first address, so their writes need not be forwarded. Drivers
+    // The leader comes first. The CLI uses the first address, so its writes need not be forwarded. Drivers
     // choose among all addresses.
     members.sort_by_key(|(member, _)| Some(member.id) != status.leader);
     Ok(RoutingTable {

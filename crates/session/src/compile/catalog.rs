@@ -134,9 +134,9 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
 /// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
 /// many end there. The empty type stands for any type. A pair is included if the query can name its label or its type.
 fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &QueryWords<'_>) -> PatternDegrees<'a> {
-    let mut found = BTreeMap::new();
+    let mut degrees = BTreeMap::new();
     if labels.saturating_mul(types.max(1)) > PATTERNS_MAX {
-        return found;
+        return degrees;
     }
     let all: Vec<_> = (0..types).map(|id| TypeId(id as u16)).collect();
     let named: Vec<_> =
@@ -155,10 +155,10 @@ fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &QueryWords<'_
             }
         }
         if is_named || by_type.len() > 1 {
-            found.insert(graph.label_name(label).as_ref(), by_type);
+            degrees.insert(graph.label_name(label).as_ref(), by_type);
         }
     }
-    found
+    degrees
 }
 
 fn describe_index<'a>(

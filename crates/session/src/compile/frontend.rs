@@ -84,24 +84,24 @@ impl CompileError {
 
 /// Compiles queries to encoded plans. It is called only from the planner's threads.
 pub trait Frontend: Send + Sync + 'static {
-    /// Compiles one query, which may be slow. `number` identifies this compilation.
-    fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError>;
+    /// Compiles one query, which may be slow. `id` identifies this compilation.
+    fn compile(&self, id: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError>;
 
     /// Compiles a long or slow query. A server does so in a worker process, which it kills when `cancel` is raised.
     /// Returns None if the worker needs more than `memory_bytes_max`.
     fn compile_slow(
         &self,
-        number: u64,
+        id: u64,
         request: &CompileRequest,
         _memory_bytes_max: usize,
         _cancel: &CancelFlag,
     ) -> Result<Option<Vec<u8>>, CompileError> {
-        self.compile(number, request).map(Some)
+        self.compile(id, request).map(Some)
     }
 
     /// Interrupts a compilation on another thread so that its `compile` fails promptly. Must not affect other
     /// compilations, even if this one finishes concurrently. Implementations may ignore it.
-    fn interrupt(&self, _number: u64) {}
+    fn interrupt(&self, _id: u64) {}
 
     /// Returns true if the process is about to exit. The planner then interrupts all compilations.
     fn is_closed(&self) -> bool {

@@ -43,7 +43,7 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(10);
 /// The stack of a compiling thread. Python's parser and planner are recursive for nested expressions.
 const STACK_BYTES: usize = 64 << 20;
 
-/// A plan, and the encoded document from which it was read.
+/// A plan and its encoded form.
 pub struct Compiled {
     pub plan: Arc<Plan>,
     pub document: Arc<[u8]>,
@@ -54,7 +54,6 @@ type CompileReply = Result<Compiled, CompileError>;
 /// Compilation state shared between the caller and the planner threads.
 #[derive(Default)]
 struct Ticket {
-    /// Whether a thread has begun to compile.
     has_started: AtomicBool,
     /// Set when the caller stops waiting.
     abandoned: CancelFlag,
@@ -71,14 +70,14 @@ impl Drop for CancelOnDrop {
 
 /// A queued compilation.
 struct CompileJob {
-    number: u64,
+    id: u64,
     request: CompileRequest,
     ticket: Arc<Ticket>,
     response: oneshot::Sender<CompileReply>,
 }
 
 struct RunningCompilation {
-    number: u64,
+    id: u64,
     ticket: Arc<Ticket>,
     is_quick: bool,
     is_urgent: bool,
@@ -105,10 +104,9 @@ impl RunningCompilation {
 
 #[derive(Default)]
 struct PlannerState {
-    /// The number of the latest job.
-    last_number: u64,
+    last_id: u64,
     quick: VecDeque<CompileJob>,
-    /// The slow queue, ordered by query length and then job number, shortest first.
+    /// The slow queue, ordered by query length and then job id, shortest first.
     slow: BTreeMap<(usize, u64), CompileJob>,
     running: Vec<RunningCompilation>,
     /// The hashes of known slow queries.
@@ -119,12 +117,8 @@ struct PlannerState {
 }
 
 impl PlannerState {
-    fn waiting(&self) -> usize {
-        self.quick.len() + self.slow.len()
-    }
-
     fn push_slow(&mut self, job: CompileJob) {
-        self.slow.insert((job.request.input_bytes(), job.number), job);
+        self.slow.insert((job.request.input_bytes(), job.id), job);
     }
 
     fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
@@ -187,18 +181,18 @@ impl Planner {
             watch: Condvar::new(),
         });
         let planner = Self { threads: Arc::new(PlannerThreads(Arc::clone(&shared))) };
-        for number in 0..2 * THREADS_PER_QUEUE {
+        for id in 0..2 * THREADS_PER_QUEUE {
             let shared = Arc::clone(&shared);
-            let work = move || shared.work(number < THREADS_PER_QUEUE);
+            let work = move || shared.work(id < THREADS_PER_QUEUE);
             panics::spawn_thread_with_stack("samyama-planner", STACK_BYTES, work)?;
         }
         panics::spawn_thread("samyama-planwatch", move || shared.watch())?;
         Ok(planner)
     }
 
-    /// Returns the number of compilations that wait for a thread.
     pub fn queue_length(&self) -> u64 {
-        self.threads.0.lock().waiting() as u64
+        let state = self.threads.0.lock();
+        (state.quick.len() + state.slow.len()) as u64
     }
 
     /// Compiles a query. Dropping the future cancels the compilation.
@@ -231,7 +225,6 @@ impl SharedPlanner {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds a request to the quick or slow queue.
     fn enqueue(
         &self,
         request: CompileRequest,
@@ -243,17 +236,19 @@ impl SharedPlanner {
         state.slow.retain(|_, job| !job.ticket.abandoned.is_raised());
         state.quick.retain(|job| !job.ticket.abandoned.is_raised());
         // Administrators have a separate limit, which other users cannot exhaust.
-        let is_peer = |job: &&CompileJob| is_urgent(&job.request) == is_urgent(&request);
-        if state.quick.iter().chain(state.slow.values()).filter(is_peer).count() >= COMPILATIONS_WAITING_MAX {
+        let is_same_class = |job: &&CompileJob| is_urgent(&job.request) == is_urgent(&request);
+        if state.quick.iter().chain(state.slow.values()).filter(is_same_class).count()
+            >= COMPILATIONS_WAITING_MAX
+        {
             return Err(CompileError::queued(format!(
                 "{COMPILATIONS_WAITING_MAX} queries are waiting to be compiled; use parameters, so that \
                  queries share a plan"
             )));
         }
-        state.last_number += 1;
+        state.last_id += 1;
         let is_slow = request.input_bytes() > QUICK_TEXT_BYTES_MAX
             || (!state.slow_texts.is_empty() && state.slow_texts.contains(&hash(&request)));
-        let job = CompileJob { number: state.last_number, request, ticket, response };
+        let job = CompileJob { id: state.last_id, request, ticket, response };
         if is_slow {
             state.push_slow(job);
             self.slow.notify_one();
@@ -273,7 +268,7 @@ impl SharedPlanner {
                 decode_plan(self.compile(&job, is_quick), &job.request)
             });
             let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(panic_message(id))));
-            let is_interrupted = self.end(job.number);
+            let is_interrupted = self.finish(job.id);
             if compiled.is_err() && is_interrupted && !job.ticket.abandoned.is_raised() {
                 self.requeue_as_slow(job);
                 continue;
@@ -284,13 +279,11 @@ impl SharedPlanner {
     }
 
     fn compile(&self, job: &CompileJob, is_quick: bool) -> Result<Vec<u8>, CompileError> {
-        let CompileJob { number, request, ticket, .. } = job;
+        let CompileJob { id, request, ticket, .. } = job;
         if is_quick {
-            return self.frontend.compile(*number, request);
+            return self.frontend.compile(*id, request);
         }
-        request
-            .memory
-            .with_limit(|bytes| self.frontend.compile_slow(*number, request, bytes, &ticket.abandoned))
+        request.memory.with_limit(|bytes| self.frontend.compile_slow(*id, request, bytes, &ticket.abandoned))
     }
 
     /// Waits for the next job and returns it. Returns None when the planner is closed.
@@ -306,10 +299,10 @@ impl SharedPlanner {
                 Some(job) if job.ticket.abandoned.is_raised() => {}
                 Some(job) => {
                     job.ticket.has_started.store(true, Ordering::Relaxed);
-                    let (number, ticket) = (job.number, Arc::clone(&job.ticket));
+                    let (id, ticket) = (job.id, Arc::clone(&job.ticket));
                     let started = Instant::now();
                     state.running.push(RunningCompilation {
-                        number,
+                        id,
                         ticket,
                         is_quick,
                         is_urgent: is_urgent(&job.request),
@@ -333,18 +326,17 @@ impl SharedPlanner {
     }
 
     /// Unregisters a finished compilation. Returns whether it was interrupted.
-    fn end(&self, number: u64) -> bool {
+    fn finish(&self, id: u64) -> bool {
         let mut state = self.lock();
-        let position = state.running.iter().position(|running| running.number == number);
+        let position = state.running.iter().position(|running| running.id == id);
         position.is_some_and(|position| state.running.swap_remove(position).is_interrupted)
     }
 
-    /// Moves a job to the slow queue.
     fn requeue_as_slow(&self, mut job: CompileJob) {
         let mut state = self.lock();
-        // Renumber the job so that a late interrupt cannot cancel the second attempt.
-        state.last_number += 1;
-        job.number = state.last_number;
+        // Assign a new id so that a late interrupt cannot cancel the second attempt.
+        state.last_id += 1;
+        job.id = state.last_id;
         if state.slow_texts.len() >= SLOW_TEXTS_MAX {
             state.slow_texts.clear();
         }
@@ -365,17 +357,17 @@ impl SharedPlanner {
             }
             (state, _) =
                 self.watch.wait_timeout(state, WATCH_INTERVAL).unwrap_or_else(PoisonError::into_inner);
-            let mut ended = Vec::new();
+            let mut overdue = Vec::new();
             for running in &mut state.running {
                 if running.should_interrupt() || self.frontend.is_closed() {
                     running.is_interrupted = true;
-                    ended.push(running.number);
+                    overdue.push(running.id);
                 }
             }
-            if !ended.is_empty() {
+            if !overdue.is_empty() {
                 // The front end may have to wait for the interpreter, so the lock is released meanwhile.
                 drop(state);
-                ended.into_iter().for_each(|number| self.frontend.interrupt(number));
+                overdue.into_iter().for_each(|id| self.frontend.interrupt(id));
                 state = self.lock();
             }
         }
@@ -390,7 +382,6 @@ fn hash(request: &CompileRequest) -> u64 {
     FxBuildHasher.hash_one(&request.text)
 }
 
-/// Decodes the front end's plan.
 fn decode_plan(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) -> CompileReply {
     let bytes = compiled?;
     let bytes_max = PLAN_BYTES_BASE + PLAN_BYTES_PER_TEXT_BYTE * request.text.len();

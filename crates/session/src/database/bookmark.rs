@@ -1,4 +1,4 @@
-//! Writes and reads bookmarks.
+//! Formats and parses bookmarks.
 //!
 //! A bookmark has the form `samyama:<database>:<index>`, where the database is identified by
 //! [`Database::bookmark_prefix`](crate::database::Database::bookmark_prefix). A driver sends it with its next
@@ -56,8 +56,8 @@ pub fn is_bookmark(text: &str) -> bool {
     text.split(',').all(|part| parse_part(part).is_some())
 }
 
-/// Returns one bookmark with the highest index that these bookmarks have for each database but `except`. Returns None if they
-/// name no such database.
+/// Merges bookmarks, keeping the highest index per database and omitting `except`. Returns None if nothing
+/// remains.
 ///
 /// Each bookmark lists its databases most recently used first. The result preserves that order, so truncation
 /// drops the least recently used.

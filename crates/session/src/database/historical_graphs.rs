@@ -26,7 +26,6 @@ pub struct HistoricalGraphs {
 }
 
 impl HistoricalGraphs {
-    /// Returns a cached graph.
     pub fn find(&self, number: u64) -> Option<Arc<HistoricalGraph>> {
         self.in_use.lock().get(&number)?.upgrade().inspect(|found| self.insert(found))
     }

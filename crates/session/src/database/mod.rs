@@ -52,10 +52,10 @@ pub struct Database {
     /// Allocates keys for forwarded writes.
     pub forward_keys: Arc<KeyAllocator>,
     pub archived: ArchiveProgress,
-    pub(crate) time_travel: HistoricalGraphs,
+    pub(crate) historical_graphs: HistoricalGraphs,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
-    gate: ReadIndexBatcher,
+    read_batcher: ReadIndexBatcher,
     /// The last read index, and when it was requested.
     last_read_index: Mutex<Option<(LogIndex, Instant)>>,
     /// How long a read waits for a read index.
@@ -87,7 +87,7 @@ impl Database {
             composite,
         );
         let timeout = |ms| (ms > 0).then(|| Duration::from_millis(ms));
-        let bounds = WriterLimits {
+        let limits = WriterLimits {
             locks: LockSettings {
                 lock_timeout: timeout(config.limits.lock_timeout_ms),
                 idle_in_transaction_timeout: timeout(config.limits.idle_in_transaction_timeout_ms),
@@ -108,15 +108,15 @@ impl Database {
             group,
             uuid,
             bookmark_prefix: bookmark_prefix(name, group),
-            writer: WriterHandle::start(log, Arc::clone(&replica), bounds),
+            writer: WriterHandle::start(log, Arc::clone(&replica), limits),
             plans,
             commits,
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
             archived: ArchiveProgress::default(),
-            time_travel: HistoricalGraphs::default(),
+            historical_graphs: HistoricalGraphs::default(),
             leader_state: Mutex::default(),
             last_read_index: Mutex::default(),
-            gate: ReadIndexBatcher::start(
+            read_batcher: ReadIndexBatcher::start(
                 Arc::clone(replica.host()),
                 read_index(raft.clone(), Arc::clone(&replica)),
             ),
@@ -167,7 +167,7 @@ impl Database {
             return true;
         }
         match tokio::time::timeout(timeout, self.read_index()).await {
-            Ok(Ok(point)) => self.replica.wait_for(point, timeout).await,
+            Ok(Ok(index)) => self.replica.wait_for(index, timeout).await,
             _ => false,
         }
     }
@@ -186,16 +186,16 @@ impl Database {
 
     /// Like [`Database::read_index`], but with a custom timeout.
     pub async fn read_index_within(&self, timeout: Duration) -> Result<LogIndex, ReadError> {
-        if let Some(point) = self.read_index_now() {
-            return Ok(point);
+        if let Some(index) = self.read_index_now() {
+            return Ok(index);
         }
         let requested_at = Instant::now();
-        let point = self.gate.read_index(timeout).await?;
+        let index = self.read_batcher.read_index(timeout).await?;
         let mut last = self.last_read_index.lock();
         if last.is_none_or(|(_, before)| before < requested_at) {
-            *last = Some((point, requested_at));
+            *last = Some((index, requested_at));
         }
-        Ok(point)
+        Ok(index)
     }
 
     /// Waits until a committed index is applied locally. Returns false on timeout.
@@ -207,18 +207,18 @@ impl Database {
         tokio::select! {
             biased;
             is_applied = &mut applied => is_applied,
-            _ = self.gate.read_index(timeout) => applied.await,
+            _ = self.read_batcher.read_index(timeout) => applied.await,
         }
     }
 
     /// Returns the last read index and its age, if it was requested at or after `since`. It covers every
     /// write acknowledged before then.
     pub fn read_index_since(&self, since: Instant) -> Option<(LogIndex, Duration)> {
-        if let Some(point) = self.read_index_now() {
-            return Some((point, Duration::ZERO));
+        if let Some(index) = self.read_index_now() {
+            return Some((index, Duration::ZERO));
         }
-        let (point, requested_at) = (*self.last_read_index.lock())?;
-        (requested_at >= since).then(|| (point, requested_at.elapsed()))
+        let (index, requested_at) = (*self.last_read_index.lock())?;
+        (requested_at >= since).then(|| (index, requested_at.elapsed()))
     }
 
     pub fn published(&self) -> Arc<Published> {

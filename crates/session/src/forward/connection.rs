@@ -75,7 +75,7 @@ enum PendingResponse {
 pub struct ForwardConnection {
     client: PeerClient,
     key: PoolKey,
-    /// The database of all transactions, as [`crate::database::bookmark_prefix`] writes it.
+    /// The [`crate::database::bookmark_prefix`] of the target database.
     bookmark_prefix: Arc<str>,
     leader: watch::Receiver<Option<MemberId>>,
     /// Accounts for the records that pass through this node.
@@ -86,8 +86,8 @@ pub struct ForwardConnection {
     pending_responses: VecDeque<PendingResponse>,
     /// The leader's query ids for acknowledged RUNs, in order. None outside an explicit transaction.
     qids: Vec<Option<i64>>,
-    /// The number of statements that were given to `run`.
-    result: usize,
+    /// The number of calls to `run`.
+    statements: usize,
     state: ExchangeState,
 }
 
@@ -117,7 +117,7 @@ impl ForwardConnection {
             request_memory: memory.for_output(),
             pending_responses: VecDeque::new(),
             qids: Vec::new(),
-            result: 0,
+            statements: 0,
             state: ExchangeState::Ready,
         }
     }
@@ -162,7 +162,7 @@ impl ForwardConnection {
         }
         written.map_err(invalid)?;
         self.pending_responses.push_back(PendingResponse::Run);
-        self.result += 1;
+        self.statements += 1;
         Ok(())
     }
 
@@ -177,7 +177,7 @@ impl ForwardConnection {
         seen: &mut RecordDigest,
         delivered: RecordDigest,
     ) -> Result<PullReply, ForwardError> {
-        if statement >= self.qids.len() && statement + 1 != self.result {
+        if statement >= self.qids.len() && statement + 1 != self.statements {
             // PULL defaults to the last statement. Any other needs the query id from its RUN response.
             self.send().await?;
         }
@@ -238,11 +238,11 @@ impl ForwardConnection {
             .await
             .map_err(|error| ForwardError::Lost(error.to_string()))?;
         self.request_memory.release();
-        while let Some(pending_responses) = self.pending_responses.pop_front() {
+        while let Some(pending) = self.pending_responses.pop_front() {
             let response = await_response(self.client.response(), &mut self.leader, self.key.node).await;
             match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
                 Response::Success(mut reply) => {
-                    if matches!(pending_responses, PendingResponse::Run) {
+                    if matches!(pending, PendingResponse::Run) {
                         self.qids.push(match reply.remove("qid") {
                             Some(Value::Integer(qid)) => Some(qid),
                             _ => None,

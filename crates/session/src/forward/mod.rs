@@ -110,18 +110,14 @@ impl Forwarder {
         let Some(raft) = &self.raft else {
             return Err(ForwardError::Lost("an in-memory database has no other members".into()));
         };
-        let introduction = ClientOptions {
+        let options = ClientOptions {
             versions: vec![version],
             user_agent: Arc::from("samyama-forward"),
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };
-        match connection::await_response(
-            self.connect(raft.clone(), node, memory, introduction),
-            &mut leader,
-            node,
-        )
-        .await
+        match connection::await_response(self.connect(raft.clone(), node, memory, options), &mut leader, node)
+            .await
         {
             Ok(mut client) => {
                 client.set_read_timeout(FORWARD_READ_TIMEOUT);
@@ -139,7 +135,7 @@ impl Forwarder {
         raft: RaftProcess,
         node: MemberId,
         memory: &TenantMemory,
-        introduction: ClientOptions,
+        options: ClientOptions,
     ) -> Result<PeerClient, ClientError> {
         let new_queue = || Arc::new(Semaphore::new(FORWARD_CONNECTS_MAX));
         let queue = Arc::clone(
@@ -151,7 +147,7 @@ impl Forwarder {
             let stream = raft.open_stream(node, connect_timeout).await;
             // A busy leader is slow to log in ordinary users.
             drop(permit);
-            timeout(FORWARD_READ_TIMEOUT, async { PeerClient::connect(stream?, &introduction).await }).await
+            timeout(FORWARD_READ_TIMEOUT, async { PeerClient::connect(stream?, &options).await }).await
         };
         match scoped_task::run_on(&Handle::current(), Box::pin(connecting)).await {
             Some(Ok(connected)) => connected,

@@ -1,4 +1,4 @@
-//! The maps `event` and `metadata` of Neo4j's change feed.
+//! The `event` and `metadata` maps of Neo4j's change feed.
 
 use std::sync::Arc;
 
@@ -9,10 +9,6 @@ use samyama_replica::history::record::{Origin, Record};
 
 use super::time_value;
 use crate::database::Database;
-
-fn map_of<const N: usize>(pairs: [(&str, Value); N]) -> Map {
-    Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value)))
-}
 
 /// Resolves ids to names, using the graph as of the change or later.
 pub struct Names<'a> {
@@ -25,7 +21,7 @@ impl Names<'_> {
         let is_node = matches!(entity, ChangedEntity::Node(_));
         let mut event = match entity {
             ChangedEntity::Node(node) => self.node(node),
-            ChangedEntity::Relationship { id, type_id, keys, start, end } => map_of([
+            ChangedEntity::Relationship { id, type_id, keys, start, end } => Map::from([
                 ("elementId", element_id(&Value::Relationship(*id), self.uuid).unwrap_or_default()),
                 ("type", Value::String(Arc::clone(self.graph.relationship_type_name(*type_id)))),
                 ("keys", self.key_values(keys.iter())),
@@ -42,7 +38,7 @@ impl Names<'_> {
             |state: &Option<State>| state.as_ref().map_or(Value::Null, |state| self.state(state, is_node));
         event.insert("eventType".into(), if is_node { "n" } else { "r" }.into());
         event.insert("operation".into(), operation.into());
-        event.insert("state".into(), map_of([("before", state(before)), ("after", state(after))]).into());
+        event.insert("state".into(), Map::from([("before", state(before)), ("after", state(after))]).into());
         event
     }
 
@@ -52,7 +48,7 @@ impl Names<'_> {
             matching.peek()?;
             Some((Arc::clone(self.graph.label_name(*label)), self.key_values(matching)))
         });
-        map_of([
+        Map::from([
             ("elementId", element_id(&Value::Node(*id), self.uuid).unwrap_or_default()),
             ("labels", self.labels(labels)),
             ("keys", Map::from_pairs(by_label).into()),
@@ -64,7 +60,7 @@ impl Names<'_> {
     }
 
     fn state(&self, state: &State, is_node: bool) -> Value {
-        let mut map = map_of([("properties", self.properties(&state.properties))]);
+        let mut map = Map::from([("properties", self.properties(&state.properties))]);
         if is_node {
             map.insert("labels".into(), self.labels(&state.labels));
         }
@@ -90,13 +86,13 @@ impl Names<'_> {
 /// `server` is the Bolt address of the node that ran the transaction, if it is still a member.
 pub fn metadata(record: &Record<'_>, origin: &Origin, database: &Database, server: Value) -> Map {
     let ([executing, authenticated, metadata], connection) = (origin.users_and_metadata(), origin.connection);
-    map_of([
+    Map::from([
         ("authenticatedUser", authenticated),
         ("captureMode", record.mode.name().into()),
         ("connectionClient", connection.client.map_or(Value::Null, |client| client.to_string().into())),
         ("connectionServer", server),
         ("connectionType", if connection.is_bolt { "bolt" } else { "embedded" }.into()),
-        ("databaseName", Value::String(Arc::clone(&database.name))),
+        ("databaseName", Value::from(&database.name)),
         ("executingUser", executing),
         ("serverId", connection.node.to_string().into()),
         ("txCommitTime", time_value(record.position.commit_us)),

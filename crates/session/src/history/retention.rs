@@ -33,7 +33,7 @@ pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration
             .collect();
         for database in node_context.databases() {
             database.replica.history.lock().drop_before(oldest_us);
-            database.time_travel.drop_unused();
+            database.historical_graphs.drop_unused();
             histories.push(Arc::clone(&database.replica.history));
         }
         let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();

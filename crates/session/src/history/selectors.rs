@@ -9,10 +9,10 @@ use samyama_graph::{Map, Value};
 
 /// Each event is compared with all selectors.
 const SELECTORS_BYTES_MAX: usize = 1 << 20;
-const FOR_ALL: [&str; 6] =
+const COMMON_FIELDS: [&str; 6] =
     ["select", "operation", "changesTo", "authenticatedUser", "executingUser", "txMetadata"];
-const FOR_NODES: [&str; 3] = ["elementId", "key", "labels"];
-const FOR_RELATIONSHIPS: [&str; 5] = ["elementId", "key", "type", "start", "end"];
+const NODE_FIELDS: [&str; 3] = ["elementId", "key", "labels"];
+const RELATIONSHIP_FIELDS: [&str; 5] = ["elementId", "key", "type", "start", "end"];
 
 /// Validated selectors. An empty list matches every event.
 pub struct Selectors(Vec<Arc<Map>>);
@@ -30,11 +30,11 @@ impl Selectors {
             };
             let fields: &[&str] = match text(selector.get("select")) {
                 Some("e") => &[],
-                Some("n") => &FOR_NODES,
-                Some("r") => &FOR_RELATIONSHIPS,
+                Some("n") => &NODE_FIELDS,
+                Some("r") => &RELATIONSHIP_FIELDS,
                 _ => return Err(invalid_selector("`select` is 'e', 'n' or 'r'")),
             };
-            check_fields(selector, &[&FOR_ALL, fields].concat()).map(|()| Arc::clone(selector))
+            check_fields(selector, &[&COMMON_FIELDS, fields].concat()).map(|()| Arc::clone(selector))
         };
         list.iter().map(parse).collect::<Result<_, _>>().map(Self)
     }
@@ -50,7 +50,7 @@ impl Selectors {
 
 fn check_fields(selector: &Map, allowed: &[&str]) -> Result<(), ExecError> {
     for (name, value) in selector.iter() {
-        let (fits, expected) = match &**name {
+        let (is_valid, expected) = match &**name {
             _ if !allowed.contains(&&**name) => {
                 return Err(invalid_selector(&format!(
                     "unknown field `{name:.64}`; valid fields are {}",
@@ -66,12 +66,12 @@ fn check_fields(selector: &Map, allowed: &[&str]) -> Result<(), ExecError> {
             "start" | "end" => {
                 let node = map(Some(value))
                     .filter(|node| node.get("select").is_none_or(|kind| text(Some(kind)) == Some("n")));
-                node.map_or(Ok(()), |node| check_fields(node, &[&["select"][..], &FOR_NODES].concat()))?;
+                node.map_or(Ok(()), |node| check_fields(node, &[&["select"][..], &NODE_FIELDS].concat()))?;
                 (node.is_some(), "a node selector")
             }
             _ => (matches!(value, Value::String(_)), "a string"),
         };
-        if !fits {
+        if !is_valid {
             return Err(invalid_selector(&format!("`{name}` must be {expected}")));
         }
     }

@@ -48,10 +48,10 @@ pub fn resolve_transaction(
     match point_in_time {
         PointInTime::Transaction(number) if number <= last => Ok(number),
         PointInTime::Transaction(number) => {
-            Err(unknown(format!("There is no transaction {number}: the last one is {last}.")))
+            Err(invalid(format!("There is no transaction {number}: the last one is {last}.")))
         }
         PointInTime::Time(time_us) if time_us > microseconds(now_ns()) + CLOCK_SKEW_US_MAX => {
-            Err(unknown(format!("{} is in the future.", format_time(time_us))))
+            Err(invalid(format!("{} is in the future.", format_time(time_us))))
         }
         PointInTime::Time(time_us) => {
             let created_us = node_context
@@ -62,7 +62,7 @@ pub fn resolve_transaction(
             let history = database.replica.history.lock();
             match history.position_at(time_us) {
                 Some(position) if position.commit_us == 0 && time_us < created_us => {
-                    Err(unknown(format!("The database was created later, at {}.", format_time(created_us))))
+                    Err(invalid(format!("The database was created later, at {}.", format_time(created_us))))
                 }
                 Some(position) => Ok(position.number.min(last)),
                 None => Err(history_expired(&history)),
@@ -79,12 +79,12 @@ pub fn graph_at(
     current: &View,
     limits: &WaitLimits,
 ) -> Result<Arc<HistoricalGraph>, ExecError> {
-    let time_travel = &session.database.time_travel;
+    let cache = &session.database.historical_graphs;
     if number == current.transaction_number() {
         return Ok(Arc::new(HistoricalGraph { view: current.clone(), _charge: None }));
     }
     let _building = loop {
-        if let Some(found) = time_travel.find(number) {
+        if let Some(found) = cache.find(number) {
             return Ok(found);
         }
         if !limits.may_wait {
@@ -92,20 +92,20 @@ pub fn graph_at(
         }
         limits.check()?;
         if let Some(guard) =
-            time_travel.building.try_lock_for(POLL_INTERVAL).filter(|_| time_travel.find(number).is_none())
+            cache.building.try_lock_for(POLL_INTERVAL).filter(|_| cache.find(number).is_none())
         {
             break guard;
         }
     };
-    let nearest = time_travel
+    let nearest = cache
         .in_use
         .lock()
         .range(number..current.transaction_number())
         .find_map(|(_, graph)| graph.upgrade());
     let later = nearest.as_ref().map_or(current, |nearest| &nearest.view);
     let built = Arc::new(untracked(|| build(session, number, later, limits))?);
-    time_travel.in_use.lock().insert(number, Arc::downgrade(&built));
-    time_travel.insert(&built);
+    cache.in_use.lock().insert(number, Arc::downgrade(&built));
+    cache.insert(&built);
     Ok(built)
 }
 
@@ -175,7 +175,7 @@ fn format_time(time_us: u64) -> String {
     to_text(&time_value(time_us))
 }
 
-fn unknown(message: String) -> ExecError {
+fn invalid(message: String) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
 }
 

@@ -68,7 +68,7 @@ fn field(text: &str, name: &str) -> Option<u64> {
 }
 
 fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
-    let mut found = Vec::new();
+    let mut limits = Vec::new();
     for version in &VERSIONS {
         let cgroup = groups.lines().find_map(|line| {
             let (_, rest) = line.split_once(':')?;
@@ -79,12 +79,12 @@ fn limited_groups(groups: &str) -> Vec<MemoryLimit> {
         for mount in version.mounts {
             let cgroup = cgroup.trim_start_matches('/');
             // Inside a container the path may be the host's, in which case only the mount root exists.
-            found.extend(
+            limits.extend(
                 Path::new(cgroup).ancestors().filter_map(|path| limit(version, Path::new(mount).join(path))),
             );
         }
     }
-    found
+    limits
 }
 
 fn limit(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
@@ -120,7 +120,7 @@ fn anonymous_pages(statm: &File) -> u64 {
 
 /// Reads how much memory this process and its compiler workers use.
 pub struct Meter {
-    /// It stays open, because opening it takes longer than reading it.
+    /// Kept open, because opening is slower than reading.
     statm: Option<File>,
     page_bytes: u64,
 }

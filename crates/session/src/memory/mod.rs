@@ -44,7 +44,6 @@ const START_PURGE_INTERVAL: Duration = Duration::from_millis(1);
 /// Below this limit, a node trades some speed for lower memory overhead.
 const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
 
-/// The memory manager's accounting state.
 #[derive(Clone, Copy, Debug, Default)]
 struct Accounting {
     /// The last measured usage.

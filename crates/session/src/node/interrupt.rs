@@ -20,7 +20,6 @@ pub struct Interrupt {
 }
 
 impl Interrupt {
-    /// Interrupts the session.
     pub fn raise(&self) {
         // A statement that starts concurrently installs its cancel flag first and reads `raised` second. With
         // the opposite order here, it cannot miss both.

@@ -13,11 +13,11 @@ pub struct Lifecycle {
     pub started_at: SystemTime,
     /// Whether shutdown was requested.
     draining: AtomicBool,
-    /// Whether `ended` holds an error. Stored separately so that it can be read without the lock.
+    /// Whether `exit_status` holds an error. Stored separately so that it can be read without the lock.
     has_failed: AtomicBool,
     /// The exit status, or None while running. Panicking threads take this lock, so do no work while holding
     /// it.
-    ended: Mutex<Option<Result<(), Fatal>>>,
+    exit_status: Mutex<Option<Result<(), Fatal>>>,
     /// A thread may wait here while the process forks, which `parking_lot` does not survive (`docs/dependencies.md`).
     changed: Condvar,
     /// Becomes true before the serving runtime ends. Each thread in [`Lifecycle::unless_stopped`] holds a receiver.
@@ -30,7 +30,7 @@ impl Default for Lifecycle {
             started_at: SystemTime::now(),
             draining: AtomicBool::default(),
             has_failed: AtomicBool::default(),
-            ended: Mutex::default(),
+            exit_status: Mutex::default(),
             changed: Condvar::new(),
             shutdown: watch::Sender::new(false),
         }
@@ -39,7 +39,7 @@ impl Default for Lifecycle {
 
 impl Lifecycle {
     fn lock(&self) -> MutexGuard<'_, Option<Result<(), Fatal>>> {
-        self.ended.lock().unwrap_or_else(PoisonError::into_inner)
+        self.exit_status.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn start_draining(&self) {
@@ -52,17 +52,17 @@ impl Lifecycle {
 
     /// Records the exit status and wakes all waiters. Only the first call has an effect.
     pub fn end(&self, status: Result<(), Fatal>) {
-        let mut ended = self.lock();
-        if ended.is_none() {
+        let mut exit_status = self.lock();
+        if exit_status.is_none() {
             self.has_failed.store(status.is_err(), Ordering::Release);
-            *ended = Some(status);
+            *exit_status = Some(status);
         }
-        drop(ended);
+        drop(exit_status);
         self.changed.notify_all();
     }
 
     /// Returns the callback that stops the node after an uncaught panic.
-    pub fn end_node(self: &Arc<Self>) -> FatalHandler {
+    pub fn fatal_handler(self: &Arc<Self>) -> FatalHandler {
         let lifecycle = Arc::clone(self);
         Arc::new(move |reason| lifecycle.end(Err(reason)))
     }
@@ -86,7 +86,7 @@ impl Lifecycle {
         tokio::select! {
             biased;
             done = work => Some(done),
-            _ = shutdown.wait_for(|ends| *ends) => None,
+            _ = shutdown.wait_for(|is_shut_down| *is_shut_down) => None,
         }
     }
 
@@ -98,8 +98,9 @@ impl Lifecycle {
 
     /// Waits up to `timeout` for the node to stop. Returns None if it is still running.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
-        let waited = self.changed.wait_timeout_while(self.lock(), timeout, |ended| ended.is_none());
-        let (ended, _) = waited.unwrap_or_else(PoisonError::into_inner);
-        ended.clone()
+        let waited =
+            self.changed.wait_timeout_while(self.lock(), timeout, |exit_status| exit_status.is_none());
+        let (exit_status, _) = waited.unwrap_or_else(PoisonError::into_inner);
+        exit_status.clone()
     }
 }

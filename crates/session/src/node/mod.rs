@@ -238,7 +238,6 @@ impl NodeContext {
         self.databases.changed()
     }
 
-    /// Adds a database that was opened.
     pub fn add(&self, database: &Arc<Database>) {
         let procedures = self.declarations.lock();
         database.plans.define_procedures(Arc::clone(&procedures));

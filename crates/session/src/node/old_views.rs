@@ -29,22 +29,22 @@ type FirstSeen = HashMap<u64, u64>;
 /// Watches the transactions of all users but administrators, until the node stops.
 pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let (memory, mut first_seen) = (&node_context.memory, FirstSeen::new());
-    let part = |percent: u64| memory.bytes_max / 100 * percent;
+    let percent_of_limit = |percent: u64| memory.bytes_max / 100 * percent;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if memory.headroom() >= part(TRACK_BELOW_PERCENT).cast_signed() {
+        if memory.headroom() >= percent_of_limit(TRACK_BELOW_PERCENT).cast_signed() {
             first_seen.clear();
         } else if let Some((bytes, oldest_first)) = largest_holders(&node_context, &mut first_seen)
-            && bytes >= part(PINNED_PERCENT_MIN)
-            && memory.measure_headroom() < part(TERMINATE_BELOW_PERCENT).cast_signed()
+            && bytes >= percent_of_limit(PINNED_PERCENT_MIN)
+            && memory.measure_headroom() < percent_of_limit(TERMINATE_BELOW_PERCENT).cast_signed()
         {
-            let ended = &oldest_first[..oldest_first.len().div_ceil(2)];
+            let victims = &oldest_first[..oldest_first.len().div_ceil(2)];
             tracing::warn!(
-                database = &*ended[0].database,
-                transactions = ended.len(),
+                database = &*victims[0].database,
+                transactions = victims.len(),
                 "low memory: terminating transactions that hold old snapshots"
             );
-            ended.iter().for_each(ViewHolder::terminate);
+            victims.iter().for_each(ViewHolder::terminate);
         }
     }
 }

@@ -47,7 +47,7 @@ struct SessionActivity {
     /// Interrupts the session from another task.
     interrupt: Arc<Interrupt>,
     /// The current statement or transaction.
-    current: Arc<Mutex<Option<Current>>>,
+    current: Arc<Mutex<Option<ActiveTransaction>>>,
     /// Ids that the registry has reserved for the next transactions of this session.
     numbers: Mutex<Range<u64>>,
     /// See [`TransactionListing::blocked_by`].
@@ -58,8 +58,8 @@ struct SessionActivity {
 const ID_BLOCK_SIZE: u64 = 64;
 
 /// An open explicit transaction or auto-commit statement.
-struct Current {
-    /// The number in its transaction id.
+struct ActiveTransaction {
+    /// The numeric part of its transaction id.
     number: u64,
     database: Arc<str>,
     /// The text of its last statement.
@@ -98,7 +98,7 @@ impl ViewHolder {
 
 impl SessionActivity {
     /// Terminates the session's transaction if it matches, and returns whether it did.
-    fn terminate_if(&self, is_target: impl FnOnce(&Current) -> bool) -> bool {
+    fn terminate_if(&self, is_target: impl FnOnce(&ActiveTransaction) -> bool) -> bool {
         let mut current = self.current.lock();
         let Some(current) = current.as_mut().filter(|current| is_target(current)) else { return false };
         current.is_terminated = true;
@@ -123,7 +123,7 @@ impl Drop for SessionRegistration {
 #[derive(Clone, Default)]
 pub struct CurrentTransaction {
     session_id: Arc<AtomicI64>,
-    current: Arc<Mutex<Option<Current>>>,
+    current: Arc<Mutex<Option<ActiveTransaction>>>,
 }
 
 impl CurrentTransaction {
@@ -156,7 +156,7 @@ impl CurrentTransaction {
     /// graph. An auto-commit statement that runs again on another graph starts over.
     pub fn pin_history_end(&self, seen: u64, end: u64) -> u64 {
         let mut current = self.current.lock();
-        let Some(Current { history_end, is_explicit, .. }) = current.as_mut() else { return end };
+        let Some(ActiveTransaction { history_end, is_explicit, .. }) = current.as_mut() else { return end };
         history_end.take_if(|(before, _)| !*is_explicit && *before != seen);
         history_end.get_or_insert((seen, end)).1
     }
@@ -213,9 +213,15 @@ impl SessionRegistration {
     }
 
     pub fn begin(&self, database: &Arc<str>, options: &TransactionOptions) {
-        let current =
-            self.registry.current(&self.activity, database, Arc::from(""), Some(&options.metadata), true);
-        *self.activity.current.lock() = Some(Current { parent_session: options.parent_session, ..current });
+        let current = self.registry.new_transaction(
+            &self.activity,
+            database,
+            Arc::from(""),
+            Some(&options.metadata),
+            true,
+        );
+        *self.activity.current.lock() =
+            Some(ActiveTransaction { parent_session: options.parent_session, ..current });
     }
 
     /// Records the start of a statement, either auto-commit or in the open transaction.
@@ -237,7 +243,8 @@ impl SessionRegistration {
                 current.results_open = results_open as u64;
             }
             _ => {
-                *current = Some(self.registry.current(&self.activity, database, query, metadata, false));
+                *current =
+                    Some(self.registry.new_transaction(&self.activity, database, query, metadata, false));
             }
         }
     }
@@ -271,7 +278,7 @@ pub fn transaction_id(database: &str, number: u64) -> String {
     format!("{database}-transaction-{number}")
 }
 
-impl Current {
+impl ActiveTransaction {
     fn id(&self) -> String {
         transaction_id(&self.database, self.number)
     }
@@ -307,7 +314,7 @@ impl SessionRegistry {
 
     /// Returns the number for the id of a session's next transaction. It is unique on this node, and
     /// increases within a session.
-    fn number(&self, numbers: &mut Range<u64>) -> u64 {
+    fn next_number(&self, numbers: &mut Range<u64>) -> u64 {
         numbers.next().unwrap_or_else(|| {
             let first = self.next_transaction.fetch_add(ID_BLOCK_SIZE, Ordering::Relaxed) + 1;
             *numbers = first + 1..first + ID_BLOCK_SIZE;
@@ -315,16 +322,16 @@ impl SessionRegistry {
         })
     }
 
-    fn current(
+    fn new_transaction(
         &self,
         activity: &SessionActivity,
         database: &Arc<str>,
         query: Arc<str>,
         metadata: Option<&Arc<Map>>,
         is_explicit: bool,
-    ) -> Current {
-        Current {
-            number: self.number(&mut activity.numbers.lock()),
+    ) -> ActiveTransaction {
+        ActiveTransaction {
+            number: self.next_number(&mut activity.numbers.lock()),
             database: Arc::clone(database),
             query,
             queries: 1,
@@ -411,7 +418,7 @@ impl SessionRegistry {
             let (seconds, nanoseconds) = in_seconds((now - current.started_ns).max(0));
             let elapsed = Duration { months: 0, days: 0, seconds, nanoseconds: nanoseconds as i32 };
             let row = vec![
-                ("database", Value::String(Arc::clone(&current.database))),
+                ("database", Value::from(&current.database)),
                 ("currentQueryId", Value::from(format!("{id}-query-{}", current.queries))),
                 ("transactionId", id.into()),
                 ("connectionId", connection_id(activity).into()),
@@ -456,7 +463,7 @@ impl SessionRegistry {
                 ("connectMillis", Value::Integer((activity.connected_ns / 1_000_000) as i64)),
                 ("connector", if activity.info.peer.is_some() { "bolt" } else { "embedded" }.into()),
                 ("username", user(activity)),
-                ("userAgent", Value::String(Arc::clone(&activity.info.user_agent))),
+                ("userAgent", Value::from(&activity.info.user_agent)),
                 ("clientAddress", client_address(activity).into()),
             ]
         };
@@ -470,9 +477,9 @@ impl SessionRegistry {
             Some((id, session))
         };
         let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
-        let end = |id: &Value| {
+        let terminate = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id must be a string.") };
-            let is_target = |current: &Current| current.id() == id.as_ref();
+            let is_target = |current: &ActiveTransaction| current.id() == id.as_ref();
             let is_found = is_permitted(id)
                 && sessions.get(&**id).is_some_and(|activity| activity.terminate_if(is_target));
             (
@@ -483,7 +490,7 @@ impl SessionRegistry {
         let row = |(id, message): (Value, &'static str)| {
             vec![("transactionId", id), ("username", Value::Null), ("message", message.into())]
         };
-        ids.iter().map(end).map(row).collect()
+        ids.iter().map(terminate).map(row).collect()
     }
 }
 

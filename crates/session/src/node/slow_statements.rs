@@ -34,9 +34,9 @@ pub struct SlowStatements(Mutex<VecDeque<SlowStatement>>);
 
 impl SlowStatements {
     pub fn record(&self, statement: SlowStatement) {
-        let mut newest = self.0.lock();
-        newest.truncate(STATEMENTS_MAX - 1);
-        newest.push_front(statement);
+        let mut recent = self.0.lock();
+        recent.truncate(STATEMENTS_MAX - 1);
+        recent.push_front(statement);
     }
 
     /// Returns a row for each visible statement, newest first.

@@ -131,9 +131,9 @@ struct Feed {
     /// The transaction that is being read, and the last one to be read.
     next: u64,
     last: u64,
-    /// It begins with transaction `next`.
+    /// Starts at transaction `next`.
     segment: Option<HistorySegment>,
-    /// Where the next change of that transaction begins, and its number there.
+    /// The byte offset and sequence number of that transaction's next change.
     offset: usize,
     seq: u32,
     /// The number of that transaction's changes consumed before this call.

@@ -155,7 +155,7 @@ fn transaction_changes(
 ) -> OpenResult {
     let (last, requested) = (last_number(session, context)?, transaction_number(arguments)?);
     require_history_access(context)?;
-    let (state, limits) = (session, context.wait_limits());
+    let limits = context.wait_limits();
     if requested == 0 || requested > last {
         let message = format!(
             "There is no transaction {requested}: they are numbered from 1, and the last one is {last}."
@@ -165,7 +165,7 @@ fn transaction_changes(
     if !limits.may_wait {
         return Err(ExecError::budget_exceeded());
     }
-    let history = &state.database.replica.history;
+    let history = &session.database.replica.history;
     let segment = history.lock().segment_with(requested);
     let segment = segment
         .ok_or_else(|| history_expired(&history.lock()))?
@@ -177,14 +177,14 @@ fn transaction_changes(
     let bytes = match (record.changes, record.undo_log) {
         (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
         (_, Some(undo_log)) => {
-            let current = state.database.published().view.clone();
+            let current = session.database.published().view.clone();
             require_loaded(&current)?;
-            let after =
-                time_travel::graph_at(state, requested.min(current.transaction_number()), &current, &limits)?;
+            let target = requested.min(current.transaction_number());
+            let after = time_travel::graph_at(session, target, &current, &limits)?;
             // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
             context.ensure_memory(12 * undo_log.len())?;
             let bytes_max =
-                history.lock().part_bytes_max().min(state.node_context.settings.query_memory_bytes_max / 4);
+                history.lock().part_bytes_max().min(session.node_context.settings.query_memory_bytes_max / 4);
             changes::encode(&after.view, undo_log, CaptureMode::Full, bytes_max).ok_or_else(too_large)?
         }
         _ => return Err(too_large()),

@@ -196,7 +196,7 @@ fn node(node_context: &NodeContext) -> Row {
         ("diskTotal", number(disk.map(|disk| disk.total_bytes))),
         ("logBytes", number(log_bytes)),
         ("connections", number(node_context.connections.open.load(Ordering::Relaxed))),
-        ("connectionsLimit", number(node_context.connections.max_count.load(Ordering::Relaxed))),
+        ("connectionsLimit", number(node_context.connections.limit.load(Ordering::Relaxed))),
     ]
 }
 
@@ -208,7 +208,7 @@ fn replication(database: &Arc<Database>) -> Vec<Row> {
     }
     let members = status.members.into_iter().map(|member| {
         vec![
-            ("database", Value::String(Arc::clone(&database.name))),
+            ("database", Value::from(&database.name)),
             ("serverId", number(member.id)),
             ("voter", member.voter.into()),
             ("lagEntries", number(member.lag_entries)),
@@ -220,7 +220,7 @@ fn replication(database: &Arc<Database>) -> Vec<Row> {
 }
 
 fn archive(database: &Arc<Database>) -> Vec<Row> {
-    let name = ("database", Value::String(Arc::clone(&database.name)));
+    let name = ("database", Value::from(&database.name));
     let row =
         |(archived, lag_ms)| vec![name, ("archivedTxId", number(archived)), ("lagMillis", number(lag_ms))];
     database.archived.lag(&database.replica).map(row).into_iter().collect()
@@ -236,7 +236,7 @@ fn elections(database: &Arc<Database>) -> Vec<Row> {
             Reason::Transfer => "leadership transfer",
         });
         vec![
-            ("database", Value::String(Arc::clone(&database.name))),
+            ("database", Value::from(&database.name)),
             ("term", number(election.term)),
             ("atMillis", Value::Integer(now_ms - election.at.elapsed().as_millis() as i64)),
             ("leader", number(election.leader)),

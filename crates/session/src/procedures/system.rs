@@ -164,7 +164,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
         for member in &status.members {
             let last = number(last.filter(|_| member.id == node_context.settings.node));
             let state = reports.as_ref().and_then(|reports| reports.state(member.id, group));
-            let word = match &reports {
+            let state_name = match &reports {
                 Some(reports) if reports.0.contains_key(&member.id) => {
                     state.map_or("absent", ReplicaStatus::name)
                 }
@@ -175,7 +175,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
             found.push(
                 [
                     member_row(member, &status),
-                    [name, uuid, word, problem].map(Value::from).into(),
+                    [name, uuid, state_name, problem].map(Value::from).into(),
                     vec![last],
                 ]
                 .concat(),

@@ -22,8 +22,8 @@ pub struct SessionFactory {
 
 impl SessionFactory {
     /// Creates an unrestricted session for the embedding application.
-    pub fn connect_program(&self, info: ConnectionInfo) -> ClientSession {
-        self.session(Arc::new(info), Principal::Program, None)
+    pub fn connect_embedded(&self, info: ConnectionInfo) -> ClientSession {
+        self.session(Arc::new(info), Principal::Embedded, None)
     }
 
     /// Creates a session for a client that authenticated in another session.

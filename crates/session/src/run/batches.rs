@@ -46,13 +46,12 @@ use crate::shares::memory::Charge;
 
 type BatchRows = Vec<Vec<Value>>;
 
-/// The result of the batches so far.
-struct BatchesResult {
-    /// The rows that the batches have returned.
+/// The accumulated result of the batches.
+struct BatchProgress {
     rows: BatchRows,
     /// Whether a later stage or the client needs them.
     keeps_rows: bool,
-    /// The size of these rows.
+    /// The size of `rows`.
     bytes: usize,
     charge: Option<Charge>,
     counters: Counters,
@@ -62,7 +61,7 @@ struct BatchesResult {
     /// Cancels the running part of the query.
     cancel: CancelFlag,
     /// Whether a batch has changed anything, so that the query must not run again.
-    has_started: bool,
+    has_committed: bool,
     started_ns: i128,
 }
 
@@ -91,8 +90,8 @@ impl InnerTransactions for CommitRequests {
 /// Rewrites a failure that follows committed batches. It must not be retryable, or those batches would run
 /// twice, and must not be `Terminated`, which implies that nothing was committed.
 pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
-    let is_retried = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
-    if is_retried || failure.is_terminated() {
+    let is_retryable = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
+    if is_retryable || failure.is_terminated() {
         failure.code = codes::EXECUTION_FAILED.into();
     }
     failure
@@ -129,7 +128,7 @@ impl ClientSession {
     /// Runs the batches in the writer of this node.
     async fn run_batches(&self, pending: &Pending) -> Result<Running, AttemptError<Failure>> {
         let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
-        let mut done = BatchesResult {
+        let mut progress = BatchProgress {
             rows: Vec::new(),
             keeps_rows: true,
             bytes: 0,
@@ -138,12 +137,12 @@ impl ClientSession {
             index: published.index,
             leader: published.leader,
             cancel: CancelFlag::default(),
-            has_started: false,
+            has_committed: false,
             started_ns: now_ns(),
         };
-        let running = self.run_parts(pending, published.view.clone(), &mut done).await;
+        let running = self.run_parts(pending, published.view.clone(), &mut progress).await;
         running.map_err(|attempt_error| match attempt_error {
-            _ if !done.has_started => attempt_error,
+            _ if !progress.has_committed => attempt_error,
             error => after_committed_batches(error.into_failure()).into(),
         })
     }
@@ -152,35 +151,35 @@ impl ClientSession {
         &self,
         pending: &Pending,
         view: View,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<Running, AttemptError<Failure>> {
         let plan = &pending.admitted.prepared.plan;
         let mut first_view = Some(view);
         for (at, stage) in plan.stages().iter().enumerate() {
-            let rows = (at > 0).then(|| std::mem::take(&mut done.rows));
+            let rows = (at > 0).then(|| std::mem::take(&mut progress.rows));
             // These rows stay in memory while the stage produces its own.
-            let _charge = done.charge.take();
-            (done.bytes, done.keeps_rows) =
+            let _charge = progress.charge.take();
+            (progress.bytes, progress.keeps_rows) =
                 (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
             let view = first_view.take();
             let view = view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
-            let outer = self.outer_part(pending, &stage.outer, rows, done);
+            let outer = self.outer_part(pending, &stage.outer, rows, progress);
             match &stage.inner {
-                Some(inner) => self.run_stage(pending, (stage, inner), outer, view, done).await?,
+                Some(inner) => self.run_stage(pending, (stage, inner), outer, view, progress).await?,
                 None if stage.outer.kind() == PlanKind::Read => {
-                    self.run_committing_call(pending, outer, view, done).await?
+                    self.run_committing_call(pending, outer, view, progress).await?
                 }
-                None => match self.commit_batch(pending, Arc::new(outer), done).await? {
+                None => match self.commit_batch(pending, Arc::new(outer), progress).await? {
                     BatchOutcome::Committed(result, ..) => self.append_rows(
                         pending,
                         result.rows.iter().flat_map(Batch::to_rows).collect(),
-                        done,
+                        progress,
                     )?,
                     BatchOutcome::Failed(failure) => return Err(failure.into()),
                 },
             }
         }
-        Ok(self.finish_batches(pending, done).await?)
+        Ok(self.finish_batches(pending, progress).await?)
     }
 
     /// Splits the rows of `outer` into batches, and runs `inner` for each.
@@ -190,7 +189,7 @@ impl ClientSession {
         (batched, inner): (&Batched, &Arc<Plan>),
         outer: Statement,
         view: View,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<(), AttemptError<Failure>> {
         let timeout = pending.admitted.settings.client_timeout;
         let size =
@@ -206,8 +205,8 @@ impl ClientSession {
         );
         let mut outer =
             self.client.interrupt.guard(opening).await?.map_err(|error| from_exec_error(&error, timeout))?;
-        let (mut waiting, mut is_aborted, mut is_done) = (BatchRows::new(), false, false);
-        let (mut waiting_bytes, mut charge) = (0, None);
+        let (mut buffered, mut is_aborted, mut is_done) = (BatchRows::new(), false, false);
+        let (mut buffered_bytes, mut charge) = (0, None);
         while !is_done {
             let next = super::with_deadline(from_now(pending.admitted.settings.timeout), outer.next());
             match self
@@ -217,23 +216,23 @@ impl ClientSession {
                 .await?
                 .map_err(|error| from_exec_error(&error, timeout))?
             {
-                Next::Rows(batch, _room) => {
-                    let previous_len = waiting.len();
-                    waiting.extend(batch.to_rows());
-                    waiting_bytes += added_bytes(&waiting, previous_len);
+                Next::Rows(batch, _permit) => {
+                    let previous_len = buffered.len();
+                    buffered.extend(batch.to_rows());
+                    buffered_bytes += added_bytes(&buffered, previous_len);
                     drop(charge.take());
-                    charge = Some(pending.admitted.settings.database.charge(waiting_bytes)?);
+                    charge = Some(pending.admitted.settings.database.charge(buffered_bytes)?);
                 }
                 Next::End(_) => is_done = true,
             }
-            if waiting.len() >= size {
-                waiting_bytes = added_bytes(&waiting[waiting.len() / size * size..], 0);
+            if buffered.len() >= size {
+                buffered_bytes = added_bytes(&buffered[buffered.len() / size * size..], 0);
             }
-            while waiting.len() >= size || (is_done && !waiting.is_empty()) {
-                let rows = waiting
-                    .drain(..if is_aborted { waiting.len() } else { size.min(waiting.len()) })
+            while buffered.len() >= size || (is_done && !buffered.is_empty()) {
+                let rows = buffered
+                    .drain(..if is_aborted { buffered.len() } else { size.min(buffered.len()) })
                     .collect();
-                self.run_batch(pending, batched, inner, rows, &mut is_aborted, done).await?;
+                self.run_batch(pending, batched, inner, rows, &mut is_aborted, progress).await?;
                 if self.client.interrupt.is_raised() {
                     return Err(Failure::terminated().into());
                 }
@@ -275,10 +274,10 @@ impl ClientSession {
         pending: &Pending,
         plan: &Arc<Plan>,
         rows: Option<BatchRows>,
-        done: &BatchesResult,
+        progress: &BatchProgress,
     ) -> Statement {
-        let part = self.part(pending, Arc::clone(plan), rows, &done.cancel);
-        Statement { transaction_ns: done.started_ns, statement_ns: Some(done.started_ns), ..part }
+        let part = self.part(pending, Arc::clone(plan), rows, &progress.cancel);
+        Statement { transaction_ns: progress.started_ns, statement_ns: Some(progress.started_ns), ..part }
     }
 
     /// Runs one batch as a transaction. `is_aborted` skips it after an earlier failure under ON ERROR BREAK.
@@ -289,23 +288,23 @@ impl ClientSession {
         inner: &Arc<Plan>,
         rows: BatchRows,
         is_aborted: &mut bool,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<(), AttemptError<Failure>> {
         if *is_aborted {
-            return Ok(self.append_failed_rows(pending, batched, rows, None, done)?);
+            return Ok(self.append_failed_rows(pending, batched, rows, None, progress)?);
         }
         let retry_time =
             batched.retry_time(&self.parameters(pending)).map_err(|error| from_exec_error(&error, false))?;
-        let (started, mut pause) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
+        let (started, mut backoff) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
         let outcome = loop {
-            let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &done.cancel);
-            let outcome = self.commit_batch(pending, Arc::new(statement), done).await?;
+            let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &progress.cancel);
+            let outcome = self.commit_batch(pending, Arc::new(statement), progress).await?;
             let is_transient = matches!(&outcome, BatchOutcome::Failed(failure) if failure.is_transient());
-            if !is_transient || started.elapsed() + pause > retry_time {
+            if !is_transient || started.elapsed() + backoff > retry_time {
                 break outcome;
             }
-            self.client.interrupt.guard(Box::pin(tokio::time::sleep(pause))).await?;
-            pause = (2 * pause).min(*BATCH_RETRY_BACKOFF.end());
+            self.client.interrupt.guard(Box::pin(tokio::time::sleep(backoff))).await?;
+            backoff = (2 * backoff).min(*BATCH_RETRY_BACKOFF.end());
         };
         match (outcome, batched.on_error) {
             (BatchOutcome::Committed(result, index, _), _) => {
@@ -314,24 +313,24 @@ impl ClientSession {
                 let mut found: BatchRows = result.rows.iter().flat_map(Batch::to_rows).collect();
                 found.iter_mut().for_each(|row| row.extend(status.clone()));
 
-                self.append_rows(pending, found, done)?;
+                self.append_rows(pending, found, progress)?;
             }
             (BatchOutcome::Failed(failure), OnError::Fail) => return Err(failure.into()),
             (BatchOutcome::Failed(failure), on_error) => {
                 self.client.record_rejection(&failure);
                 *is_aborted = on_error == OnError::Break;
-                self.append_failed_rows(pending, batched, rows, Some(&failure.message), done)?;
+                self.append_failed_rows(pending, batched, rows, Some(&failure.message), progress)?;
             }
         }
         Ok(())
     }
 
-    /// Runs a statement as a separate transaction, and adds its changes to `done`.
+    /// Runs a statement as a separate transaction, and adds its changes to `progress`.
     async fn commit_batch(
         &self,
         pending: &Pending,
         statement: Arc<Statement>,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<BatchOutcome, AttemptError<Failure>> {
         // ON ERROR CONTINUE must stop if the user loses privileges.
         statement.security.check_current().map_err(|error| from_exec_error(&error, false))?;
@@ -351,10 +350,10 @@ impl ClientSession {
             Err(error) => return Err(error.into_failure().into()),
         };
         if let BatchOutcome::Committed(result, index, leader) = &outcome {
-            done.has_started |= result.counters != Counters::default();
-            done.counters += result.counters;
-            done.index = done.index.max(*index);
-            done.leader = Some(*leader);
+            progress.has_committed |= result.counters != Counters::default();
+            progress.counters += result.counters;
+            progress.index = progress.index.max(*index);
+            progress.leader = Some(*leader);
         }
         Ok(outcome)
     }
@@ -366,7 +365,7 @@ impl ClientSession {
         pending: &Pending,
         call: Statement,
         view: View,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<(), AttemptError<Failure>> {
         let (settings, ClientContext { node_context, interrupt, .. }) =
             (&pending.admitted.settings, &self.client);
@@ -390,9 +389,9 @@ impl ClientSession {
                 Either::Left(CommitRequest { query, reply }) => {
                     let statement = Statement {
                         parameters: query.parameters,
-                        ..self.part(pending, query.plan, None, &done.cancel)
+                        ..self.part(pending, query.plan, None, &progress.cancel)
                     };
-                    let outcome = match self.commit_batch(pending, Arc::new(statement), done).await? {
+                    let outcome = match self.commit_batch(pending, Arc::new(statement), progress).await? {
                         _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
                         BatchOutcome::Committed(result, ..) => InnerOutcome::Committed {
                             first_column_sum: first_column_sum(&result),
@@ -406,8 +405,8 @@ impl ClientSession {
                     // If the procedure has already stopped, its stream reports why.
                     drop(reply.send(outcome));
                 }
-                Either::Right(Next::Rows(batch, _room)) => {
-                    self.append_rows(pending, batch.to_rows().collect(), done)?
+                Either::Right(Next::Rows(batch, _permit)) => {
+                    self.append_rows(pending, batch.to_rows().collect(), progress)?
                 }
                 Either::Right(Next::End(_)) => return Ok(()),
             }
@@ -446,7 +445,7 @@ impl ClientSession {
         batched: &Batched,
         rows: BatchRows,
         reason: Option<&str>,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<(), Failure> {
         let width = batched.inner.as_ref().map_or(0, |inner| inner.columns().len());
         let status = batched.status.then(|| status(reason.is_some(), false, None, reason));
@@ -455,39 +454,43 @@ impl ClientSession {
             columns.chain(status.clone()).collect()
         };
         rows.chunks(PADDED_ROWS_PER_CHARGE)
-            .try_for_each(|rows| self.append_rows(pending, rows.iter().map(padded).collect(), done))
+            .try_for_each(|rows| self.append_rows(pending, rows.iter().map(padded).collect(), progress))
     }
 
     fn append_rows(
         &self,
         pending: &Pending,
         rows: BatchRows,
-        done: &mut BatchesResult,
+        progress: &mut BatchProgress,
     ) -> Result<(), Failure> {
-        if !done.keeps_rows {
+        if !progress.keeps_rows {
             return Ok(());
         }
-        done.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
+        progress.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
         let max = self.client.node_context.settings.query_memory_bytes_max;
-        if done.bytes > max {
+        if progress.bytes > max {
             let message = format!(
                 "The result of CALL {{ }} IN TRANSACTIONS needs more than limits.query_memory_bytes_max \
                  ({max} bytes). Committed batches are not rolled back. Return less data."
             );
             return Err(from_exec_error(&ExecError::memory_limit(message), false));
         }
-        done.charge = None;
-        done.charge = Some(pending.admitted.settings.database.charge(done.bytes)?);
-        done.rows.extend(rows);
+        progress.charge = None;
+        progress.charge = Some(pending.admitted.settings.database.charge(progress.bytes)?);
+        progress.rows.extend(rows);
         Ok(())
     }
 
     /// Runs the clauses after the CALL on all rows that the batches have returned.
-    async fn finish_batches(&self, pending: &Pending, done: &mut BatchesResult) -> Result<Running, Failure> {
+    async fn finish_batches(
+        &self,
+        pending: &Pending,
+        progress: &mut BatchProgress,
+    ) -> Result<Running, Failure> {
         let database = &pending.admitted.settings.database;
         let published = database.published();
-        let rows = Some(std::mem::take(&mut done.rows));
-        let statement = self.outer_part(pending, &pending.admitted.prepared.plan, rows, done);
+        let rows = Some(std::mem::take(&mut progress.rows));
+        let statement = self.outer_part(pending, &pending.admitted.prepared.plan, rows, progress);
         let rows = super::result::read(
             &self.client.node_context,
             database,
@@ -496,7 +499,7 @@ impl ClientSession {
         );
         let rows = self.client.interrupt.guard(rows).await?;
         let rows = rows.map_err(|error| from_exec_error(&error, pending.admitted.settings.client_timeout))?;
-        Ok(Running { leader: done.leader, ..pending.finish_at(rows, done.counters, done.index) })
+        Ok(Running { leader: progress.leader, ..pending.finish_at(rows, progress.counters, progress.index) })
     }
 
     /// Runs an auto-commit query in several transactions, on this node or on the leader.
@@ -547,7 +550,7 @@ fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>)
         ("transactionId", text(id)),
         ("errorMessage", text(error)),
     ];
-    Map::from_pairs(pairs.map(|(key, value)| (Arc::from(key), value))).into()
+    Map::from(pairs).into()
 }
 
 /// Estimates the memory of the rows from `first` on, with the copy that a batch gets. A value shared with the

@@ -38,7 +38,6 @@ impl ContainedSession {
         self.0.admitted()
     }
 
-    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.0.user()
     }

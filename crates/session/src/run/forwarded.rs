@@ -64,7 +64,7 @@ impl ClientSession {
             Ok(reply) => {
                 pending.submission.record_response();
                 self.results.insert(qid, ResultState::Forwarded(forwarded));
-                return Ok(PullAttempt::Remote(reply));
+                return Ok(PullAttempt::Replied(reply));
             }
             Err(error) => error,
         };

@@ -98,20 +98,20 @@ pub struct ClientSession {
     open: Option<ExplicitTransaction>,
     /// Why the open transaction or result was ended between two requests. The next request fails with this.
     ended: Option<Failure>,
-    /// The open results, by their numbers (`qid`).
+    /// The open results, by query id.
     results: Results<ResultState>,
     next_qid: i64,
     /// The statements pipelined after the running one.
     pipeline: Pipeline,
     /// Whether the last statement is an auto-commit write that is known to be committed.
     is_committed: bool,
-    /// Whether the auto-commit statement has sent a change of users, privileges or databases to another member.
+    /// Whether the auto-commit statement forwarded an administration command.
     has_forwarded_command: bool,
 }
 
 /// The result of one attempt to send rows.
 enum PullAttempt {
-    Remote(PullReply),
+    Replied(PullReply),
     Retry,
 }
 
@@ -143,7 +143,7 @@ impl Session for ClientSession {
         }
         let mut reply = Map::new();
         if settings.unnamed {
-            reply.insert(Arc::from("db"), Value::String(Arc::clone(&settings.database.name)));
+            reply.insert(Arc::from("db"), Value::from(&settings.database.name));
         }
         let mode = self.transaction_mode(&settings, &options);
         let open =
@@ -180,9 +180,11 @@ impl Session for ClientSession {
         let (admitted, mut options) = loop {
             match self.client.admit(&query, &parameters, options.as_ref(), self.open_transaction()).await {
                 Ok(admitted) => break admitted,
-                Err(failure) if failure.code == codes::UNAUTHORIZED && self.client.unchecked.is_some() => {
+                Err(failure)
+                    if failure.code == codes::UNAUTHORIZED && self.client.deferred_auth.is_some() =>
+                {
                     self.client.deferred_login().await?;
-                    if self.client.unchecked.is_some() {
+                    if self.client.deferred_auth.is_some() {
                         return Err(failure);
                     }
                 }
@@ -213,7 +215,7 @@ impl Session for ClientSession {
             self.start(qid).await?;
             // If a leader was lost during this call, the client has received some of the `n` rows already.
             let remaining = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
-            if let PullAttempt::Remote(reply) =
+            if let PullAttempt::Replied(reply) =
                 self.pull_once(qid, remaining, discard, records, &mut retry_until).await?
             {
                 if matches!(reply, PullReply::Done(_)) {
@@ -321,7 +323,7 @@ impl Session for ClientSession {
 
     fn logoff(&mut self) {
         self.drop_all();
-        self.client.unchecked = None;
+        self.client.deferred_auth = None;
         self.client.set_principal(Principal::Unauthenticated);
     }
 }
@@ -362,7 +364,6 @@ impl ClientSession {
         }
     }
 
-    /// Returns the authenticated user's name.
     pub fn user(&self) -> &str {
         self.client.identity.principal().name()
     }
@@ -387,7 +388,7 @@ impl ClientSession {
         let first_ms = pending.started.elapsed().as_millis() as i64;
         KEYS.with(|keys| {
             if pending.admitted.settings.unnamed && pending.options.is_some() {
-                extra.insert(Arc::clone(&keys.db), summary_keys::value(database));
+                extra.insert(Arc::clone(&keys.db), Value::from(database));
             }
             extra.insert(Arc::clone(&keys.t_first), Value::Integer(first_ms));
         });
@@ -408,7 +409,7 @@ impl ClientSession {
                 Some(ResultState::Remote { statement }),
                 Some(ExplicitTransaction { mode: Mode::Writing(Writing::Remote(remote)), .. }),
             ) => remote.sent(*statement),
-            (Some(ResultState::Running(running)), _) => running.rows.sent_before(),
+            (Some(ResultState::Running(running)), _) => running.rows.sent_before,
             _ => 0,
         }
     }
@@ -440,12 +441,12 @@ impl ClientSession {
                 let emitting = with_deadline(deadline, running.rows.emit(n, discard, records));
                 let Ok(has_more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
                 if has_more.map_err(|error| running.failure(&error))? {
-                    return Ok(PullAttempt::Remote(PullReply::HasMore));
+                    return Ok(PullAttempt::Replied(PullReply::HasMore));
                 }
                 if let Some(transaction) = running.composite.take() {
                     running.bookmark = interrupt.guard(Box::pin(transaction.commit())).await??;
                 }
-                Ok(PullAttempt::Remote(PullReply::Done(running.summary(auto_commit))))
+                Ok(PullAttempt::Replied(PullReply::Done(running.summary(auto_commit))))
             }
             Some(ResultState::Remote { statement }) => {
                 let statement = *statement;

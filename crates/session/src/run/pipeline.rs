@@ -74,18 +74,18 @@ impl Pipeline {
 
     /// Dequeues the statement for the current RUN. Returns it if it was already submitted.
     pub fn take(&mut self, query: &Arc<str>, parameters: &Arc<Map>) -> Option<Submitted> {
-        let is_target = |queued: (&Arc<str>, &Arc<Map>)| {
+        let is_current = |queued: (&Arc<str>, &Arc<Map>)| {
             Arc::ptr_eq(queued.0, query) && Arc::ptr_eq(queued.1, parameters)
         };
         if let Some(next) = self.submitted.front() {
             assert!(
-                is_target((&next.admitted.query, &next.admitted.parameters)),
+                is_current((&next.admitted.query, &next.admitted.parameters)),
                 "statements come in the order in which they were announced"
             );
             self.charge.take_if(|_| self.submitted.len() == 1);
             return self.submitted.pop_front();
         }
-        if self.announced.front().is_some_and(|next| is_target((&next.query, &next.parameters))) {
+        if self.announced.front().is_some_and(|next| is_current((&next.query, &next.parameters))) {
             self.announced.pop_front();
         }
         None
@@ -96,11 +96,11 @@ impl ClientSession {
     /// Submits a write together with its eligible successors. Returns the reply to the first.
     pub(super) async fn submit(&mut self, pending: &Pending) -> Reply {
         let database = &pending.admitted.settings.database;
-        let mut followers = Vec::new();
+        let mut queued = Vec::new();
         // On a retry, the successors were submitted before and some may have committed. They can only be
         // resubmitted if the writer explicitly rejected each one.
         if self.pipeline.submitted.iter_mut().all(|submitted| was_skipped(&mut submitted.reply)) {
-            followers.extend(
+            queued.extend(
                 self.pipeline.submitted.drain(..).map(|submitted| (submitted.admitted, submitted.options)),
             );
         }
@@ -108,7 +108,7 @@ impl ClientSession {
             self.pipeline.charge = None;
             self.pipeline.charge = database
                 .memory
-                .try_charge((followers.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES);
+                .try_charge((queued.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES);
         }
         // No statement may overtake those whose replies are still unconsumed.
         while self.pipeline.submitted.is_empty()
@@ -117,16 +117,16 @@ impl ClientSession {
             && let Some(admitted) = self.admit_pipelined(&pending.admitted, next)
         {
             self.pipeline.announced.pop_front();
-            followers.push(admitted);
+            queued.push(admitted);
         }
         let (cancel, now) = (self.new_cancel_flag(), now_ns());
         let first = self.statement_with(pending, cancel.clone(), now);
         let successors =
-            followers.iter().map(|(admitted, _)| self.build_statement(admitted, cancel.clone(), now));
+            queued.iter().map(|(admitted, _)| self.build_statement(admitted, cancel.clone(), now));
         let statements = std::iter::once(first).chain(successors).map(Arc::new).collect();
         let mut replies = database.writer.run_pipelined(statements);
         let first_reply = replies.pop_front();
-        for ((admitted, options), reply) in followers.into_iter().zip(replies) {
+        for ((admitted, options), reply) in queued.into_iter().zip(replies) {
             self.pipeline.submitted.push_back(Submitted { admitted, options, reply });
         }
         self.pipeline.charge.take_if(|_| self.pipeline.submitted.is_empty());
@@ -164,11 +164,11 @@ fn was_skipped(receiver: &mut oneshot::Receiver<Reply>) -> bool {
         Err(TryRecvError::Empty) => return false,
         Err(TryRecvError::Closed) => Reply::Rejected(Rejection::Unknown),
     };
-    let is_pipelined = matches!(reply, Reply::Rejected(Rejection::Skipped));
-    let (sender, retrying) = oneshot::channel();
+    let is_skipped = matches!(reply, Reply::Rejected(Rejection::Skipped));
+    let (sender, replacement) = oneshot::channel();
     drop(sender.send(reply));
-    *receiver = retrying;
-    is_pipelined
+    *receiver = replacement;
+    is_skipped
 }
 
 #[cfg(test)]

@@ -39,7 +39,8 @@ impl ClientSession {
         }
     }
 
-    /// Waits until this node has applied the log up to a read index, and returns its view. Without a `known_index` one, it asks the leader.
+    /// Waits until this node has applied the log up to a read index, and returns its view. Without
+    /// `known_index`, asks the leader.
     pub(super) async fn current_view(
         &self,
         settings: &TransactionSettings,
@@ -52,7 +53,7 @@ impl ClientSession {
             Some(known_index) => known_index,
             None => {
                 let request = Box::pin(database.read_index());
-                let point = self.client.interrupt.guard(request).await?.map_err(|error| {
+                let read_index = self.client.interrupt.guard(request).await?.map_err(|error| {
                     if self.client.node_context.is_open(database) {
                         from_read_error(&error)
                     } else {
@@ -61,7 +62,7 @@ impl ClientSession {
                 })?;
                 // The staleness counts from when the read index was requested.
                 let age = (settings.level == ReadLevel::Bounded).then_some(Duration::ZERO);
-                (point.max(settings.bookmark), age)
+                (read_index.max(settings.bookmark), age)
             }
         };
         let with_position = |published: Arc<Published>| {

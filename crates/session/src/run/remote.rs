@@ -148,7 +148,6 @@ impl RemoteTransaction {
 }
 
 impl Transcript {
-    /// Returns whether the transaction is too long to replay.
     pub fn is_too_long(&self) -> bool {
         self.count > TRANSCRIPT_STATEMENTS_MAX || self.bytes > TRANSCRIPT_BYTES_MAX
     }
@@ -209,7 +208,7 @@ impl ClientSession {
         let sent_at = Instant::now();
         let pulling = Box::pin(remote.pull(statement, n, discard, records));
         let error = match self.client.interrupt.guard(pulling).await? {
-            Ok(reply) => return Ok(PullAttempt::Remote(reply)),
+            Ok(reply) => return Ok(PullAttempt::Replied(reply)),
             Err(error) => error,
         };
         let node = remote.forward.node();
@@ -230,7 +229,7 @@ impl ClientSession {
     }
 
     /// Replays a transaction on the current leader.
-    pub(super) async fn run_transcript(
+    pub(super) async fn replay_transcript(
         &mut self,
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
@@ -238,25 +237,23 @@ impl ClientSession {
         if let Some((node, sent_at)) = transcript.last_sent.take() {
             self.forwarder.check_retry(node, sent_at)?;
         }
-        let moved = match self.write_target(&open.settings.database)? {
-            WriteTarget::Remote(node) => self.run_transcript_at(node, open, transcript).await,
-            WriteTarget::Local => {
-                self.run_transcript_locally(open, transcript).await.map(ReplayTarget::Local)
-            }
+        let replayed = match self.write_target(&open.settings.database)? {
+            WriteTarget::Remote(node) => self.replay_at(node, open, transcript).await,
+            WriteTarget::Local => self.replay_locally(open, transcript).await.map(ReplayTarget::Local),
         };
-        if moved.is_ok() {
+        if replayed.is_ok() {
             tracing::debug!("replayed a transaction after losing its leader");
         }
-        moved
+        replayed
     }
 
-    async fn run_transcript_at(
+    async fn replay_at(
         &self,
         node: MemberId,
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
     ) -> Result<ReplayTarget, AttemptError<Failure>> {
-        let retrying = async {
+        let replaying = async {
             let mut forward = self.open_forward(node, &open.settings.database).await?;
             transcript.last_sent = Some((node, Instant::now()));
             forward.begin(&open.options)?;
@@ -265,7 +262,7 @@ impl ClientSession {
             }
             Ok::<_, ForwardError>(ReplayTarget::Remote(Box::new(forward)))
         };
-        retrying.await.map_err(|error| match self.attempt_error(node, error) {
+        replaying.await.map_err(|error| match self.attempt_error(node, error) {
             AttemptError::NotDone | AttemptError::Unknown => AttemptError::NotDone,
             // A previously successful statement failed or returned a different result.
             _ => AttemptError::Final(failures::replay_mismatch()),
@@ -273,7 +270,7 @@ impl ClientSession {
     }
 
     /// Replays the statements on the local writer, now that this node is the leader.
-    async fn run_transcript_locally(
+    async fn replay_locally(
         &mut self,
         open: &ExplicitTransaction,
         transcript: &Transcript,

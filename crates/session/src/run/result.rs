@@ -43,11 +43,11 @@ pub struct Rows {
     /// Whether this is a replayed result whose rows are unavailable.
     pub is_unavailable: bool,
     /// The number of rows that the client has received from another member. They are not resent.
-    sent_before: u64,
+    pub sent_before: u64,
     source: EntitySource,
     pub profile: Option<Value>,
     /// Whether the result is known to have at least one row.
-    pub any: bool,
+    pub has_rows: bool,
 }
 
 /// Where a result's nodes and relationships are resolved: the statement's view or a stored result.
@@ -99,7 +99,7 @@ impl Rows {
             sent_before: 0,
             source,
             profile: None,
-            any: false,
+            has_rows: false,
         }
     }
 
@@ -123,14 +123,9 @@ impl Rows {
             seen.record(&bytes);
             self.skip += 1;
         }
-        self.any |= delivered.count > 0;
+        self.has_rows |= delivered.count > 0;
         self.sent_before = delivered.count;
         seen == delivered
-    }
-
-    /// Returns the number of rows that the client has received from another member.
-    pub fn sent_before(&self) -> u64 {
-        self.sent_before
     }
 
     /// Returns whether all rows were sent. Only valid without a stream.
@@ -188,7 +183,7 @@ impl Rows {
             } else {
                 self.source.with(encode);
             }
-            self.any |= next > self.skip;
+            self.has_rows |= next > self.skip;
             remaining -= (next - self.skip) as u64;
             self.skip = next;
             if !discard && records.flush_if_full().await.is_err() {
@@ -230,7 +225,7 @@ impl Rows {
         if self.must_finish && (self.stream.is_some() || self.failure.is_some()) {
             return false;
         }
-        self.any |= self.stream.is_some() || !self.is_done();
+        self.has_rows |= self.stream.is_some() || !self.is_done();
         self.ready.clear();
         (self.skip, self.stream, self.capacity, self.failure) = (0, None, None, None);
         true

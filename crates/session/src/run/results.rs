@@ -10,40 +10,39 @@ impl<T> Default for Results<T> {
 }
 
 impl<T> Results<T> {
-    fn position(&self, number: i64) -> Option<usize> {
-        self.0.iter().rposition(|(id, _)| *id == number)
+    fn position(&self, qid: i64) -> Option<usize> {
+        self.0.iter().rposition(|(id, _)| *id == qid)
     }
 
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    pub fn get(&self, number: &i64) -> Option<&T> {
-        self.position(*number).map(|position| &self.0[position].1)
+    pub fn get(&self, qid: &i64) -> Option<&T> {
+        self.position(*qid).map(|position| &self.0[position].1)
     }
 
-    pub fn get_mut(&mut self, number: &i64) -> Option<&mut T> {
-        self.position(*number).map(|position| &mut self.0[position].1)
+    pub fn get_mut(&mut self, qid: &i64) -> Option<&mut T> {
+        self.position(*qid).map(|position| &mut self.0[position].1)
     }
 
-    /// Adds a result. Replaces the one with the same number, if there is one.
-    pub fn insert(&mut self, number: i64, result: T) {
-        match self.position(number) {
+    /// Adds a result, replacing any with the same id.
+    pub fn insert(&mut self, qid: i64, result: T) {
+        match self.position(qid) {
             Some(position) => self.0[position].1 = result,
             None => {
-                let position = self.0.partition_point(|(id, _)| *id < number);
-                self.0.insert(position, (number, result));
+                let position = self.0.partition_point(|(id, _)| *id < qid);
+                self.0.insert(position, (qid, result));
             }
         }
     }
 
-    pub fn remove(&mut self, number: &i64) -> Option<T> {
-        self.position(*number).map(|position| self.0.remove(position).1)
+    pub fn remove(&mut self, qid: &i64) -> Option<T> {
+        self.position(*qid).map(|position| self.0.remove(position).1)
     }
 
-    /// Returns the results in the order of their numbers.
     pub fn iter(&self) -> impl Iterator<Item = (&i64, &T)> {
-        self.0.iter().map(|(number, result)| (number, result))
+        self.0.iter().map(|(qid, result)| (qid, result))
     }
 
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
@@ -62,8 +61,8 @@ mod tests {
     #[test]
     fn results_are_ordered_by_id() {
         let mut results = Results::default();
-        for number in [0, 2, 1] {
-            results.insert(number, number * 10);
+        for qid in [0, 2, 1] {
+            results.insert(qid, qid * 10);
         }
         results.insert(1, 11);
         assert_eq!(results.iter().map(|(n, r)| (*n, *r)).collect::<Vec<_>>(), [(0, 0), (1, 11), (2, 20)]);

@@ -87,7 +87,7 @@ pub enum ResultState {
     Running(Box<Running>),
     /// An auto-commit statement that another member runs.
     Forwarded(Box<Forwarded>),
-    /// A statement of an explicit transaction on another member, by its number there.
+    /// A statement of a forwarded explicit transaction, by its position in the transcript.
     Remote {
         statement: usize,
     },
@@ -212,7 +212,7 @@ impl Running {
             settings: &self.settings,
             counters: self.counters,
             profile,
-            has_rows: self.rows.any,
+            has_rows: self.rows.has_rows,
             columns: self.prepared.fields.len(),
             index: self.index,
             leader: self.leader,
@@ -249,7 +249,6 @@ impl ClientSession {
         statement
     }
 
-    /// Builds the engine's statement.
     pub(super) fn build_statement(
         &self,
         admitted: &Admitted,
@@ -300,7 +299,7 @@ impl ClientSession {
             connection: OriginConnection {
                 node: client.node_context.settings.node,
                 start_us: microseconds(transaction_ns),
-                is_bolt: !matches!(client.identity.principal(), Principal::Program),
+                is_bolt: !matches!(client.identity.principal(), Principal::Embedded),
                 client: client.info.peer.filter(|_| client.info.forwarded_by.is_none()),
             },
         }

@@ -67,10 +67,10 @@ impl Stream {
             rejection: None,
         };
         tokio::task::spawn_blocking(move || {
-            let ended = engine::run_read(&statement, &view, RunOn::Pool, |batch| producer.send(batch));
-            let ended = producer.rejection.take().map_or(ended, Err);
+            let result = engine::run_read(&statement, &view, RunOn::Pool, |batch| producer.send(batch));
+            let result = producer.rejection.take().map_or(result, Err);
             // The reader may have been dropped.
-            drop(producer.batches.send(ended.map(Next::End)));
+            drop(producer.batches.send(result.map(Next::End)));
         });
         Ok(Self { batches, capacity, cancel, has_ended: false })
     }

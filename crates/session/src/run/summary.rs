@@ -11,7 +11,7 @@ use samyama_graph::{Map, Value};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::state::Published;
 
-use super::summary_keys::{KEYS, SummaryKeys, value};
+use super::summary_keys::{KEYS, SummaryKeys};
 use crate::admit::options::TransactionSettings;
 use crate::database::bookmark::write_bookmark;
 
@@ -65,9 +65,9 @@ impl Summary<'_> {
                     bookmark(&self.settings.database.bookmark_prefix, self.index.max(self.settings.bookmark))
                 }
             };
-            put(&keys.bookmark, self.bookmark.map_or_else(build, value));
+            put(&keys.bookmark, self.bookmark.map_or_else(build, Value::from));
         }
-        put(&keys.db, value(database));
+        put(&keys.db, Value::from(database));
         if let Some(stats) = stats(&self.counters, keys) {
             put(&keys.stats, stats.into());
         }
@@ -79,20 +79,20 @@ impl Summary<'_> {
         let notifications =
             self.notifications.iter().chain(self.warning).filter(|n| is_enabled(n, self.settings));
         let notifications = notifications.filter(|n| !describes_graph(n) || self.can_read_whole_graph());
-        let (mut statuses, mut old): (Vec<Value>, Vec<Value>) = Default::default();
+        let (mut statuses, mut legacy): (Vec<Value>, Vec<Value>) = Default::default();
         for notification in notifications {
             statuses.push(as_status(notification).into());
-            old.push(as_notification(notification).into());
+            legacy.push(as_notification(notification).into());
         }
-        if old.is_empty() {
+        if legacy.is_empty() {
             put(&keys.statuses, self.outcome().cached_status(database, keys));
         } else {
             statuses.insert(0, self.outcome().status(keys).into());
             put(&keys.statuses, statuses.into());
-            put(&Arc::from("notifications"), old.into());
+            put(&Arc::from("notifications"), legacy.into());
         }
         put(&keys.t_last, Value::Integer(self.started.elapsed().as_millis() as i64));
-        put(&keys.type_, value(kind_name(self.plan, keys)));
+        put(&keys.type_, Value::from(kind_name(self.plan, keys)));
         map
     }
 
@@ -212,7 +212,7 @@ impl StatusInputs {
         };
         let mut record = Map::with_capacity(4);
         record.insert(Arc::clone(&keys.index), Value::Integer(self.index as i64));
-        record.insert(Arc::clone(&keys.level), value(level_name(self.level, keys)));
+        record.insert(Arc::clone(&keys.level), Value::from(level_name(self.level, keys)));
         if let Some(leader) = self.leader {
             record.insert(Arc::clone(&keys.term), Value::Integer(leader.term as i64));
             record.insert(Arc::clone(&keys.leader), Value::Integer(leader.node as i64));
@@ -224,15 +224,11 @@ impl StatusInputs {
             record.insert(Arc::from("_samyama_repeated"), Value::Boolean(true));
         }
         Map::from_pairs([
-            (Arc::clone(&keys.gql_status), value(status)),
-            (Arc::clone(&keys.status_description), value(description)),
+            (Arc::clone(&keys.gql_status), Value::from(status)),
+            (Arc::clone(&keys.status_description), Value::from(description)),
             (Arc::clone(&keys.diagnostic_record), record.into()),
         ])
     }
-}
-
-fn pairs(pairs: impl IntoIterator<Item = (&'static str, Value)>) -> Map {
-    Map::from_pairs(pairs.into_iter().map(|(key, value)| (Arc::from(key), value)))
 }
 
 fn kind_name<'w>(plan: &Plan, keys: &'w SummaryKeys) -> &'w Arc<str> {
@@ -297,7 +293,7 @@ fn is_enabled(notification: &Notification, settings: &TransactionSettings) -> bo
 
 fn position(notification: &Notification) -> Value {
     let Notification { offset, line, column, .. } = notification;
-    pairs([
+    Map::from([
         ("offset", Value::Integer(*offset)),
         ("line", Value::Integer(*line)),
         ("column", Value::Integer(*column)),
@@ -305,22 +301,18 @@ fn position(notification: &Notification) -> Value {
     .into()
 }
 
-fn text(text: &Arc<str>) -> Value {
-    Value::String(Arc::clone(text))
-}
-
 /// Returns a notification in the format of Bolt 5.6 and later.
 fn as_status(notification: &Notification) -> Map {
-    pairs([
-        ("gql_status", text(&notification.gql_status)),
-        ("status_description", text(&notification.description)),
-        ("neo4j_code", text(&notification.code)),
-        ("title", text(&notification.title)),
+    Map::from([
+        ("gql_status", Value::from(&notification.gql_status)),
+        ("status_description", Value::from(&notification.description)),
+        ("neo4j_code", Value::from(&notification.code)),
+        ("title", Value::from(&notification.title)),
         (
             "diagnostic_record",
-            pairs([
-                ("_severity", text(&notification.severity)),
-                ("_classification", text(&notification.category)),
+            Map::from([
+                ("_severity", Value::from(&notification.severity)),
+                ("_classification", Value::from(&notification.category)),
                 ("_position", position(notification)),
             ])
             .into(),
@@ -330,12 +322,12 @@ fn as_status(notification: &Notification) -> Map {
 
 /// Returns a notification in the format of Bolt 5.4 and earlier.
 fn as_notification(notification: &Notification) -> Map {
-    pairs([
-        ("code", text(&notification.code)),
-        ("title", text(&notification.title)),
-        ("description", text(&notification.description)),
-        ("severity", text(&notification.severity)),
-        ("category", text(&notification.category)),
+    Map::from([
+        ("code", Value::from(&notification.code)),
+        ("title", Value::from(&notification.title)),
+        ("description", Value::from(&notification.description)),
+        ("severity", Value::from(&notification.severity)),
+        ("category", Value::from(&notification.category)),
         ("position", position(notification)),
     ])
 }

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use samyama_exec::Counters;
-use samyama_graph::Value;
 
 macro_rules! keys {
     ($($name:ident = $text:expr),* $(,)?) => {
@@ -31,8 +30,4 @@ keys! {
     omitted = "00001", omitted_text = "note: successful completion - omitted result",
     success = "00000", success_text = "note: successful completion",
     no_data = "02000", no_data_text = "note: no data",
-}
-
-pub fn value(key: &Arc<str>) -> Value {
-    Value::String(Arc::clone(key))
 }

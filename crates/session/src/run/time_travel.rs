@@ -57,7 +57,7 @@ impl ClientSession {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
         let session = Arc::clone(&database.session);
         let number = time_travel::resolve_transaction(&session, point_in_time, &current)?;
-        if let Some(found) = database.time_travel.find(number) {
+        if let Some(found) = database.historical_graphs.find(number) {
             return Ok(found);
         }
         let threads = &self.client.node_context.shares.read_threads;

@@ -19,12 +19,12 @@ pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
     let Value::Map(root) = profile else { return profile };
     let now = trace.proposed.elapsed().as_micros() as u64;
     let us = |us: u64| Value::Integer(us as i64);
-    let mut timings = Map::from_pairs([
-        (Arc::from("index"), us(trace.index)),
-        (Arc::from("term"), us(trace.term)),
-        (Arc::from("proposed_us"), us(0)),
-        (Arc::from("on_quorum_us"), us(trace.committed_us.unwrap_or(now))),
-        (Arc::from("applied_us"), us(trace.applied_us.unwrap_or(now))),
+    let mut timings = Map::from([
+        ("index", us(trace.index)),
+        ("term", us(trace.term)),
+        ("proposed_us", us(0)),
+        ("on_quorum_us", us(trace.committed_us.unwrap_or(now))),
+        ("applied_us", us(trace.applied_us.unwrap_or(now))),
     ]);
     if let Some(flushed) = trace.flushed_us {
         timings.insert(Arc::from("on_disk_here_us"), us(flushed));

@@ -39,9 +39,9 @@ pub struct ExplicitTransaction {
     pub mode: Mode,
     /// The databases named by commands with WAIT.
     pub wait_for: Vec<WaitTarget>,
-    /// Whether a command about users or databases has been admitted.
+    /// Whether an administration command was admitted.
     pub changes_system: bool,
-    /// Whether privileges have hidden a part of the graph from one of its statements, if its access mode is READ.
+    /// Whether a statement of this read transaction saw a graph filtered by privileges.
     was_restricted: bool,
     /// The scope of its first read, and whether a later read had a different one.
     first_scope: Option<ReadScope>,
@@ -57,7 +57,6 @@ pub enum Mode {
     /// The access mode is READ. All statements see the same view, which is None before the first one.
     Reading(Option<Arc<Published>>),
     Writing(Writing),
-    /// On a composite database.
     Composite(Arc<CompositeTransaction>),
 }
 
@@ -72,7 +71,7 @@ pub enum Writing {
     /// Its leader was lost. It can be replayed once it is known not to have committed.
     Lost(Box<Transcript>),
     /// Already committed under the same key.
-    Repeated(DuplicateTransaction),
+    Duplicate(DuplicateTransaction),
 }
 
 impl ExplicitTransaction {
@@ -178,7 +177,7 @@ impl ClientSession {
         let index = match &mut open.mode {
             Mode::Reading(Some(published)) => published.index,
             Mode::Reading(None) | Mode::Writing(Writing::NotStarted) => database.published().index,
-            Mode::Writing(Writing::Repeated(repeat)) => repeat.commit()?,
+            Mode::Writing(Writing::Duplicate(duplicate)) => duplicate.commit()?,
             Mode::Writing(Writing::Local(held)) => {
                 commit_locally(&database, held, forwarding.map(|forwarding| forwarding.key)).await?
             }
@@ -307,8 +306,8 @@ impl ClientSession {
             *writing = Writing::Remote(Box::new(self.begin_at(node, database, &open.options).await?));
         }
         let transaction = match writing {
-            Writing::Repeated(repeat) => {
-                let running = repeat.run(pending)?;
+            Writing::Duplicate(duplicate) => {
+                let running = duplicate.run(pending)?;
                 return Ok(ResultState::Running(Box::new(running)));
             }
             Writing::Remote(remote) => return Ok(ResultState::Remote { statement: remote.run(pending)? }),
@@ -323,9 +322,9 @@ impl ClientSession {
             Ok(Completion::Executed(response)) => Ok(finish_step(open, pending, *response)?),
             Ok(Completion::Duplicate(applied)) => {
                 let key = open.settings.client_key.as_deref().unwrap_or_default();
-                let mut repeat = DuplicateTransaction::new(key, &applied)?;
-                let running = repeat.run(pending)?;
-                open.mode = Mode::Writing(Writing::Repeated(repeat));
+                let mut duplicate = DuplicateTransaction::new(key, &applied)?;
+                let running = duplicate.run(pending)?;
+                open.mode = Mode::Writing(Writing::Duplicate(duplicate));
                 Ok(ResultState::Running(Box::new(running)))
             }
             Err(AttemptError::NotDone) if is_first => Err(AttemptError::NotDone),
@@ -462,8 +461,8 @@ impl submit::Transaction for OpenTransaction<'_> {
         if transcript.is_too_long() {
             return Err(failures::leader_lost().into());
         }
-        let moved = self.session.run_transcript(self.open, &mut transcript).await;
-        let (writing, result) = match moved {
+        let replayed = self.session.replay_transcript(self.open, &mut transcript).await;
+        let (writing, result) = match replayed {
             Ok(ReplayTarget::Local(held)) => (Writing::Local(held), Ok(())),
             Ok(ReplayTarget::Remote(forward)) => {
                 (Writing::Remote(Box::new(RemoteTransaction { forward: *forward, transcript })), Ok(()))

@@ -82,7 +82,6 @@ impl ClientSession {
         }
     }
 
-    /// Handles the reply of this node's writer.
     async fn handle_reply(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
         let mut running = match interpret(reply) {
             Ok(Completion::Executed(response)) => self.confirm_response(pending, *response).await?,
@@ -156,10 +155,10 @@ impl ClientSession {
         let mut stored_results = super::duplicate::decode_results(applied)?;
         let digest = super::statement::digest(&pending.admitted);
         let client_key = pending.admitted.settings.client_key.as_deref();
-        let is_target =
+        let is_same =
             stored_results.len() == 1 && client_key.is_none_or(|_| stored_results[0].digest == digest);
         match stored_results.pop() {
-            Some(stored) if is_target => Ok(pending.replay(stored, applied.index)),
+            Some(stored) if is_same => Ok(pending.replay(stored, applied.index)),
             _ => Err(failures::key_reused(client_key.unwrap_or_default())),
         }
     }

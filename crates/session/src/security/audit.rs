@@ -36,7 +36,6 @@ const SOURCES_MAX: usize = 64;
 #[serde(rename_all = "snake_case")]
 pub enum Event {
     LoggedIn,
-    /// A client failed to authenticate.
     LoginFailed,
     /// An authenticated request was denied.
     Forbidden,
@@ -105,7 +104,6 @@ impl EventSource {
     }
 }
 
-/// Writes the audit log.
 pub struct Audit {
     node: MemberId,
     /// None if the events go to the node's own log.
@@ -130,7 +128,6 @@ impl Audit {
         })
     }
 
-    /// Records an event, with details in `detail`.
     pub fn record(&self, event: Event, actor: Actor<'_>, detail: &str) {
         if event == Event::Administration || self.count(event, actor) {
             self.write(event, actor, detail, None);

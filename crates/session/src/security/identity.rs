@@ -81,7 +81,7 @@ impl Identity {
         database: &Arc<str>,
         impersonated: Option<&Arc<str>>,
     ) -> Result<SecurityContext, Failure> {
-        self.subject.check_times()?;
+        self.subject.check_expiry()?;
         let mut last = self.last.lock();
         if let Some(cached) = &*last
             && cached.catalog_version == self.subject.lease.catalog.load().version
@@ -123,7 +123,7 @@ impl Subject {
     }
 
     /// Checks time-based expiry, which is independent of catalog changes.
-    fn check_times(&self) -> Result<(), Failure> {
+    fn check_expiry(&self) -> Result<(), Failure> {
         self.check_token()?;
         self.principal.user().map_or(Ok(()), |_| self.lease.check_lease())
     }
@@ -147,7 +147,7 @@ impl Subject {
         impersonated: Option<&Arc<str>>,
     ) -> Result<SecurityContext, Failure> {
         let base = match &self.principal {
-            Principal::Program => without_user(database),
+            Principal::Embedded => without_user(database),
             // A member that forwards anonymously has determined that authentication is not required.
             Principal::Claimed(_) if self.is_forwarded || !self.lease.requires_login(catalog) => {
                 without_user(database)
@@ -193,7 +193,7 @@ impl Decision {
 
 impl Authorization for Decision {
     fn check(&self, head: Option<&Graph>) -> Result<(), ExecError> {
-        self.subject.check_times().map_err(failures::as_error)?;
+        self.subject.check_expiry().map_err(failures::as_error)?;
         let applied = self.subject.lease.catalog.load();
         let checked =
             match head.filter(|head| self.context.is_on_system && head.fingerprint() != applied.version) {

@@ -67,8 +67,8 @@ impl SecurityLease {
         }
     }
 
-    /// Applies every change of `system` that was acknowledged before this call, and renews the lease. Returns false if that
-    /// takes too long.
+    /// Applies every change to `system` that was acknowledged before this call, and renews the lease. Returns
+    /// false if that takes too long.
     pub async fn catch_up(&self, timeout: Duration) -> bool {
         let lease_end = self.started.elapsed() + self.staleness_max;
         let is_current = self.system.catch_up(timeout).await;

@@ -63,7 +63,6 @@ impl Security {
         })
     }
 
-    /// Returns whether clients must log in.
     pub fn requires_login(&self) -> bool {
         self.lease.requires_login(&self.lease.catalog.load())
     }

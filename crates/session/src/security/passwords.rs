@@ -89,7 +89,7 @@ fn compute(
     Ok(hash)
 }
 
-fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
+fn hash_blocking(password: &str) -> Result<Arc<str>, argon2::Error> {
     let salt = rand::rng().random::<[u8; SALT_BYTES]>().to_vec();
     let hash = compute(password.as_bytes(), &salt, &[], COSTS, HASH_BYTES)?;
     Ok(StoredHash { costs: COSTS, salt, hash }.to_text().into())
@@ -97,7 +97,7 @@ fn hash_now(password: &str) -> Result<Arc<str>, argon2::Error> {
 
 /// Returns whether the password matches the stored hash. Without a hash it returns false, but takes as long
 /// as for an existing user.
-fn verify_now(password: &str, stored: Option<&str>) -> bool {
+fn verify_blocking(password: &str, stored: Option<&str>) -> bool {
     let parsed = stored.and_then(StoredHash::parse);
     let is_known = parsed.is_some();
     let StoredHash { costs, salt, hash } = parsed.unwrap_or_else(|| StoredHash {
@@ -131,15 +131,15 @@ pub struct HashingFailed(String);
 impl Passwords {
     /// Starts the threads. They exit when the returned value is dropped.
     pub fn start() -> io::Result<Arc<Self>> {
-        let (work, waiting) = mpsc::channel::<HashJob>();
-        let waiting = Arc::new(Mutex::new(waiting));
+        let (work, queue) = mpsc::channel::<HashJob>();
+        let queue = Arc::new(Mutex::new(queue));
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         for _ in 0..(cores / 4).max(1) {
-            let waiting = Arc::clone(&waiting);
+            let queue = Arc::clone(&queue);
             panics::spawn_thread("samyama-passwords", move || {
                 lower_priority();
                 loop {
-                    let next = waiting.lock().recv();
+                    let next = queue.lock().recv();
                     let Ok(work) = next else { return };
                     work();
                 }
@@ -167,7 +167,7 @@ impl Passwords {
     /// If the hash could not be computed.
     pub async fn hash(&self, password: &Arc<str>) -> Result<Arc<str>, HashingFailed> {
         let password = Arc::clone(password);
-        match self.run(move || hash_now(&password)).await {
+        match self.run(move || hash_blocking(&password)).await {
             Some(hash) => hash.map_err(|error| HashingFailed(error.to_string())),
             None => Err(HashingFailed("the node is stopping".into())),
         }
@@ -189,7 +189,7 @@ impl Passwords {
     }
 
     fn verify_and_cache(&self, password: &str, stored: Option<&str>) -> bool {
-        let matches = verify_now(password, stored);
+        let matches = verify_blocking(password, stored);
         if matches && let Some(cache_key) = stored.and_then(|stored| self.cache_key(password, stored)) {
             let now = Instant::now();
             let mut cached = self.cached.lock();
@@ -254,7 +254,7 @@ mod tests {
     fn reference_implementation_hashes_verify() {
         // Made by `echo -n password | argon2 somesalt -id -t 2 -k 65536 -p 1 -l 32 -e`.
         let stored = "$argon2id$v=19$m=65536,t=2,p=1$c29tZXNhbHQ$CTFhFdXPJO1aFaMaO6Mm5c8y7cJHAph8ArZWb2GRPPc";
-        assert!(verify_now("password", Some(stored)) && !verify_now("passwore", Some(stored)));
+        assert!(verify_blocking("password", Some(stored)) && !verify_blocking("passwore", Some(stored)));
         assert_eq!(StoredHash::parse(stored).map(|stored| stored.to_text()).as_deref(), Some(stored));
         for wrong in [
             stored.replace("argon2id", "argon2i"),

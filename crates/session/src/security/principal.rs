@@ -1,4 +1,4 @@
-//! Client identities.
+//! The identity of a client.
 
 use std::sync::Arc;
 
@@ -7,14 +7,13 @@ use samyama_graph::Rights;
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 use serde::{Deserialize, Serialize};
 
-/// A client's identity.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Principal {
     /// Not logged in.
     #[default]
     Unauthenticated,
     /// The embedding application, which has all privileges.
-    Program,
+    Embedded,
     /// A client accepted while authentication is disabled. The name is unverified and may be empty.
     Claimed(Arc<str>),
     /// A user authenticated by this node or a forwarding member.
@@ -67,7 +66,7 @@ impl Principal {
     /// Returns the name of the client, which may be empty.
     pub fn name(&self) -> &str {
         match self {
-            Principal::Unauthenticated | Principal::Program => "",
+            Principal::Unauthenticated | Principal::Embedded => "",
             Principal::Claimed(name) => name,
             Principal::User(user) => &user.name,
         }

@@ -35,8 +35,8 @@ fn url_password_position(text: &str) -> Option<usize> {
     let prefix = &text[..text.floor_char_boundary(TEXT_BYTES_MAX)];
     prefix.match_indices("://").find_map(|(at, separator)| {
         let start = at + separator.len();
-        let lease = text[start..].split(['/', ' ']).next()?;
-        let (credentials, _) = lease.rsplit_once('@')?;
+        let authority = text[start..].split(['/', ' ']).next()?;
+        let (credentials, _) = authority.rsplit_once('@')?;
         Some(start + credentials.find(':').map_or(0, |colon| colon + 1))
     })
 }

@@ -21,7 +21,7 @@ use crate::limits::LOGIN_RESERVE;
 #[derive(Default)]
 pub struct ConnectionMetrics {
     pub open: AtomicU64,
-    pub max_count: AtomicU64,
+    pub limit: AtomicU64,
     pub accepted: AtomicU64,
     pub rejected: AtomicU64,
     /// Connections that other members have opened for their clients.
@@ -40,7 +40,7 @@ pub struct Connections {
 
 /// A connection. Dropping it releases its resources.
 pub struct ClientConnection {
-    all: Arc<Connections>,
+    connections: Arc<Connections>,
     pub slot: AddressSlot,
     usage: Mutex<ConnectionUsage>,
 }
@@ -59,7 +59,7 @@ impl Connections {
         capacity: u64,
         limit_reason: &'static str,
     ) -> Arc<Self> {
-        metrics.max_count.store(capacity, Ordering::Relaxed);
+        metrics.limit.store(capacity, Ordering::Relaxed);
         Arc::new(Self {
             shares: Arc::clone(shares),
             metrics: Arc::clone(metrics),
@@ -79,7 +79,7 @@ impl Connections {
         }
         let memory = TenantMemory::new(&self.shares, &Arc::default());
         Arc::new(ClientConnection {
-            all: Arc::clone(self),
+            connections: Arc::clone(self),
             slot,
             usage: Mutex::new(ConnectionUsage {
                 permit: None,
@@ -126,11 +126,11 @@ impl ClientConnection {
         }
     }
 
-    /// Spawns a task that works for the client of this connection.
+    /// Spawns a task on behalf of this connection's client.
     pub fn spawn(self: Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
         // The task may release the connection before it ends.
         let connection = Arc::downgrade(&self);
-        self.all.shares.isolation.spawn(
+        self.connections.shares.isolation.spawn(
             move || connection.upgrade().map_or(ClientClass::Ordinary, |connection| connection.class()),
             task,
         );
@@ -138,7 +138,7 @@ impl ClientConnection {
 
     /// Runs the task of this connection. Returns None if the connection was evicted or closed first.
     pub async fn serve(self: Arc<Self>, task: Boxed<()>) -> Option<()> {
-        let (isolation, connection) = (Arc::clone(&self.all.shares.isolation), Arc::clone(&self));
+        let (isolation, connection) = (Arc::clone(&self.connections.shares.isolation), Arc::clone(&self));
         self.slot.unless_closed(isolation.supervise(move || connection.class(), task)).await
     }
 
@@ -159,11 +159,15 @@ impl ClientConnection {
     ) -> Result<(), Failure> {
         let mut usage = self.usage.lock();
         usage.permit = None;
-        usage.permit =
-            Some(self.all.logged_in.try_acquire(tenant, 1).ok_or_else(|| self.all.rejection(tenant))?);
+        usage.permit = Some(
+            self.connections
+                .logged_in
+                .try_acquire(tenant, 1)
+                .ok_or_else(|| self.connections.rejection(tenant))?,
+        );
         usage.is_revoked = is_revoked;
         self.slot.release();
-        let memory = TenantMemory::new(&self.all.shares, tenant);
+        let memory = TenantMemory::new(&self.connections.shares, tenant);
         if usage.received_bytes > 0 && !memory.take(usage.received_bytes) {
             return Err(Failure::out_of_memory());
         }
@@ -178,7 +182,7 @@ impl ReceiveMemory for ClientConnection {
         if bytes <= usage.received_bytes {
             usage.memory.release(usage.received_bytes - bytes);
         } else if !usage.memory.take(bytes - usage.received_bytes) {
-            self.all.shares.memory.record_rejection();
+            self.connections.shares.memory.record_rejection();
             return false;
         }
         usage.received_bytes = bytes;
@@ -188,6 +192,6 @@ impl ReceiveMemory for ClientConnection {
 
 impl Drop for ClientConnection {
     fn drop(&mut self) {
-        self.all.metrics.open.fetch_sub(1, Ordering::Relaxed);
+        self.connections.metrics.open.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -95,7 +95,7 @@ impl Isolation {
         })
     }
 
-    /// Returns a task for `serving` that does the work of a client. Dropping it cancels the work immediately.
+    /// Runs a client's task, moving it between the runtimes as needed. Dropping the future cancels it.
     pub async fn supervise(
         self: Arc<Self>,
         class: impl Fn() -> ClientClass + Send + Sync + 'static,
@@ -109,7 +109,7 @@ impl Isolation {
         }
     }
 
-    /// Spawns a task that works for a client.
+    /// Spawns a task on behalf of a client.
     pub fn spawn(
         self: &Arc<Self>,
         class: impl Fn() -> ClientClass + Send + Sync + 'static,

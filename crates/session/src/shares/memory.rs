@@ -55,7 +55,7 @@ pub struct UnsentGuard {
 }
 
 impl TenantMemory {
-    /// Spawns a task that works for this tenant.
+    /// Spawns a task on behalf of this tenant.
     pub(crate) fn spawn(
         &self,
         task: impl Future<Output = ()> + Send + 'static,
@@ -160,7 +160,7 @@ impl TenantMemory {
 
     /// Returns how far a graph of this size may exceed the node's threshold. Only small graphs on a shared
     /// node may.
-    fn reserve_for(&self, graph_bytes: u64) -> u64 {
+    fn allowance_for(&self, graph_bytes: u64) -> u64 {
         let has_share = self.tenant.database.as_ref().is_some_and(|database| database.percent < 100);
         if has_share {
             (self.shares.memory.bytes_max / 100 * SMALL_GRAPHS_PERCENT).saturating_sub(2 * graph_bytes)
@@ -178,7 +178,7 @@ impl TenantMemory {
             let usage = memory_usage.lock();
             usage.total - usage.get(&self.tenant)[0]
         });
-        excess < other_users_bytes + self.reserve_for(graph.size_bytes() + graph.index_bytes())
+        excess < other_users_bytes + self.allowance_for(graph.size_bytes() + graph.index_bytes())
             && memory.stats().used_bytes + (statement_bytes as u64) < memory.bytes_max
     }
 
@@ -200,7 +200,7 @@ impl TenantMemory {
         let fits =
             |used: u64| size + next <= database.share_of((size + used).saturating_add_signed(headroom));
         // Statement memory is short-lived and must not block graph growth.
-        (!fits(0) && !fits(memory_usage.lock().total + self.reserve_for(size))).then(|| {
+        (!fits(0) && !fits(memory_usage.lock().total + self.allowance_for(size))).then(|| {
             format!(
                 "{} % of the memory not used by other databases (see the `shares` settings)",
                 database.percent

@@ -20,13 +20,13 @@ const CHUNK_BYTES: usize = 1 << 16;
 /// Reads a file shared with concurrent readers.
 struct Reader {
     file: Arc<File>,
-    at: u64,
+    offset: u64,
 }
 
 impl Read for Reader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let read = self.file.read_at(buffer, self.at)?;
-        self.at += read as u64;
+        let read = self.file.read_at(buffer, self.offset)?;
+        self.offset += read as u64;
         Ok(read)
     }
 }
@@ -42,10 +42,9 @@ pub(super) fn open_once(
     let cached = downloads.lock().get(url).cloned();
     let file = cached.map_or_else(|| download(url, open()?, directory, wait_limits), Ok)?;
     downloads.lock().insert(url.to_owned(), Arc::clone(&file));
-    Ok(Box::new(Reader { file, at: 0 }))
+    Ok(Box::new(Reader { file, offset: 0 }))
 }
 
-/// Downloads a URL to a file.
 fn download(
     url: &str,
     mut body: impl Read,

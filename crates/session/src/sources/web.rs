@@ -60,9 +60,10 @@ impl Address {
 
     /// Returns true if `other` is on the same server, and its path is the same or below.
     fn covers(&self, other: &Address) -> bool {
-        let is_server = (&self.scheme, &self.host, self.port) == (&other.scheme, &other.host, other.port);
+        let is_same_server =
+            (&self.scheme, &self.host, self.port) == (&other.scheme, &other.host, other.port);
         let suffix = other.path.strip_prefix(self.path.as_str());
-        is_server
+        is_same_server
             && suffix.is_some_and(|rest| rest.is_empty() || rest.starts_with('/') || self.path.ends_with('/'))
     }
 }
@@ -110,40 +111,40 @@ impl Web {
     pub fn open(&self, url: &str, until: Option<Instant>) -> Result<Box<dyn Read + Send>, ExecError> {
         let end = Instant::now() + self.timeout;
         let end = until.map_or(end, |until| until.min(end));
-        let mut at = url.to_owned();
+        let mut target = url.to_owned();
         for _ in 0..=CSV_REDIRECTS_MAX {
-            self.admit(url, &at)?;
+            self.admit(url, &target)?;
             let remaining = end.saturating_duration_since(Instant::now()).max(Duration::from_millis(1));
-            let request = self.agent.get(&at).config().timeout_global(Some(remaining)).build();
+            let request = self.agent.get(&target).config().timeout_global(Some(remaining)).build();
             let response = request.call().map_err(|error| unreadable(url, self.describe(error)))?;
             if !response.status().is_redirection() {
                 return self.body(url, response);
             }
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
-            at = location.and_then(|location| resolve_redirect(&at, location)).ok_or_else(|| {
+            target = location.and_then(|location| resolve_redirect(&target, location)).ok_or_else(|| {
                 unreadable(url, format!("a redirect ({}) has no valid location", response.status()))
             })?;
         }
         Err(unreadable(url, format!("more than {CSV_REDIRECTS_MAX} redirects")))
     }
 
-    /// Checks a URL against the allowlist. `at` is `url` or its redirect target.
+    /// Checks a URL against the allowlist. `target` is `url` or its redirect target.
     ///
     /// # Errors
     /// The URL is not allowed.
-    pub fn admit(&self, url: &str, at: &str) -> Result<(), ExecError> {
+    pub fn admit(&self, url: &str, target: &str) -> Result<(), ExecError> {
         if self.allowed.is_empty() {
             return Err(rejected(format!(
                 "LOAD CSV downloads are disabled: `{url}` is not in load.csv_web_allowed, which is empty"
             )));
         }
         let address =
-            Address::parse(at).map_err(|reason| rejected(format!("Cannot read `{at}`: {reason}")))?;
+            Address::parse(target).map_err(|reason| rejected(format!("Cannot read `{target}`: {reason}")))?;
         if self.allowed.iter().any(|allowed| allowed.covers(&address)) {
             return Ok(());
         }
-        let via = if url == at { String::new() } else { format!(" (`{url}` was redirected there)") };
-        Err(rejected(format!("`{at}` does not match a prefix in load.csv_web_allowed{via}")))
+        let via = if url == target { String::new() } else { format!(" (`{url}` was redirected there)") };
+        Err(rejected(format!("`{target}` does not match a prefix in load.csv_web_allowed{via}")))
     }
 
     fn body(&self, url: &str, response: Response<Body>) -> Result<Box<dyn Read + Send>, ExecError> {
@@ -151,10 +152,10 @@ impl Web {
         if status != StatusCode::OK {
             return Err(unreadable(url, format!("the server returned {status}")));
         }
-        let coding =
-            response.headers().get(header::CONTENT_ENCODING).map(|coding| coding.to_str().unwrap_or("?"));
-        if let Some(coding) = coding.filter(|coding| !coding.eq_ignore_ascii_case("identity")) {
-            return Err(unreadable(url, format!("unsupported content encoding {coding}")));
+        let encoding =
+            response.headers().get(header::CONTENT_ENCODING).map(|encoding| encoding.to_str().unwrap_or("?"));
+        if let Some(encoding) = encoding.filter(|encoding| !encoding.eq_ignore_ascii_case("identity")) {
+            return Err(unreadable(url, format!("unsupported content encoding {encoding}")));
         }
         let body = response.into_body();
         if body.content_length().is_some_and(|bytes| bytes > self.bytes_max) {

@@ -44,9 +44,9 @@ pub(super) fn fill<'a, S: Sink<'a>>(
     context: &mut Context<'a>,
 ) -> Result<()> {
     let (chunks, stages) = (pipeline.config.chunks, pipeline.steps.len());
-    let may_share = context.limits.budget.is_none() && chunks.threads != Parallelism::One;
+    let is_parallel = context.limits.budget.is_none() && chunks.threads != Parallelism::One;
     let mut input = std::mem::take(&mut pipeline.input);
-    let Some(cores) = context.caller.resources.cores.filter(|_| may_share) else {
+    let Some(cores) = context.caller.resources.cores.filter(|_| is_parallel) else {
         return run(sink, pipeline, 0, input, context);
     };
     let mut lower =
@@ -188,7 +188,7 @@ impl<'a> Round<'_, 'a> {
                 || (started.elapsed() > WORK_MIN / 8
                     && started.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
             if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {
-                return self.share(at, helpers, sink, pipeline, context);
+                return self.run_parallel(at, helpers, sink, pipeline, context);
             }
             self.run_inline(at..at + 1, sink, pipeline, context)?;
             at += 1;
@@ -207,7 +207,7 @@ impl<'a> Round<'_, 'a> {
     }
 
     /// Runs the morsels starting at `at`, with helper threads.
-    fn share<S: Sink<'a>>(
+    fn run_parallel<S: Sink<'a>>(
         &self,
         mut at: usize,
         helpers: usize,

@@ -62,7 +62,7 @@ impl<'a> Sorting<'a> {
         let mut ranked: Vec<_> =
             ranks(first, rows).into_iter().map(|rank| rank ^ flip).zip(0_u32..).collect();
         let by_keys = |a: u32, b: u32| {
-            checkpoint.pass();
+            checkpoint.check();
             let mut orderings = keys.iter().zip(self.descending).map(|(key, descending)| {
                 let ordering = key.cell(a as usize).order(key.cell(b as usize));
                 if *descending { ordering.reverse() } else { ordering }

@@ -27,7 +27,7 @@ const CACHED_NODES: u64 = 8_192;
 pub(super) struct ExpandStage<'a> {
     plan: &'a plan::Expand,
     graph: &'a Graph,
-    sides: AdjacencyFilter,
+    filter: AdjacencyFilter,
     needed: SlotSet,
     is_counted: bool,
     input: Chunk<'a>,
@@ -42,7 +42,7 @@ pub(super) struct ExpandStage<'a> {
     found: Vec<Adjacent>,
     parents: Vec<u32>,
     returned: usize,
-    marks: NeighborFilter,
+    neighbors: NeighborFilter,
 }
 
 /// A bitmap that has a bit for each neighbor of one node. Several ids share a bit.
@@ -64,10 +64,10 @@ impl NeighborFilter {
         ((id / 64) as usize % Self::WORDS, 1 << (id % 64))
     }
 
-    fn fill(&mut self, node: NodeId, sides: &AdjacencyFilter, graph: &Graph) {
+    fn fill(&mut self, node: NodeId, filter: &AdjacencyFilter, graph: &Graph) {
         self.words.clear();
         self.words.resize(Self::WORDS, 0);
-        sides.for_each(graph, node, |entries| {
+        filter.for_each(graph, node, |entries| {
             for (word, bit) in entries.iter().map(|entry| Self::position(entry.neighbor().0)) {
                 self.words[word] |= bit;
             }
@@ -81,7 +81,7 @@ impl<'a> ExpandStage<'a> {
         ExpandStage {
             plan,
             graph,
-            sides: AdjacencyFilter { types: type_ids(&plan.types, graph), direction: plan.direction },
+            filter: AdjacencyFilter { types: type_ids(&plan.types, graph), direction: plan.direction },
             needed: required.slots,
             is_counted: required.accepts_weights && is_unused && !plan.into,
             input: Chunk::default(),
@@ -92,7 +92,7 @@ impl<'a> ExpandStage<'a> {
             found: Vec::new(),
             parents: Vec::new(),
             returned: 0,
-            marks: NeighborFilter::default(),
+            neighbors: NeighborFilter::default(),
         }
     }
 
@@ -116,7 +116,7 @@ impl<'a> ExpandStage<'a> {
         for row in 0..self.input.rows {
             context.check_if_ticked()?;
             self.read_used(row);
-            let degree = self.sides.count(self.graph, NodeId(self.from[row]), &self.used);
+            let degree = self.filter.count(self.graph, NodeId(self.from[row]), &self.used);
             if degree > 0 {
                 rows.push(row as u32);
                 degrees.push(degree);
@@ -139,9 +139,9 @@ impl<'a> ExpandStage<'a> {
             _ => found.extend_from_slice(entries),
         };
         if self.plan.into {
-            self.sides.for_each_between(self.graph, from, NodeId(self.to[row]), add);
+            self.filter.for_each_between(self.graph, from, NodeId(self.to[row]), add);
         } else {
-            self.sides.for_each(self.graph, from, add);
+            self.filter.for_each(self.graph, from, add);
         }
         if !self.plan.exclude.is_empty() && self.found.len() > before {
             self.read_used(row);
@@ -159,7 +159,7 @@ impl<'a> ExpandStage<'a> {
     /// Nulls one endpoint in rows whose nodes cannot be adjacent. Operates on runs of rows with the same
     /// `from` or `to` node.
     fn prefilter(&mut self, is_source: bool, context: &Context<'_>) -> Result<()> {
-        let sides = if is_source { self.sides.clone() } else { self.sides.reversed() };
+        let filter = if is_source { self.filter.clone() } else { self.filter.reversed() };
         let (shared, others) =
             if is_source { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
         let mut begin = 0;
@@ -167,18 +167,18 @@ impl<'a> ExpandStage<'a> {
             let (node, others) = (NodeId(run[0]), &mut others[begin..begin + run.len()]);
             context.check_if_ticked()?;
             begin += run.len();
-            if self.marks.node_key != Some((run[0], is_source)) {
+            if self.neighbors.node_key != Some((run[0], is_source)) {
                 if run.len() < RUN_ROWS_MIN
-                    || sides.entries(self.graph, node) > MARKS_PER_SEARCH * run.len() as u64
+                    || filter.entries(self.graph, node) > MARKS_PER_SEARCH * run.len() as u64
                 {
                     continue;
                 }
-                self.marks.fill(node, &sides, self.graph);
-                self.marks.node_key = Some((run[0], is_source));
+                self.neighbors.fill(node, &filter, self.graph);
+                self.neighbors.node_key = Some((run[0], is_source));
             }
             for other in others {
                 let (word, bit) = NeighborFilter::position(*other);
-                *other = if self.marks.words[word] & bit == 0 { NULL_ID } else { *other };
+                *other = if self.neighbors.words[word] & bit == 0 { NULL_ID } else { *other };
             }
         }
         Ok(())
@@ -203,7 +203,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
             for side in self.plan.direction.sides() {
-                self.sides.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *side, *id));
+                self.filter.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *side, *id));
             }
         }
         (self.input, self.at) = (input, 0);

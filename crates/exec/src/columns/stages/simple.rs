@@ -72,10 +72,10 @@ pub(super) fn projection<'a>(
     context: &mut Context<'a>,
 ) -> StageResult<'a> {
     let (slots, expressions): (Vec<_>, Vec<_>) = needed_items(plan, needed).unzip();
-    let mut compiled_arguments = VectorizedExpression::compile_all(expressions, config, context)?;
+    let mut compiled = VectorizedExpression::compile_all(expressions, config, context)?;
     Ok(mapped(move |mut chunk, context| {
         // All expressions must see the input, so the slots are written afterwards.
-        let columns = VectorizedExpression::evaluate_all(&mut compiled_arguments, &chunk, context)?;
+        let columns = VectorizedExpression::evaluate_all(&mut compiled, &chunk, context)?;
         slots.iter().zip(columns).for_each(|(slot, column)| chunk.set(*slot, column));
         Ok(Some(chunk.project(needed)))
     }))

@@ -118,7 +118,7 @@ pub(super) fn binary<'a>(
         (B::In, _) => {
             let is_in = |row| {
                 let (value, list) = (a.cell(row), b.cell(row));
-                match is_in_short(value, list) {
+                match search_short_list(value, list) {
                     None => context.is_in(&value.as_value(), &list.as_value()),
                     found => Ok(found),
                 }
@@ -142,7 +142,7 @@ pub(super) fn binary<'a>(
 
 /// Searches a short list whose elements have the type of the value. Returns None for all other lists.
 #[inline]
-fn is_in_short(value: Cell<'_>, list: Cell<'_>) -> Option<bool> {
+fn search_short_list(value: Cell<'_>, list: Cell<'_>) -> Option<bool> {
     let Cell::Other(Value::List(items)) = list else { return None };
     let mut items = Some(items.iter()).filter(|items| items.len() <= 24)?;
     items.try_fold(false, |is_found, item| match (value, item) {

@@ -9,7 +9,7 @@ use samyama_graph::compare::{Comparison, compare, order};
 use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
 
 use super::json::scalar_text;
-use super::text::plain;
+use super::text::to_unquoted;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, as_list, deleted_node};
@@ -137,7 +137,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.grouped by", 2..=2, |a, _| Ok(group_by_keys(as_list(&a[0]), as_list(&a[1])))),
     strict("apoc.relationship types", 1..=1, |a, c| relationship_types(&a[0], c)),
     lenient("apoc.fail with", 2..=2, |a, _| {
-        Err(ExecError::call_failed("function", &plain(&a[0]), &plain(&a[1])))
+        Err(ExecError::call_failed("function", &to_unquoted(&a[0]), &to_unquoted(&a[1])))
     }),
     strict("apoc.node.degree", 1..=2, |a, c| degree("apoc.node.degree", a, &BOTH, c)),
     strict("apoc.node.degree.in", 1..=2, |a, c| degree("apoc.node.degree.in", a, &[Direction::Incoming], c)),

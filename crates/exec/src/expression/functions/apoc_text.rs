@@ -9,7 +9,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use ring::digest;
 use samyama_graph::Value;
 
-use super::text::plain;
+use super::text::to_unquoted;
 use super::{Function, integer_argument, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::{Context, as_list};
@@ -121,7 +121,7 @@ fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
         | Value::Integer(_)
         | Value::Float(_)
         | Value::String(_)
-        | Value::Date(_) => Ok(plain(value)),
+        | Value::Date(_) => Ok(to_unquoted(value)),
         other => Err(wrong_type(
             function,
             "strings, numbers, Booleans and dates; use toString() or apoc.convert.toJson()",
@@ -187,7 +187,7 @@ fn format_argument(value: &Value, options: &str, letter: char) -> Option<String>
         ('x', Value::Integer(number)) => format!("{number:x}"),
         ('X', Value::Integer(number)) => format!("{number:X}"),
         ('f', Value::Float(number)) if number.is_finite() => round_half_up(*number, precision.unwrap_or(6)),
-        ('f', Value::Float(_)) => plain(value),
+        ('f', Value::Float(_)) => to_unquoted(value),
         _ => return None,
     };
     let has_sign = !value.is_null() && text != "NaN";

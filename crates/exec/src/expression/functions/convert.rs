@@ -186,6 +186,6 @@ fn to_string(value: &Value) -> Result<Value, ()> {
         | Value::Path(_)
         | Value::Copied(_)
         | Value::Bytes(_) => Err(()),
-        scalar => Ok(Value::from(text::plain(scalar))),
+        scalar => Ok(Value::from(text::to_unquoted(scalar))),
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Copied, Map, Point, Value, VirtualRelationship};
 
-use super::text::{float, plain};
+use super::text::{float, to_unquoted};
 use super::{Function, lenient, strict, string_argument};
 use crate::expression::{Context, deleted_relationship, entity_properties};
 use crate::{ExecError, Read};
@@ -88,7 +88,7 @@ pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
 /// Formats a scalar as APOC does. Unlike `toString`, it omits zero seconds and writes 3, 6 or 9 fractional
 /// digits.
 pub fn scalar_text(value: &Value) -> String {
-    let mut text = plain(value);
+    let mut text = to_unquoted(value);
     if matches!(value, Value::LocalTime(_) | Value::Time(_) | Value::LocalDateTime(_) | Value::DateTime(_)) {
         let seconds = text.find(':').unwrap_or(0) + ":00".len();
         let length =

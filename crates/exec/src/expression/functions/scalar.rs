@@ -4,7 +4,7 @@ use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, identical};
 use samyama_graph::{Map, Value, ValueType, simple_type};
 
-use super::text::{has_text, plain};
+use super::text::{has_text, to_unquoted};
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::{Context, node_of, value_bytes};
@@ -40,8 +40,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 "InvalidArgumentType",
                 format!(
                     "{} expected {expected} for `{}`, got {}",
-                    plain(procedure),
-                    plain(name),
+                    to_unquoted(procedure),
+                    to_unquoted(name),
                     value.type_name()
                 ),
             )),
@@ -57,7 +57,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
     // Raises errors for functions defined in Cypher. Queries cannot call it directly.
     lenient("fail on argument", 1..=1, |a, _| {
-        Err(ExecError::argument_error("InvalidArgumentValue", plain(&a[0])))
+        Err(ExecError::argument_error("InvalidArgumentValue", to_unquoted(&a[0])))
     }),
     // Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
     // value also matches a string that equals its text.
@@ -167,7 +167,7 @@ fn type_text(value: &Value) -> String {
         Value::List(items) if items.is_empty() => "LIST<NOTHING> NOT NULL".to_owned(),
         Value::List(items) => {
             let mut types = Vec::from_iter(items.iter().map(type_text).collect::<FxHashSet<_>>());
-            types.sort_by(|a, b| list_element(a).cmp(&list_element(b)));
+            types.sort_by(|a, b| type_sort_key(a).cmp(&type_sort_key(b)));
             let nullable = types.iter().any(|name| name == "NULL");
             types.retain(|name| name != "NULL" || items.iter().all(Value::is_null));
             if nullable {
@@ -184,7 +184,7 @@ fn type_text(value: &Value) -> String {
 }
 
 /// Returns the sort key of an element type. Types of lists are ordered by the types of their elements.
-fn list_element(text: &str) -> (Vec<usize>, &str) {
+fn type_sort_key(text: &str) -> (Vec<usize>, &str) {
     let (mut positions, mut rest) = (vec![type_position(text)], text);
     while let Some((_, element)) = rest.split_once("LIST<") {
         positions.push(type_position(element));

@@ -10,7 +10,7 @@ use super::temporal;
 const EXCERPT_BYTES: usize = 1_000;
 
 /// Returns the `toString` form of a scalar, or an [`excerpt`] of a list or map.
-pub(crate) fn plain(value: &Value) -> String {
+pub(crate) fn to_unquoted(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_string(),
         Value::List(_) | Value::Map(_) => excerpt(value),
@@ -198,6 +198,6 @@ mod tests {
     fn strings_inside_containers_are_quoted() {
         let list = Value::from(vec![Value::from("it's"), Value::Null, Value::Integer(1)]);
         assert_eq!(to_text(&list), "['it\\'s', null, 1]");
-        assert_eq!(plain(&Value::from("it's")), "it's");
+        assert_eq!(to_unquoted(&Value::from("it's")), "it's");
     }
 }

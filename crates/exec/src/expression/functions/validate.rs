@@ -6,7 +6,7 @@
 
 use samyama_graph::Value;
 
-use super::text::plain;
+use super::text::to_unquoted;
 use super::{Function, lenient, string_argument, wrong_type};
 use crate::ExecError;
 
@@ -20,7 +20,7 @@ pub(super) static FUNCTIONS: &[Function] = &[lenient("apoc.util.validatepredicat
 
 /// Returns Ok if the predicate is false. Otherwise returns the error that the message and its parameters
 /// describe. `arguments` is `[predicate, message, parameters]`.
-pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecError> {
+pub fn validate(kind: &str, name: &str, arguments: &[Value]) -> Result<(), ExecError> {
     let [predicate, message, parameters] = arguments else { return Ok(()) };
     match predicate {
         Value::Boolean(false) => return Ok(()),
@@ -33,7 +33,7 @@ pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecE
         Value::List(items) => &items[..],
         other => return Err(wrong_type(name, "a List", other)),
     };
-    Err(ExecError::call_failed(what, name, &format_message(message, parameters)))
+    Err(ExecError::call_failed(kind, name, &format_message(message, parameters)))
 }
 
 /// Replaces `%s`, `%d`, `%b` and `%f` in a message with the parameters, in order. A placeholder without a
@@ -46,7 +46,7 @@ fn format_message(message: &str, parameters: &[Value]) -> String {
         text.push_str(before);
         let value = match after.as_bytes().first() {
             Some(b'%') => Some("%".to_owned()),
-            Some(b's' | b'd' | b'b' | b'f') => parameters.next().map(plain),
+            Some(b's' | b'd' | b'b' | b'f') => parameters.next().map(to_unquoted),
             _ => None,
         };
         match value {

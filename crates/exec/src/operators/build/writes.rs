@@ -79,11 +79,11 @@ impl OperatorBuilder<'_> {
 
     fn names<'p>(
         &mut self,
-        plain: impl IntoIterator<Item = &'p Arc<str>>,
+        fixed: impl IntoIterator<Item = &'p Arc<str>>,
         values: impl IntoIterator<Item = &'p plan::Expression>,
     ) -> Result<DynamicNames, ExecError> {
         Ok(DynamicNames {
-            plain: plain.into_iter().cloned().collect(),
+            fixed: fixed.into_iter().cloned().collect(),
             values: values.into_iter().map(|value| self.compile(value)).collect::<Result<_, _>>()?,
         })
     }

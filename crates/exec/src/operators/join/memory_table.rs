@@ -14,23 +14,23 @@ pub(super) struct MemoryTable {
     /// The first and the last record for each hash.
     chains: FxHashMap<u64, (usize, usize)>,
     /// For each record, the next one with the same hash.
-    after: Vec<usize>,
+    next_in_chain: Vec<usize>,
     cursor: usize,
 }
 
 impl MemoryTable {
     pub(super) fn is_empty(&self) -> bool {
-        self.after.is_empty()
+        self.next_in_chain.is_empty()
     }
 
     pub(super) fn push(&mut self, hash: u64, record: &mut Vec<Value>) {
-        let number = self.after.len();
+        let number = self.next_in_chain.len();
         self.width = record.len();
         self.values.append(record);
-        self.after.push(NONE);
+        self.next_in_chain.push(NONE);
         self.chains
             .entry(hash)
-            .and_modify(|(_, last)| self.after[std::mem::replace(last, number)] = number)
+            .and_modify(|(_, last)| self.next_in_chain[std::mem::replace(last, number)] = number)
             .or_insert((number, number));
     }
 
@@ -41,7 +41,7 @@ impl MemoryTable {
     /// Returns the next record with the hash of the last `seek`, in insertion order.
     pub(super) fn next(&mut self) -> Option<&[Value]> {
         let number = self.cursor;
-        self.cursor = *self.after.get(number)?;
+        self.cursor = *self.next_in_chain.get(number)?;
         Some(&self.values[number * self.width..][..self.width])
     }
 }

@@ -92,7 +92,7 @@ impl Bound {
         for id in ids {
             context.record_read(|| Read::Relationship(*id));
             let ends = context.graph().relationship(*id)?;
-            at = self.walk.sides(context).other_end(at, ends)?;
+            at = self.walk.filter(context).other_end(at, ends)?;
         }
         Some(at)
     }

@@ -107,11 +107,11 @@ impl ReachabilitySearch<'_> {
                         visits.insert(step.neighbor, FirstVisit { depth, branch, last });
                         next.push(step.neighbor);
                     }
-                    let closes = needs_cycle
+                    let is_cycle = needs_cycle
                         && previous.is_some_and(|previous| {
-                            self.closes(visit, branch, step.relationship, step.neighbor == from, previous)
+                            self.is_cycle(visit, branch, step.relationship, step.neighbor == from, previous)
                         });
-                    if closes {
+                    if is_cycle {
                         needs_cycle = false;
                         ends.push(from);
                     } else if previous.is_none() {
@@ -179,7 +179,7 @@ impl ReachabilitySearch<'_> {
 
     /// Returns whether a relationship to a node that was already visited completes a path back to the start
     /// that is not longer than `max`.
-    fn closes(
+    fn is_cycle(
         &self,
         visit: FirstVisit,
         branch: Option<RelationshipId>,

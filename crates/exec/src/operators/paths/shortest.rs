@@ -219,8 +219,8 @@ impl SearchFrontier {
             return self.layer.len() <= other.layer.len();
         }
         let [current, others] = [self, other].map(|side| {
-            let sides = side.walk.sides(context);
-            side.layer.iter().map(|node| sides.entries(context.graph(), *node)).sum::<u64>()
+            let filter = side.walk.filter(context);
+            side.layer.iter().map(|node| filter.entries(context.graph(), *node)).sum::<u64>()
         });
         current <= others
     }

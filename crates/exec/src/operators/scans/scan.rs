@@ -20,7 +20,7 @@ use crate::{ExecError, Lookup, Read};
 const CHUNK: usize = 256;
 
 pub(crate) enum NodeSelection {
-    /// Those with a label, or all.
+    /// The nodes with a label, or all nodes.
     Scan(Option<Arc<str>>, IdBounds),
     ByIds(Expression),
     Dynamic(DynamicLookup),

@@ -42,9 +42,8 @@ impl Predicates {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<IndexRanges, ExecError> {
-        let p = self;
-        let mut equal = Vec::with_capacity(p.equal.len());
-        for expression in &p.equal {
+        let mut equal = Vec::with_capacity(self.equal.len());
+        for expression in &self.equal {
             equal.push(expression.evaluate(row, context)?);
         }
         let bound = |side: &Option<(Expression, bool)>, row: &mut [Value], context: &mut Context<'_>| {
@@ -57,15 +56,15 @@ impl Predicates {
                 },
             })
         };
-        let (lower, upper) = (bound(&p.lower, row, context)?, bound(&p.upper, row, context)?);
+        let (lower, upper) = (bound(&self.lower, row, context)?, bound(&self.upper, row, context)?);
         let (Some(lower), Some(upper)) = (lower, upper) else { return Ok(SmallVec::new()) };
         let (mut prefix, mut fragment) = (None, None);
-        for (text, expression) in [(&mut prefix, &p.prefix), (&mut fragment, &p.fragment)] {
+        for (text, expression) in [(&mut prefix, &self.prefix), (&mut fragment, &self.fragment)] {
             let Some(expression) = expression else { continue };
             let Value::String(value) = expression.evaluate(row, context)? else { return Ok(SmallVec::new()) };
             *text = Some(value);
         }
-        let area = match p
+        let area = match self
             .area
             .as_ref()
             .map(|corners| corners.evaluate(row, context))
@@ -77,7 +76,7 @@ impl Predicates {
             Some([Value::Point(low), Value::Point(high)]) => Some(Box::new([**low, **high])),
             Some(_) => return Ok(SmallVec::new()),
         };
-        let Some(list) = &p.in_list else {
+        let Some(list) = &self.in_list else {
             return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment, area }]);
         };
         let list = list.evaluate(row, context)?;

@@ -10,9 +10,9 @@ use crate::ExecError;
 use crate::expression::functions::names_in;
 use crate::expression::{Context, Expression};
 
-/// Static names (`plain`), and expressions that evaluate to a name or list of names for each row (`values`).
+/// Static names (`fixed`), and expressions that evaluate to a name or list of names for each row (`values`).
 pub(crate) struct DynamicNames {
-    pub(crate) plain: Vec<Arc<str>>,
+    pub(crate) fixed: Vec<Arc<str>>,
     pub(crate) values: Vec<Expression>,
 }
 
@@ -24,9 +24,9 @@ impl DynamicNames {
         context: &mut Context<'_>,
     ) -> Result<Cow<'n, [Arc<str>]>, ExecError> {
         if self.values.is_empty() {
-            return Ok(Cow::Borrowed(&self.plain));
+            return Ok(Cow::Borrowed(&self.fixed));
         }
-        let mut all = self.plain.clone();
+        let mut all = self.fixed.clone();
         for value in &self.values {
             all.extend(names_in(&value.evaluate_with_scratch(row, context)?)?);
         }

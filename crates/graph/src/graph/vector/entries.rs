@@ -117,7 +117,7 @@ impl VectorIndex {
 
     fn vector_of(&self, value: ValueRef<'_>) -> Option<Vector> {
         let vector = match value {
-            ValueRef::FloatList(list) => Vector::new(list.to_singles())?,
+            ValueRef::FloatList(list) => Vector::new(list.to_f32())?,
             other => Vector::from_value(&other.to_value())?,
         };
         let fits = self.dimensions.is_none_or(|expected| expected as usize == vector.numbers().len());

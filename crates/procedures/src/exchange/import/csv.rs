@@ -171,7 +171,7 @@ impl CsvImport {
         context: &mut dyn ProcedureContext,
     ) -> Result<(), ExecError> {
         let mut options = OptionMap::new(description, context);
-        let address = options.string("fileName")?;
+        let url = options.string("fileName")?;
         let data =
             options.read("data", "bytes", |value| matches!(value, Value::Bytes(_)).then(|| value.clone()))?;
         let names: Vec<_> = if has_nodes {
@@ -180,13 +180,13 @@ impl CsvImport {
             Vec::from_iter(options.string("type")?)
         };
         options.finish()?;
-        let file = match (&address, data) {
-            (Some(address), None) => Value::String(Arc::clone(address)),
+        let file = match (&url, data) {
+            (Some(url), None) => Value::String(Arc::clone(url)),
             (None, Some(data)) => data,
             _ => return Err(failed(context, "a file needs either `fileName` or `data`")),
         };
         let reject = |line: u64, reason: String, context: &dyn ProcedureContext| {
-            failed(context, &format!("{}, line {line}: {reason}", address.as_deref().unwrap_or("data")))
+            failed(context, &format!("{}, line {line}: {reason}", url.as_deref().unwrap_or("data")))
         };
         let mut reader = CsvReader::new(open(&file, context)?, self.delimiter)?;
         let header = parse_header(&reader.record()?.unwrap_or_default(), has_nodes)

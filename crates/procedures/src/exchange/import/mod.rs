@@ -52,15 +52,17 @@ pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<
     const CHUNK_BYTES: u64 = 1 << 16;
     let wait_limits = context.wait_limits();
     // Report the timeout rather than the error it caused.
-    let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
-    let (mut file, mut bytes) = (file.map_err(ended)?, Vec::new());
+    let prefer_timeout = |error: ExecError| wait_limits.check().err().unwrap_or(error);
+    let (mut file, mut bytes) = (file.map_err(prefer_timeout)?, Vec::new());
     loop {
         wait_limits.check()?;
         context.ensure_memory(bytes.len())?;
         match (&mut file).take(CHUNK_BYTES).read_to_end(&mut bytes) {
             Ok(0) => return Ok(bytes),
             Ok(_) => {}
-            Err(error) => return Err(ended(failed(context, &format!("the file cannot be read: {error}")))),
+            Err(error) => {
+                return Err(prefer_timeout(failed(context, &format!("the file cannot be read: {error}"))));
+            }
         }
     }
 }

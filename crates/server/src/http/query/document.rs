@@ -115,7 +115,7 @@ impl ResponseDocument {
         let (before, after) = match (self.is_transactional(), self.results) {
             (true, 0) => (r#"{"results":[{"columns":"#, r#","data":["#),
             (true, _) => (r#",{"columns":"#, r#","data":["#),
-            _ if self.format.has_lines => (r#"{"$event":"Header","_body":{"fields":"#, "}}\n"),
+            _ if self.format.is_jsonl => (r#"{"$event":"Header","_body":{"fields":"#, "}}\n"),
             _ => (r#"{"data":{"fields":"#, r#","values":["#),
         };
         self.writer().raw(before).strings(reply.fields.iter()).raw(after);
@@ -157,7 +157,7 @@ impl ResponseDocument {
         let Some(open) = &mut self.open else { return };
         let comma = if std::mem::replace(&mut open.has_records, true) { "," } else { "" };
         let ResultContents { rows, graph, .. } = open.contents;
-        if self.format.has_lines {
+        if self.format.is_jsonl {
             self.writer().raw(r#"{"$event":"Record","_body":"#).list(row).raw("}\n");
         } else if !self.is_transactional() {
             self.writer().raw(comma).list(row);
@@ -195,7 +195,7 @@ impl ResponseDocument {
         } else {
             let keys = summary.map(|summary| summary::for_query_api(summary, first_ms, contents.counters));
             self.trailing_fields = keys.unwrap_or_default();
-            let end = if self.format.has_lines { "" } else { "]}" };
+            let end = if self.format.is_jsonl { "" } else { "]}" };
             self.writer().raw(end);
         }
     }
@@ -219,7 +219,7 @@ impl ResponseDocument {
         }
         self.end_result(None);
         let keys = self.outcome_fields(outcome);
-        let (start, separator, end) = match (self.is_transactional(), self.format.has_lines, self.results) {
+        let (start, separator, end) = match (self.is_transactional(), self.format.is_jsonl, self.results) {
             (true, _, 0) => (r#"{"results":[]"#, ",", ""),
             (true, ..) => ("]", ",", ""),
             (_, true, _) if let Some(errors) = keys.get("errors") => {

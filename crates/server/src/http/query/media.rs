@@ -13,7 +13,7 @@ pub struct Format {
     pub media_type: &'static str,
     pub notation: Notation,
     /// Whether the response is JSON Lines rather than a single object.
-    pub has_lines: bool,
+    pub is_jsonl: bool,
 }
 
 const ARROW: &str = "application/vnd.apache.arrow.stream";
@@ -37,7 +37,7 @@ const QUERY_API: [&str; 10] = [
 impl Format {
     pub fn plain(api: Api) -> Self {
         let notation = if api == Api::Query { Notation::Plain } else { Notation::Transactional };
-        Self { media_type: JSON, notation, has_lines: false }
+        Self { media_type: JSON, notation, is_jsonl: false }
     }
 
     pub fn is_arrow(self) -> bool {
@@ -56,7 +56,7 @@ impl Format {
         let media_type = *supported.iter().find(|supported| supported.eq_ignore_ascii_case(name))?;
         let notation =
             if media_type.contains("vnd.neo4j") { Notation::Typed } else { Self::plain(api).notation };
-        Some(Self { media_type, notation, has_lines: media_type.ends_with("jsonl") })
+        Some(Self { media_type, notation, is_jsonl: media_type.ends_with("jsonl") })
     }
 
     /// Returns the first format that the client accepts.
@@ -76,7 +76,7 @@ impl Format {
     /// Returns the request body's format. An HTML form cannot send any of these.
     pub(super) fn from_content_type(api: Api, headers: &HeaderMap) -> Result<Self, Rejection> {
         Self::parse(api, header(headers, CONTENT_TYPE))
-            .filter(|format| !format.has_lines && !format.is_arrow())
+            .filter(|format| !format.is_jsonl && !format.is_arrow())
             .ok_or_else(|| {
                 Rejection::invalid(
                     StatusCode::UNSUPPORTED_MEDIA_TYPE,

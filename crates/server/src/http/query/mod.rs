@@ -139,19 +139,18 @@ pub fn during_startup(startup: &Startup, endpoint: Endpoint, headers: &HeaderMap
     failure_response(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }
 
-/// Handles a request. `variables` is the name of the database, followed by a slash and the id of the
-/// transaction if there is one.
+/// Handles a request. `path` is `DATABASE` or `DATABASE/TRANSACTION_ID`.
 pub async fn respond(
     handlers: &Handlers,
     client: &HttpClient,
     endpoint: Endpoint,
-    variables: &str,
+    path: &str,
     request: Request<Incoming>,
 ) -> HttpResponse {
     let format = Format::negotiate(endpoint.api, request.headers());
     let fallback = Format::plain(endpoint.api);
     let error_format = *format.as_ref().unwrap_or(&fallback);
-    let (database, id) = variables.split_once('/').unwrap_or((variables, ""));
+    let (database, id) = path.split_once('/').unwrap_or((path, ""));
     let started = async { begin(handlers, client, (endpoint, format?), (database, id), request).await };
     match started.await {
         Ok(response) => response,

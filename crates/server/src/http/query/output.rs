@@ -93,7 +93,7 @@ fn aborted() -> Failure {
 }
 
 impl ResponseStream {
-    /// Returns the output handle for the request task, and the corresponding response.
+    /// Returns the stream for the request task, and the corresponding response.
     pub fn new(
         mut document: ResponseDocument,
         memory: RequestMemory,

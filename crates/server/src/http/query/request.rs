@@ -140,7 +140,7 @@ fn is_read_only(access_mode: &str) -> Result<bool, String> {
     }
 }
 
-fn shared(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
+fn to_arcs(strings: Option<Vec<String>>) -> Vec<Arc<str>> {
     strings.into_iter().flatten().map(Arc::from).collect()
 }
 
@@ -223,13 +223,13 @@ impl QueryRequest {
             return Err("`minimumSeverityLevel` is OFF, WARNING or INFORMATION.".into());
         }
         let options = TransactionOptions {
-            bookmarks: shared(body.bookmarks),
+            bookmarks: to_arcs(body.bookmarks),
             timeout_ms: body.max_execution_time.map(|seconds| 1_000 * u64::from(seconds)),
             metadata: Arc::new(read_map(body.tx_metadata.unwrap_or_default(), notation)?),
             read_only: body.access_mode.as_deref().map_or(Ok(false), is_read_only)?,
             impersonated_user: body.impersonated_user.map(Arc::from),
             notifications_minimum_severity: severity.map(Arc::from),
-            notifications_disabled: shared(filter.disabled_categories),
+            notifications_disabled: to_arcs(filter.disabled_categories),
             ..TransactionOptions::default()
         };
         Ok(Self { statements, options })
@@ -283,7 +283,7 @@ impl QueryRequest {
         options.read_only = option("access-mode").map_or(Ok(false), is_read_only)?;
         let bookmarks = option("bookmarks").map(serde_json::from_str).transpose();
         options.bookmarks =
-            shared(bookmarks.map_err(|_| "The Bookmarks header must be a JSON list of strings.")?);
+            to_arcs(bookmarks.map_err(|_| "The Bookmarks header must be a JSON list of strings.")?);
         let timeout_ms = option("max-execution-time").map(str::parse).transpose();
         options.timeout_ms =
             timeout_ms.map_err(|_| "The Max-Execution-Time header must be a number of milliseconds.")?;

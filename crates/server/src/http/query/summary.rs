@@ -22,7 +22,7 @@ const COUNTERS: [[&str; 3]; 14] = [
 ];
 
 pub fn object<const N: usize>(entries: [(&str, Value); N]) -> Value {
-    Map::from_pairs(entries.map(|(key, value)| (key.into(), value))).into()
+    Map::from(entries).into()
 }
 
 fn entry(value: Option<&Value>, key: &str) -> Option<Value> {

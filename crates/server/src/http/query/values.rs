@@ -154,8 +154,8 @@ impl JsonWriter<'_> {
                 if point.z.is_some() { "Z " } else { "" }
             ));
         }
-        let lease = if name.starts_with("wgs") { "epsg" } else { "sr-org" };
-        let link = json!({"href": format!("https://spatialreference.org/ref/{lease}/{srid}/ogcwkt/"), "type": "ogcwkt"});
+        let authority = if name.starts_with("wgs") { "epsg" } else { "sr-org" };
+        let link = json!({"href": format!("https://spatialreference.org/ref/{authority}/{srid}/ogcwkt/"), "type": "ogcwkt"});
         let crs = json!({"srid": srid, "name": name, "type": "link", "properties": link});
         self.raw(r#"{"type":"Point","coordinates":"#).list(&numbers).raw(&format!(r#","crs":{crs}}}"#))
     }

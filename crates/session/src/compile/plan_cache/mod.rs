@@ -50,7 +50,6 @@ pub struct Prepared {
     pub plan: Arc<Plan>,
     /// The document from which the plan was decoded.
     document: Arc<[u8]>,
-    /// The names of the result's columns.
     pub fields: Arc<[Arc<str>]>,
     /// The values of the literals that were stripped from the text.
     pub literals: Arc<[Value]>,
@@ -174,7 +173,7 @@ pub struct PlanCache {
     stripped: Mutex<Generations<PlanKey<Template>, SharedPlan>>,
     in_flight: Mutex<HashMap<CompilationKey, Compilation>>,
     /// The process-wide id of this cache.
-    number: u64,
+    id: u64,
     /// The declarations of all procedures, encoded for the front end.
     procedures: Mutex<Arc<[u8]>>,
     /// Incremented when `procedures` is replaced.
@@ -190,7 +189,7 @@ impl PlanCache {
             raw: Mutex::new(Generations::new(bytes_max / 2)),
             stripped: Mutex::new(Generations::new(bytes_max / 2)),
             in_flight: Mutex::default(),
-            number: CACHES.fetch_add(1, Ordering::Relaxed),
+            id: CACHES.fetch_add(1, Ordering::Relaxed),
             procedures: Mutex::new(Arc::from([])),
             procedures_epoch: AtomicU64::new(0),
             metrics: PlanCacheMetrics::default(),
@@ -277,7 +276,7 @@ impl PlanCache {
     ) -> Result<Arc<Prepared>, CompileError> {
         let compilation_key = (key.clone(), tenant.and_then(|tenant| tenant.limited_user()).cloned());
         let compilation = Arc::clone(self.in_flight.lock().entry(compilation_key.clone()).or_default());
-        let _landing = InFlightGuard { cache: self, key: &compilation_key };
+        let _in_flight = InFlightGuard { cache: self, key: &compilation_key };
         let result = compilation
             .get_or_init(|| async {
                 let (plan, document) = self.compile(&key, &stripped, graph, tenant).await?;
@@ -353,7 +352,7 @@ impl PlanCache {
     fn key(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> TextKey {
         let procedures_epoch = self.procedures_epoch.load(Ordering::Acquire);
         PlanKey {
-            environment: Environment::new(self.number, procedures_epoch, graph, parameters),
+            environment: Environment::new(self.id, procedures_epoch, graph, parameters),
             query: Arc::clone(text),
         }
     }

@@ -138,13 +138,13 @@ async fn types_of_parameters_and_indexes_are_part_of_the_key() {
 #[tokio::test]
 async fn redefining_procedures_invalidates_plans() {
     let (fixture, graph) = (Fixture::new(1 << 20), View::default());
-    let enqueue = async || {
+    let compile = async || {
         fixture.get("RETURN $x", &Map::new(), &graph).await.expect("compiles");
         fixture.calls()
     };
-    assert_eq!((enqueue().await, enqueue().await), (1, 1));
+    assert_eq!((compile().await, compile().await), (1, 1));
     fixture.cache.define_procedures(Arc::from(*b"procedures"));
-    assert_eq!((enqueue().await, enqueue().await), (2, 2));
+    assert_eq!((compile().await, compile().await), (2, 2));
 }
 
 #[tokio::test]
@@ -154,7 +154,7 @@ async fn thread_local_plans_are_reused_until_invalidated() {
     let cached = |fixture: &Fixture| fixture.cache.cached(&text, &Map::new(), &graph);
     assert!(cached(&fixture).is_none(), "not cached yet");
     let original = fixture.get("RETURN 1", &Map::new(), &graph).await.expect("compiles");
-    let (first, second) = (cached(&fixture).expect("kept"), cached(&fixture).expect("kept"));
+    let (first, second) = (cached(&fixture).expect("cached"), cached(&fixture).expect("cached"));
     assert!(Arc::ptr_eq(&first, &second), "the second lookup hits the thread cache");
     assert_eq!((&first.fields, first.plan.describe()), (&original.fields, original.plan.describe()));
     assert!(
@@ -163,11 +163,11 @@ async fn thread_local_plans_are_reused_until_invalidated() {
     );
     assert_eq!(fixture.cache.metrics.hits_raw.sum(), 2);
     let other = std::thread::scope(|scope| scope.spawn(|| cached(&fixture)).join().expect("task completes"));
-    assert!(!Arc::ptr_eq(&first, &other.expect("kept")), "each thread has its own copy");
+    assert!(!Arc::ptr_eq(&first, &other.expect("cached")), "each thread has its own copy");
 
     let other_database = Fixture::new(1 << 20);
     assert!(cached(&other_database).is_none(), "caches are per database");
-    assert!(Arc::ptr_eq(&first, &cached(&fixture).expect("kept")), "the thread keeps its copy");
+    assert!(Arc::ptr_eq(&first, &cached(&fixture).expect("cached")), "the thread keeps its copy");
     fixture.cache.define_procedures(Arc::from(*b"procedures"));
     assert!(cached(&fixture).is_none(), "the procedures changed");
 }
@@ -187,7 +187,7 @@ async fn a_full_thread_cache_falls_back_to_the_shared_cache() {
     }
     THREAD_PLANS.with_borrow(|local| assert_eq!(local.plans.len(), THREAD_PLANS_MAX));
     for _ in 0..THREAD_PLAN_LOOKUPS_MAX {
-        fixture.cache.cached(&texts[0], &Map::new(), &graph).expect("kept");
+        fixture.cache.cached(&texts[0], &Map::new(), &graph).expect("cached");
     }
     THREAD_PLANS
         .with_borrow(|local| assert_eq!(local.plans.len(), 1, "the cache refills with current queries"));

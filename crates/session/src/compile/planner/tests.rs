@@ -17,17 +17,17 @@ struct BlockingFrontend {
 }
 
 impl Frontend for BlockingFrontend {
-    fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
+    fn compile(&self, id: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError> {
         if request.text.starts_with("panic") {
             panic!("injected panic");
         }
         if request.text.starts_with("endless") {
-            self.in_progress.lock().insert(number);
-            while !self.interrupted.lock().contains(&number) {
+            self.in_progress.lock().insert(id);
+            while !self.interrupted.lock().contains(&id) {
                 // Short enough to use CPU time, and long enough to leave some to the other threads.
                 std::thread::sleep(Duration::from_micros(50));
             }
-            self.in_progress.lock().remove(&number);
+            self.in_progress.lock().remove(&id);
             return Err(CompileError::internal("interrupted"));
         }
         let plan = json!({
@@ -37,8 +37,8 @@ impl Frontend for BlockingFrontend {
         Ok(rmp_serde::to_vec_named(&plan).expect("encode the plan"))
     }
 
-    fn interrupt(&self, number: u64) {
-        self.interrupted.lock().insert(number);
+    fn interrupt(&self, id: u64) {
+        self.interrupted.lock().insert(id);
     }
 }
 
@@ -85,9 +85,9 @@ async fn submit_endless(
     count: usize,
 ) -> Vec<tokio::task::JoinHandle<bool>> {
     let requests = (0..count)
-        .map(|number| {
+        .map(|id| {
             let planner = planner.clone();
-            tokio::spawn(async move { planner.compile(request(&format!("endless {number}"))).await.is_ok() })
+            tokio::spawn(async move { planner.compile(request(&format!("endless {id}"))).await.is_ok() })
         })
         .collect();
     while frontend.in_progress.lock().is_empty() {

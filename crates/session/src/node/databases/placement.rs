@@ -10,8 +10,10 @@ pub fn locate(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) 
     let group = record.group;
     let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let leader_report = reports.leader(group);
-    let votes = |node: MemberId| match leader_report {
-        Some((_, members)) => members.iter().find(|(member, _)| *member == node).map(|(_, votes)| *votes),
+    let is_voter = |node: MemberId| match leader_report {
+        Some((_, members)) => {
+            members.iter().find(|(member, _)| *member == node).map(|(_, is_voter)| *is_voter)
+        }
         None if secondaries.contains(&node) => Some(false),
         None => (primaries.contains(&node) || reports.state(node, group).is_some()).then_some(true),
     };
@@ -19,7 +21,7 @@ pub fn locate(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) 
     status.members.retain_mut(|member| {
         // Lag is only known for `system`.
         member.lag_entries = None;
-        votes(member.id).map(|votes| member.voter = votes).is_some()
+        is_voter(member.id).map(|is_voter| member.voter = is_voter).is_some()
     });
     RaftStatus { leader: leader_report.map(|(leader, _)| leader), ..status }
 }
@@ -33,7 +35,7 @@ pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<Stri
     if let Some(node) = primaries.iter().find(|node| !members.contains(&(**node, true))) {
         return Some(format!("node {node} is not a primary yet"));
     }
-    if let Some((node, _)) = members.iter().find(|(node, votes)| *votes && !primaries.contains(node)) {
+    if let Some((node, _)) = members.iter().find(|(node, is_voter)| *is_voter && !primaries.contains(node)) {
         return Some(format!("node {node} is still a primary"));
     }
     let is_starting = |node: &&MemberId| {

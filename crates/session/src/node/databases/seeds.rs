@@ -18,10 +18,10 @@ use crate::memory::MemoryManager;
 
 /// An unused seed expires after this time.
 const SEED_TTL: Duration = Duration::from_secs(300);
-/// The file in a new data directory that has the seed of the default database.
+/// The default database's seed file in a new data directory.
 const FILE: &str = "SEED";
 /// Memory is measured after every this many bytes read.
-const MEASURED_BYTES: usize = 1 << 20;
+const MEASURE_INTERVAL_BYTES: usize = 1 << 20;
 
 /// Unclaimed seeds by id, held in memory only.
 #[derive(Clone, Default)]
@@ -75,7 +75,7 @@ struct MemoryLimitedReader<'a, R> {
 impl<R> MemoryLimitedReader<'_, R> {
     fn measure(&mut self) -> io::Result<()> {
         self.unmeasured_bytes = 0;
-        if self.memory.may_grow(MEASURED_BYTES) {
+        if self.memory.may_grow(MEASURE_INTERVAL_BYTES) {
             return Ok(());
         }
         self.memory.record_growth_rejection();
@@ -86,7 +86,7 @@ impl<R> MemoryLimitedReader<'_, R> {
 
 impl<R: Read> Read for MemoryLimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.unmeasured_bytes >= MEASURED_BYTES {
+        if self.unmeasured_bytes >= MEASURE_INTERVAL_BYTES {
             self.measure()?;
         }
         let count = self.input.read(buffer)?;

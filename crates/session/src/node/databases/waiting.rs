@@ -22,7 +22,7 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 /// The target of a WAIT clause.
 pub struct WaitTarget {
     pub name: Arc<str>,
-    limit: Duration,
+    timeout: Duration,
     /// The group that had this name before the command, and its voters.
     before: Option<(GroupId, Vec<MemberId>)>,
 }
@@ -30,8 +30,8 @@ pub struct WaitTarget {
 impl WaitTarget {
     /// Must be called before the command takes effect, because the voters of a dropped database are no longer
     /// known.
-    pub fn new(node_context: &NodeContext, name: Arc<str>, limit: Duration) -> Self {
-        WaitTarget { before: voters(node_context, &name), name, limit }
+    pub fn new(node_context: &NodeContext, name: Arc<str>, timeout: Duration) -> Self {
+        WaitTarget { before: voters(node_context, &name), name, timeout }
     }
 }
 
@@ -59,7 +59,7 @@ enum WaitState {
     Closing,
     /// The leadership is about to be transferred, which would abort the client's next transactions.
     Transferring,
-    Missing(String),
+    Pending(String),
     /// The target state cannot be reached.
     Failed(String),
 }
@@ -70,53 +70,53 @@ enum WaitState {
 /// # Errors
 /// Describes what is still pending at the timeout.
 pub async fn wait_for_completion(node_context: &NodeContext, target: &WaitTarget) -> Result<(), String> {
-    let (started, limit, mut pause) = (Instant::now(), target.limit, POLL_INTERVAL_MIN);
+    let (started, timeout, mut interval) = (Instant::now(), target.timeout, POLL_INTERVAL_MIN);
     // The statement may have run on another member, so catch up first.
-    drop(node_context.system().read_index_within(limit).await);
+    drop(node_context.system().read_index_within(timeout).await);
     let mut placed_at = None;
     loop {
         match progress(node_context, target).await {
             WaitState::Done => return Ok(()),
             WaitState::Transferring => {
                 let waited = placed_at.get_or_insert_with(Instant::now).elapsed();
-                if waited >= TRANSFER_TIMEOUT || started.elapsed() >= limit {
+                if waited >= TRANSFER_TIMEOUT || started.elapsed() >= timeout {
                     return Ok(());
                 }
             }
-            WaitState::Closing if started.elapsed() >= limit.min(CLOSE_TIMEOUT) => return Ok(()),
-            WaitState::Missing(pending) if started.elapsed() >= limit => return Err(pending),
+            WaitState::Closing if started.elapsed() >= timeout.min(CLOSE_TIMEOUT) => return Ok(()),
+            WaitState::Pending(pending) if started.elapsed() >= timeout => return Err(pending),
             WaitState::Failed(reason) => return Err(reason),
-            WaitState::Closing | WaitState::Missing(_) => {}
+            WaitState::Closing | WaitState::Pending(_) => {}
         }
-        tokio::time::sleep(pause).await;
-        pause = POLL_INTERVAL_MAX.min(2 * pause);
+        tokio::time::sleep(interval).await;
+        interval = POLL_INTERVAL_MAX.min(2 * interval);
     }
 }
 
 async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState {
     let name = &*target.name;
-    let named = node_context.database(name);
+    let lookup = node_context.database(name);
     let is_open = node_context.databases().iter().any(|open| *open.name == *name);
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
     let catalog = node_context.catalog();
-    let reports = match (node_context.replicas(), &named) {
+    let reports = match (node_context.replicas(), &lookup) {
         (_, DatabaseLookup::Missing) if is_open => {
-            return WaitState::Missing("this node has not closed it yet".into());
+            return WaitState::Pending("this node has not closed it yet".into());
         }
         (_, DatabaseLookup::Opening(record)) if record.is_composite() || !has_logs => {
-            return WaitState::Missing("this node has not opened it yet".into());
+            return WaitState::Pending("this node has not opened it yet".into());
         }
         (Some(replicas), _) => replicas.fetch_reports().await,
         (None, _) => return WaitState::Done,
     };
-    let runs = |group: &GroupId| {
+    let is_running = |group: &GroupId| {
         *group == GroupId::SYSTEM
             || catalog.databases.values().any(|record| record.group == *group && !record.desired.is_stopped)
     };
-    if let Some((group, voters)) = target.before.as_ref().filter(|(group, _)| !runs(group))
+    if let Some((group, voters)) = target.before.as_ref().filter(|(group, _)| !is_running(group))
         && let Some(reason) = may_still_commit(node_context, *group, voters, &reports)
     {
-        return WaitState::Missing(reason);
+        return WaitState::Pending(reason);
     }
     match catalog.databases.get(name) {
         Some(record) if record.is_composite() => WaitState::Done,
@@ -124,7 +124,7 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
             let is_closing =
-                replicas.any(|(group, replica)| replica.state == ReplicaStatus::Online && !runs(group));
+                replicas.any(|(group, replica)| replica.state == ReplicaStatus::Online && !is_running(group));
             if is_closing { WaitState::Closing } else { WaitState::Done }
         }
     }
@@ -153,7 +153,7 @@ fn may_still_commit(
 }
 
 fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
-    let Some(missing) = placement::pending_reason(record, reports) else {
+    let Some(pending) = placement::pending_reason(record, reports) else {
         let is_due = reports.is_transfer_due(record.group, record.desired.leader);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
     };
@@ -167,6 +167,6 @@ fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     let quarantined: Vec<_> = quarantined.collect();
     match !quarantined.is_empty() && 2 * quarantined.len() >= primaries.len() {
         true => WaitState::Failed(quarantined.join("; ")),
-        false => WaitState::Missing(missing),
+        false => WaitState::Pending(pending),
     }
 }

@@ -37,7 +37,7 @@ impl PartLocation {
         }
     }
 
-    /// Sends a statement. Returns the number of its result.
+    /// Sends a statement and returns its query id.
     pub async fn run(&mut self, text: Arc<str>, parameters: Arc<Map>) -> Result<Option<i64>, Failure> {
         match self {
             PartLocation::Local(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
@@ -48,13 +48,13 @@ impl PartLocation {
     /// Pulls up to `n` rows, or all if None.
     pub async fn pull<R: RecordSink>(
         &mut self,
-        result: Option<i64>,
+        qid: Option<i64>,
         n: Option<u64>,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
         match self {
-            PartLocation::Local(session) => session.pull(result, n, false, records).await,
-            PartLocation::Remote(remote) => remote.pull(result.unwrap_or(0), n, false, records).await,
+            PartLocation::Local(session) => session.pull(qid, n, false, records).await,
+            PartLocation::Remote(remote) => remote.pull(qid.unwrap_or(0), n, false, records).await,
         }
     }
 
@@ -69,16 +69,10 @@ impl PartLocation {
     }
 
     /// Drops a result that has more rows. Bolt allows no commit while one is open.
-    pub async fn abandon<R: RecordSink>(
-        &mut self,
-        result: Option<i64>,
-        records: &mut R,
-    ) -> Result<(), Failure> {
+    pub async fn abandon<R: RecordSink>(&mut self, qid: Option<i64>, records: &mut R) -> Result<(), Failure> {
         match self {
-            PartLocation::Local(session) => session.abandon(result),
-            PartLocation::Remote(remote) => {
-                drop(remote.pull(result.unwrap_or(0), None, true, records).await?)
-            }
+            PartLocation::Local(session) => session.abandon(qid),
+            PartLocation::Remote(remote) => drop(remote.pull(qid.unwrap_or(0), None, true, records).await?),
         }
         Ok(())
     }
@@ -116,8 +110,7 @@ pub(super) struct OpenForward {
     /// A forwarding connection aborts when the leader changes. A part stays on its member, so this channel's
     /// value is constant.
     _location: watch::Sender<Option<MemberId>>,
-    /// The number of statements so far.
-    result: usize,
+    statements: usize,
     is_read_only: bool,
 }
 
@@ -142,10 +135,10 @@ impl Remote {
                     self.open = Some(open);
                     return Ok(());
                 }
-                Err(ForwardError::Remote(recorded))
-                    if recorded.code != codes::NOT_A_LEADER && !failures::had_no_effect(&recorded) =>
+                Err(ForwardError::Remote(rejection))
+                    if rejection.code != codes::NOT_A_LEADER && !failures::had_no_effect(&rejection) =>
                 {
-                    return Err(recorded);
+                    return Err(rejection);
                 }
                 Err(error) => failure = error.into_failure(node),
             }
@@ -169,26 +162,26 @@ impl Remote {
         // The member only checks the database and its leadership on the first statement.
         forward.run("RETURN 1", &Map::new(), None)?;
         forward.pull(0, None, true, records, &mut RecordDigest::default(), RecordDigest::default()).await?;
-        Ok(OpenForward { forward, _location: location, result: 1, is_read_only: options.read_only })
+        Ok(OpenForward { forward, _location: location, statements: 1, is_read_only: options.read_only })
     }
 
     fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
         let node = open.forward.node();
         open.forward.run(text, parameters, None).map_err(|error| error.into_failure(node))?;
-        open.result += 1;
-        Ok(open.result as i64 - 1)
+        open.statements += 1;
+        Ok(open.statements as i64 - 1)
     }
 
     async fn pull<R: RecordSink>(
         &mut self,
-        result: i64,
+        qid: i64,
         n: Option<u64>,
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
-        let (node, statement) = (open.forward.node(), result as usize);
+        let (node, statement) = (open.forward.node(), qid as usize);
         let sent_at = Instant::now();
         let pulled = open
             .forward

@@ -40,12 +40,12 @@ pub(super) struct PartQuery {
 
 impl PartQuery {
     fn memory_bytes(&self) -> usize {
-        size_of::<PartResult>() + self.text.len() + map_bytes(&self.parameters)
+        size_of::<RecordedRead>() + self.text.len() + map_bytes(&self.parameters)
     }
 }
 
 /// A record of a read in a part, kept for replay.
-struct PartResult {
+struct RecordedRead {
     text: Arc<str>,
     parameters: Arc<Map>,
     seen: RecordDigest,
@@ -64,7 +64,7 @@ enum Command {
     Pull(u64),
     Abandon(u64),
     /// Drains all open results, then sends the transcript.
-    Finish(oneshot::Sender<Vec<PartResult>>),
+    Finish(oneshot::Sender<Vec<RecordedRead>>),
     Commit(oneshot::Sender<Result<Arc<str>, Failure>>),
 }
 
@@ -146,7 +146,7 @@ impl Part {
 
     /// Ends a read-only transaction and returns its transcript. Open results are buffered first so that they
     /// remain readable.
-    async fn finish(self) -> Result<Vec<PartResult>, Failure> {
+    async fn finish(self) -> Result<Vec<RecordedRead>, Failure> {
         let (reply, finished) = oneshot::channel();
         drop(self.commands.send(Command::Finish(reply)));
         finished.await.map_err(|_| Failure::terminated())
@@ -295,8 +295,8 @@ impl RecordSink for RowCollector {
 
 /// A partially consumed result.
 struct OpenResult {
-    /// The result id in the session that runs it.
-    result: Option<i64>,
+    /// The query id in the session that runs it.
+    qid: Option<i64>,
     response: PartReply,
     writes: bool,
     /// The statement's index in the transcript, if recorded.
@@ -310,7 +310,7 @@ struct PartServer {
     location: PartLocation,
     open: BTreeMap<u64, OpenResult>,
     /// The reads so far, replayed if the transaction later writes to this part.
-    transcript: Vec<PartResult>,
+    transcript: Vec<RecordedRead>,
     /// The transaction's cumulative update counters.
     counters: Arc<Mutex<Counters>>,
     /// Why the transaction cannot continue.
@@ -333,7 +333,7 @@ impl PartServer {
                 Command::Pull(number) => self.pull(number).await,
                 Command::Abandon(number) => {
                     if let Some(open) = self.open.remove(&number) {
-                        self.abandon(open.result).await;
+                        self.abandon(open.qid).await;
                     }
                 }
                 Command::Finish(reply) => {
@@ -344,7 +344,7 @@ impl PartServer {
                 }
                 Command::Commit(reply) => {
                     while let Some((_, open)) = self.open.pop_first() {
-                        self.abandon(open.result).await;
+                        self.abandon(open.qid).await;
                     }
                     let committed = match self.failure.take() {
                         Some(failure) => Err(failure),
@@ -365,26 +365,26 @@ impl PartServer {
         };
         self.location.begin(options, &mut RowCollector::new(RecordDigest::default(), &self.memory)).await?;
         for recorded in transcript {
-            let result = self.location.run(recorded.text, recorded.parameters).await?;
+            let qid = self.location.run(recorded.text, recorded.parameters).await?;
             let mut received = RowCollector::new(RecordDigest::default(), &self.memory);
-            let max_count = (!recorded.is_done).then_some(recorded.seen.count);
-            let pulled = self.location.pull(result, max_count, &mut received).await;
+            let limit = (!recorded.is_done).then_some(recorded.seen.count);
+            let pulled = self.location.pull(qid, limit, &mut received).await;
             let pulled = received.reserve().and(pulled)?;
             let is_done = matches!(pulled, PullReply::Done(_));
             if received.seen != recorded.seen || (recorded.is_done && !is_done) {
                 return Err(failures::changed_since_read());
             }
             if !is_done {
-                self.location.abandon(result, &mut received).await?;
+                self.location.abandon(qid, &mut received).await?;
             }
         }
         Ok(())
     }
 
-    async fn abandon(&mut self, result: Option<i64>) {
+    async fn abandon(&mut self, qid: Option<i64>) {
         if self.failure.is_none() {
             let mut empty = RowCollector::new(RecordDigest::default(), &self.memory);
-            self.failure = self.location.abandon(result, &mut empty).await.err();
+            self.failure = self.location.abandon(qid, &mut empty).await.err();
         }
     }
 
@@ -404,13 +404,13 @@ impl PartServer {
         let PartQuery { text, parameters, writes, reserved: _reserved } = request;
         match self.location.run(Arc::clone(&text), Arc::clone(&parameters)).await {
             Err(failure) => drop(response.send(Err(failure))),
-            Ok(result) => {
+            Ok(qid) => {
                 let seen = RecordDigest::default();
                 let recorded = charge.map(|_charge| {
-                    self.transcript.push(PartResult { text, parameters, seen, is_done: false, _charge });
+                    self.transcript.push(RecordedRead { text, parameters, seen, is_done: false, _charge });
                     self.transcript.len() - 1
                 });
-                self.open.insert(number, OpenResult { result, response, writes, recorded, seen });
+                self.open.insert(number, OpenResult { qid, response, writes, recorded, seen });
                 self.pull(number).await;
             }
         }
@@ -424,7 +424,7 @@ impl PartServer {
         }
         loop {
             let mut received = RowCollector::new(open.seen, &self.memory);
-            let reply = self.location.pull(open.result, Some(GRAPH_PULL_ROWS), &mut received).await;
+            let reply = self.location.pull(open.qid, Some(GRAPH_PULL_ROWS), &mut received).await;
             open.seen = received.seen;
             let is_done = matches!(reply, Ok(PullReply::Done(_)));
             if let Some(recorded) = open.recorded {
@@ -442,7 +442,7 @@ impl PartServer {
                 return;
             }
             if sent.is_err() && !open.writes {
-                return self.abandon(open.result).await;
+                return self.abandon(open.qid).await;
             }
             if !open.writes {
                 self.open.insert(number, open);

@@ -174,7 +174,7 @@ fn relay(
         bookmark_prefix: Arc::clone(&session.database.bookmark_prefix),
         open: None,
     };
-    let left_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
+    let remaining_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,
         metadata: call_metadata(session, &arguments, context),
@@ -185,7 +185,7 @@ fn relay(
             .clone()
             .filter(|user| **user != *client.principal.name()),
         // 0 means no limit.
-        timeout_ms: Some(context.wait_limits().until.map_or(0, |until| left_ms(until).max(1))),
+        timeout_ms: Some(context.wait_limits().until.map_or(0, |until| remaining_ms(until).max(1))),
         ..TransactionOptions::default()
     };
     let parameters = Map::from_pairs(

@@ -54,7 +54,6 @@ struct Writing {
 
 /// An open transaction on a composite database. Dropping it rolls back.
 pub struct CompositeTransaction {
-    /// The name of the composite database.
     name: Arc<str>,
     client: PartClient,
     /// The client's options, plus its session id.

@@ -84,12 +84,12 @@ mod tests {
         let rsa = |id: &str| json!({"kty": "RSA", "kid": id, "n": "AQAB", "e": "AQAB"});
         let mut named = rsa("named");
         named["alg"] = "PS256".into();
-        let mut sealed = rsa("sealed");
-        sealed["use"] = "enc".into();
+        let mut encryption = rsa("encryption");
+        encryption["use"] = "enc".into();
         let keys = json!({"keys": [
             rsa("any"),
             named,
-            sealed,
+            encryption,
             {"kty": "EC", "crv": "P-256", "kid": "curve", "x": "AQAB", "y": "AQAB"},
             {"kty": "EC", "crv": "secp256k1", "kid": "odd", "x": "AQAB", "y": "AQAB"},
             {"kty": "oct", "kid": "secret", "k": "AQAB"},
@@ -101,7 +101,7 @@ mod tests {
         assert!(finds(Algorithm::RS256, Some("any")) && finds(Algorithm::PS512, Some("any")));
         assert!(finds(Algorithm::PS256, Some("named")) && !finds(Algorithm::RS256, Some("named")));
         assert!(finds(Algorithm::ES256, Some("curve")) && !finds(Algorithm::ES384, Some("curve")));
-        for id in ["sealed", "odd", "secret", "future", "unknown"] {
+        for id in ["encryption", "odd", "secret", "future", "unknown"] {
             for algorithm in [Algorithm::RS256, Algorithm::ES256, Algorithm::HS256] {
                 assert!(!finds(algorithm, Some(id)), "{id} {algorithm:?}");
             }

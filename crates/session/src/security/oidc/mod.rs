@@ -87,7 +87,7 @@ impl TokenVerifier {
         self.keys.watch().await;
     }
 
-    /// Checks a token.
+    /// Verifies a token and extracts its claims.
     ///
     /// # Errors
     /// The token is rejected.

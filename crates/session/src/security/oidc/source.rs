@@ -67,7 +67,7 @@ fn fetch(url: &str, agent: &Agent) -> Result<Vec<u8>, ureq::Error> {
 #[derive(Default)]
 struct LastRefresh {
     ended: Option<Instant>,
-    /// Why it failed. Empty if it did not.
+    /// The error, or empty on success.
     error: String,
 }
 

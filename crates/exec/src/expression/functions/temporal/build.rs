@@ -148,12 +148,12 @@ pub(super) const KEYS: [&[&str]; 3] =
 pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError> {
     for (key, _) in map.iter() {
         let key = &**key;
-        let fits = (kind.has_date() && DATE_KEYS.contains(&key))
+        let is_valid = (kind.has_date() && DATE_KEYS.contains(&key))
             || (kind.has_time() && TIME_KEYS.contains(&key))
             || (kind.has_date() && kind.has_time() && key == "datetime")
             || (kind == TemporalKind::DateTime && matches!(key, "epochSeconds" | "epochMillis"))
             || (kind.has_zone() && key == "timezone");
-        if !fits {
+        if !is_valid {
             return Err(invalid(format!("`{key}` is not a component of a {}", kind.name())));
         }
     }
@@ -206,13 +206,13 @@ fn epoch(map: &Map, zone: &ZoneName) -> Result<Option<TemporalFields>, ExecError
 
 /// Creates a value from the components in a map.
 fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecError> {
-    let expected =
+    let target_zone =
         map.get("timezone").map(|name| zone::parse(string_argument("timezone", name)?)).transpose()?;
-    if let (Some(zone), 1) = (&expected, map.len()) {
+    if let (Some(zone), 1) = (&target_zone, map.len()) {
         return at(kind, now_ns, zone);
     }
     check_keys(kind, map)?;
-    let epoch = epoch(map, expected.as_ref().unwrap_or(&ZoneName::Offset(0)))?;
+    let epoch = epoch(map, target_zone.as_ref().unwrap_or(&ZoneName::Offset(0)))?;
     let epoch_seconds = epoch.as_ref().map(TemporalFields::instant).transpose()?;
     let Base { date, time } = Base::from_map(map, epoch)?;
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
@@ -229,7 +229,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
     let selected_day = date.and_then(|parts| parts.days).unwrap_or(zone_day);
     let selected_ns = time.as_ref().and_then(|parts| parts.nanoseconds).unwrap_or(0);
     let source = time.and_then(|parts| parts.zone);
-    match (kind.has_zone(), source, expected) {
+    match (kind.has_zone(), source, target_zone) {
         (false, _, _) => assemble(kind, days, nanoseconds, &ZoneName::Offset(0)),
         (true, None, None) => assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(0)),
         (true, None, Some(zone)) => {
@@ -238,7 +238,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
         (true, Some(source), None) if kind == TemporalKind::Time => {
             assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(zone::offset_seconds(&source)))
         }
-        (true, Some(source), expected) => {
+        (true, Some(source), target_zone) => {
             let source = zone::name_of(&source);
             let selected =
                 zone::instant_of(&source, checked_days(selected_day)?, (selected_ns / NS_PER_SECOND) as i64)?;
@@ -248,7 +248,7 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
                 checked_days(zone_day)?,
                 (nanoseconds / NS_PER_SECOND) as i64,
             )?;
-            let zone = expected.unwrap_or(source);
+            let zone = target_zone.unwrap_or(source);
             let ns = (nanoseconds % NS_PER_SECOND) as u32;
             if kind == TemporalKind::DateTime {
                 return at_instant(instant, ns, &zone);
@@ -327,8 +327,8 @@ pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
         // In a year without week 53, this is the first week of the next year.
         let week_year = year.unwrap_or_else(|| week_of(start).0);
         let weekday = weekday.unwrap_or_else(|| if base.is_some() { day_of_week(start) } else { 1 });
-        let fits = (1..=53).contains(&week) && (1..=7).contains(&weekday) && week_year.abs() <= YEAR_MAX;
-        fits.then(|| first_week(week_year) + (week - 1) * 7 + weekday - 1)
+        let is_valid = (1..=53).contains(&week) && (1..=7).contains(&weekday) && week_year.abs() <= YEAR_MAX;
+        is_valid.then(|| first_week(week_year) + (week - 1) * 7 + weekday - 1)
     } else if has_any(groups[2]) {
         let civil = civil_from_days(in_year);
         let quarter = get("quarter")?.unwrap_or_else(|| quarter_of(civil.month));
@@ -371,8 +371,8 @@ pub(super) fn fraction(map: &Map, parts: &[(&str, u64)], whole_ns: u64) -> Resul
     for (key, factor) in parts {
         let Some(value) = map.get(key) else { continue };
         let part = integer_argument(key, value)?;
-        let fits = u64::try_from(part).ok().filter(|part| *part < larger / factor);
-        let part = fits.ok_or_else(|| invalid(format!("{key} {part} is out of range")))?;
+        let valid = u64::try_from(part).ok().filter(|part| *part < larger / factor);
+        let part = valid.ok_or_else(|| invalid(format!("{key} {part} is out of range")))?;
         total = Some(total.unwrap_or(0) + part * factor);
         larger = *factor;
     }

@@ -10,7 +10,7 @@ use super::civil::{
     days_in_year, quarter_of,
 };
 use super::parts::{TemporalFields, TemporalKind, assemble};
-use super::pattern::{DAYS, MONTHS, PatternToken, date_field, offset, short, time_field, tokenize};
+use super::pattern::{DAYS, MONTHS, PatternToken, abbreviate, date_field, offset, time_field, tokenize};
 use super::zone::{self, ZoneName, offset_seconds, offset_text, parse_offset};
 use super::{invalid, mismatch};
 use crate::ExecError;
@@ -85,7 +85,7 @@ fn field(fields: &TemporalFields, letter: char, count: usize) -> Option<String> 
 
 /// Parsed fields, keyed by pattern letter.
 #[derive(Default)]
-struct ReadFields {
+struct ParsedFields {
     numbers: BTreeMap<char, i64>,
     zone: Option<ZoneName>,
 }
@@ -98,13 +98,13 @@ pub(super) fn parse(
     context: &Context<'_>,
 ) -> Result<Value, ExecError> {
     let invalid = || mismatch(text, pattern, kind.name());
-    let read = ReadFields::parse(text, &tokens(pattern)?).ok_or_else(invalid)?;
+    let parsed = ParsedFields::parse(text, &tokens(pattern)?).ok_or_else(invalid)?;
     let today = (context.clock_and_seed.statement_ns / 1_000_000_000 / 86_400) as i64;
-    let (days, nanoseconds) = (read.days().ok_or_else(invalid)?, read.nanoseconds().ok_or_else(invalid)?);
+    let (days, nanoseconds) = (parsed.days().ok_or_else(invalid)?, parsed.nanoseconds().ok_or_else(invalid)?);
     let days = days.or((!kind.has_date()).then_some(today)).ok_or_else(invalid)?;
     let nanoseconds = nanoseconds.or(kind.has_date().then_some(0)).ok_or_else(invalid)?;
-    let offset = read.numbers.get(&'X').map(|seconds| ZoneName::Offset(*seconds as i32));
-    match (offset, read.zone) {
+    let offset = parsed.numbers.get(&'X').map(|seconds| ZoneName::Offset(*seconds as i32));
+    match (offset, parsed.zone) {
         // The offset identifies the instant, even during a DST overlap.
         (Some(offset), Some(zone)) if kind == TemporalKind::DateTime => {
             let at_offset =
@@ -127,25 +127,24 @@ fn digits(token: &PatternToken) -> Option<(usize, usize)> {
     }
 }
 
-impl ReadFields {
+impl ParsedFields {
     fn parse(mut text: &str, tokens: &[PatternToken]) -> Option<Self> {
-        let mut read = Self::default();
+        let mut parsed = Self::default();
         for (at, token) in tokens.iter().enumerate() {
             text = match (token, digits(token)) {
                 (PatternToken::Text(fixed), _) => text.strip_prefix(fixed.as_str())?,
-                (&PatternToken::Field(letter, count), None) => read.take_word(letter, count, text)?,
-                (&PatternToken::Field(letter, count), Some((min, max_count))) => {
+                (&PatternToken::Field(letter, count), None) => parsed.take_word(letter, count, text)?,
+                (&PatternToken::Field(letter, count), Some((min, max))) => {
                     // Reserve digits for adjacent numeric fields.
                     let reserved: usize = tokens[at + 1..].iter().map_while(digits).map(|(min, _)| min).sum();
-                    let available =
-                        text.bytes().take(max_count + reserved).take_while(u8::is_ascii_digit).count();
+                    let available = text.bytes().take(max + reserved).take_while(u8::is_ascii_digit).count();
                     let length = available.checked_sub(reserved).filter(|length| *length >= min)?;
-                    read.set_number(letter, count, text[..length].parse().ok()?)?;
+                    parsed.set_number(letter, count, text[..length].parse().ok()?)?;
                     &text[length..]
                 }
             };
         }
-        text.is_empty().then_some(read)
+        text.is_empty().then_some(parsed)
     }
 
     /// Returns None if the field already has a different value.
@@ -177,8 +176,8 @@ impl ReadFields {
     /// Reads a name, an offset or a zone, and returns the rest of the text.
     fn take_word<'t>(&mut self, letter: char, count: usize, text: &'t str) -> Option<&'t str> {
         let (letter, names): (char, Vec<&str>) = match letter {
-            'M' | 'L' => ('M', MONTHS.iter().map(|name| short(name, count)).collect()),
-            'E' => ('E', DAYS.iter().map(|name| short(name, count)).collect()),
+            'M' | 'L' => ('M', MONTHS.iter().map(|name| abbreviate(name, count)).collect()),
+            'E' => ('E', DAYS.iter().map(|name| abbreviate(name, count)).collect()),
             'a' => ('a', vec!["AM", "PM"]),
             'V' => {
                 let is_zone_char = |c: char| c.is_ascii_alphanumeric() || "/_+-:".contains(c);
@@ -229,7 +228,7 @@ impl ReadFields {
         let implied = [('M', month), ('Q', quarter_of(month)), ('E', day_of_week(days))];
         implied
             .iter()
-            .all(|(letter, expected)| self.get(*letter).is_none_or(|read| read == *expected))
+            .all(|(letter, expected)| self.get(*letter).is_none_or(|parsed| parsed == *expected))
             .then_some(Some(days))
     }
 
@@ -243,8 +242,9 @@ impl ReadFields {
         let [minute, second, fraction] = ['m', 's', 'n'].map(|letter| self.get(letter).unwrap_or(0));
         let nanoseconds = ((hour * 60 + minute) * 60 + second) * 1_000_000_000 + fraction;
         let implied = [('K', hour % 12), ('a', hour / 12 + 1), ('N', nanoseconds)];
-        let is_consistent =
-            implied.iter().all(|(letter, expected)| self.get(*letter).is_none_or(|read| read == *expected));
+        let is_consistent = implied
+            .iter()
+            .all(|(letter, expected)| self.get(*letter).is_none_or(|parsed| parsed == *expected));
         let has_gap = (!has_any("m") && has_any("sn")) || (!has_any("s") && has_any("n"));
         (is_consistent && !has_gap).then_some(Some(nanoseconds.cast_unsigned()))
     }

@@ -1,9 +1,9 @@
 //! Functions on temporal values: construction, truncation, conversion to and from
 //! text, arithmetic, components.
 //!
-//! The calendar is our own and uses 64-bit days and nanoseconds, because Cypher's years go from -999,999,999
-//! to +999,999,999. Only the offsets of named time zones come from a crate, which bundles their data. The
-//! current time comes from the statement's `ClockAndSeed`. Only `.realtime` reads the system clock.
+//! The calendar is implemented here with 64-bit days and nanoseconds, because Cypher's years go from
+//! -999,999,999 to +999,999,999. Only the offsets of named time zones come from a crate, which bundles their
+//! data. The current time comes from the statement's `ClockAndSeed`. Only `.realtime` reads the system clock.
 
 mod arithmetic;
 mod build;

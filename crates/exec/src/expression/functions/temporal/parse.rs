@@ -100,22 +100,23 @@ fn nanoseconds_of(found: &Captures<'_>) -> Option<u64> {
     let (hour, minute, second) = (part(&["h", "bh"]), part(&["m", "bm"]), part(&["s", "bs"]));
     let fraction = found.name("f").or_else(|| found.name("bf")).map_or("", |fraction| fraction.as_str());
     let fraction: u64 = format!("{fraction:0<9}").parse().ok()?;
-    let fits = hour < 24 && minute < 60 && second < 60;
-    fits.then(|| (hour * 3600 + minute * 60 + second) as u64 * NS_PER_SECOND + fraction)
+    let is_valid = hour < 24 && minute < 60 && second < 60;
+    is_valid.then(|| (hour * 3600 + minute * 60 + second) as u64 * NS_PER_SECOND + fraction)
 }
 
-/// Returns the day with this date, or None if it does not exist. `week_form`, `quarter_form` and `from_ordinal` do
-/// the same for the other forms of a date.
+/// Returns the day with this date, or None if it does not exist. `from_week`, `from_quarter` and
+/// `from_ordinal` do the same for the other forms of a date.
 pub(super) fn from_civil(year: i64, month: i64, day: i64) -> Option<i64> {
-    let fits = year.abs() <= YEAR_MAX
+    let is_valid = year.abs() <= YEAR_MAX
         && (1..=12).contains(&month)
         && (1..=days_in_month(year, month)).contains(&day);
-    fits.then(|| days_from_civil(Civil { year, month, day }))
+    is_valid.then(|| days_from_civil(Civil { year, month, day }))
 }
 
 pub(super) fn from_week(year: i64, week: i64, day: i64) -> Option<i64> {
-    let fits = year.abs() <= YEAR_MAX && (1..=weeks_in_year(year)).contains(&week) && (1..=7).contains(&day);
-    fits.then(|| first_week(year) + (week - 1) * 7 + day - 1)
+    let is_valid =
+        year.abs() <= YEAR_MAX && (1..=weeks_in_year(year)).contains(&week) && (1..=7).contains(&day);
+    is_valid.then(|| first_week(year) + (week - 1) * 7 + day - 1)
 }
 
 pub(super) fn from_quarter(year: i64, quarter: i64, day: i64) -> Option<i64> {
@@ -128,6 +129,6 @@ pub(super) fn from_quarter(year: i64, quarter: i64, day: i64) -> Option<i64> {
 }
 
 pub(super) fn from_ordinal(year: i64, day: i64) -> Option<i64> {
-    let fits = year.abs() <= YEAR_MAX && (1..=days_in_year(year)).contains(&day);
-    fits.then(|| days_from_civil(Civil { year, month: 1, day: 1 }) + day - 1)
+    let is_valid = year.abs() <= YEAR_MAX && (1..=days_in_year(year)).contains(&day);
+    is_valid.then(|| days_from_civil(Civil { year, month: 1, day: 1 }) + day - 1)
 }

@@ -101,7 +101,7 @@ pub(super) fn unit_ms(unit: &str) -> Result<i64, ExecError> {
 }
 
 /// Returns the full name, or its first three letters if the pattern has at most three.
-pub(super) fn short(name: &str, count: usize) -> &str {
+pub(super) fn abbreviate(name: &str, count: usize) -> &str {
     if count > 3 { name } else { &name[..3] }
 }
 
@@ -176,8 +176,8 @@ pub(super) fn date_field(letter: char, count: usize, days: i64) -> String {
         'y' | 'u' if count == 2 => year.rem_euclid(100),
         'y' | 'u' => year,
         'M' | 'L' if count < 3 => month,
-        'M' | 'L' => return short(MONTHS[(month - 1) as usize], count).to_owned(),
-        'E' => return short(DAYS[(day_of_week(days) - 1) as usize], count).to_owned(),
+        'M' | 'L' => return abbreviate(MONTHS[(month - 1) as usize], count).to_owned(),
+        'E' => return abbreviate(DAYS[(day_of_week(days) - 1) as usize], count).to_owned(),
         'D' => day_of_year(days),
         _ => day,
     };
@@ -362,7 +362,7 @@ impl ParsedFields {
 pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> Result<i64, ExecError> {
     let error = || invalid(format!("Unparseable date: \"{text}\" does not match `{pattern}`"));
     let civil = Civil { year: 1970, month: 1, day: 1 };
-    let mut read = ParsedFields {
+    let mut parsed = ParsedFields {
         civil,
         hour: 0,
         minute: 0,
@@ -380,27 +380,27 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> 
             PatternToken::Text(fixed) => rest.strip_prefix(fixed.as_str()),
             PatternToken::Field(letter, count) => {
                 let is_fixed_width = matches!(tokens.get(position + 1), Some(PatternToken::Field(..)));
-                read.take((*letter, *count), is_fixed_width, rest)
+                parsed.take((*letter, *count), is_fixed_width, rest)
             }
         }
         .ok_or_else(error)?;
     }
-    if read.is_afternoon && !read.has_24_hour_clock {
-        read.hour += 12;
+    if parsed.is_afternoon && !parsed.has_24_hour_clock {
+        parsed.hour += 12;
     }
-    if read.has_two_digit_year {
-        read.choose_century(now_ms);
+    if parsed.has_two_digit_year {
+        parsed.choose_century(now_ms);
     }
-    if !read.is_valid() {
+    if !parsed.is_valid() {
         return Err(error());
     }
-    let second = read.hour * 3600 + read.minute * 60 + read.second;
-    let zone = read.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
-    let first = Civil { day: 1, ..read.civil };
-    let [_, instant] = instants_of(&zone, days_from_civil(first) + read.civil.day - 1, second)?;
+    let second = parsed.hour * 3600 + parsed.minute * 60 + parsed.second;
+    let zone = parsed.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
+    let first = Civil { day: 1, ..parsed.civil };
+    let [_, instant] = instants_of(&zone, days_from_civil(first) + parsed.civil.day - 1, second)?;
     instant
         .checked_mul(1_000)
-        .and_then(|ms| ms.checked_add(read.ms))
+        .and_then(|ms| ms.checked_add(parsed.ms))
         .ok_or_else(error)
         .and_then(check_gregorian)
 }

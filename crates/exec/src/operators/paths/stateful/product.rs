@@ -88,7 +88,7 @@ impl ProductGraph {
             std::iter::once(from).chain(to).zip([0, automaton.segments.len()]).enumerate()
         {
             graph.reach(side, node, AutomatonState { segment, offset: 0 }, automaton);
-            graph.close(side, automaton, row, context)?;
+            graph.add_epsilon_closure(side, automaton, row, context)?;
         }
         Ok(graph)
     }
@@ -109,11 +109,11 @@ impl ProductGraph {
                 FORWARD
             };
             self.expand(side, automaton, row, context)?;
-            self.close(side, automaton, row, context)?;
+            self.add_epsilon_closure(side, automaton, row, context)?;
             self.depth = if self.layers[side].is_empty() { self.length_max } else { self.depth + 1 };
         }
         self.horizon = Some(self.depth);
-        self.measure(context)?;
+        self.compute_distances(context)?;
         Ok(std::mem::take(&mut self.accepting))
     }
 
@@ -197,7 +197,7 @@ impl ProductGraph {
     }
 
     /// Adds all vertices to the layer of a side that edges of length 0 lead to.
-    fn close(
+    fn add_epsilon_closure(
         &mut self,
         side: usize,
         automaton: &Automaton,
@@ -253,11 +253,11 @@ impl ProductGraph {
 
     /// Computes the distances, and lists the edges into each vertex by the distance of their other ends. The edges into one vertex all
     /// have the same length, so the first one lies on a shortest walk.
-    fn measure(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        let (mut last_in, mut waiting) = (vec![NONE; self.vertices.len()], VecDeque::from([SOURCE]));
+    fn compute_distances(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
+        let (mut last_in, mut queue) = (vec![NONE; self.vertices.len()], VecDeque::from([SOURCE]));
         let incoming = self.incoming_edges(context)?;
         self.vertices[SOURCE].distance = 0;
-        while let Some(from) = waiting.pop_front() {
+        while let Some(from) = queue.pop_front() {
             let mut next = self.vertices[from].first_out;
             while let Some(edge) = linked(next) {
                 context.step()?;
@@ -273,7 +273,7 @@ impl ProductGraph {
                 } else {
                     self.vertices[to].first_in = current;
                     self.vertices[to].distance = self.vertices[from].distance + u32::from(has_length);
-                    if has_length { waiting.push_back(to) } else { waiting.push_front(to) }
+                    if has_length { queue.push_back(to) } else { queue.push_front(to) }
                 }
                 self.edges[edge].next_in = NONE;
             }

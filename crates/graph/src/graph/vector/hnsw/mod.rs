@@ -121,7 +121,7 @@ impl Hnsw {
         let beam = Beam { width: INSERT_CANDIDATES, visits_max: usize::MAX, accepts: None };
         for layer in (0..=top.min(self.height())).rev() {
             nearest = self.search_layer(&new, &nearest, layer, &beam).unwrap_or_default();
-            links[layer] = self.choose(&nearest, NEW_LINKS_MAX);
+            links[layer] = self.select_neighbors(&nearest, NEW_LINKS_MAX);
         }
         if let Some(duplicate) = nearest.first().filter(|candidate| candidate.distance_bits == 0) {
             let entities = self.entities.get_mut(duplicate.point);
@@ -174,14 +174,14 @@ impl Hnsw {
         if layer == 0 { self.bottom.get(point) } else { &self.upper.get(point)[layer - 1] }
     }
 
-    fn near(&self, query: &Quantized, point: u32) -> Candidate {
+    fn score(&self, query: &Quantized, point: u32) -> Candidate {
         Candidate { distance_bits: query.distance(self.points.get(point), self.similarity).to_bits(), point }
     }
 
     /// Returns the points at which a search in `layer` begins.
     fn descend(&self, query: &Quantized, layer: usize) -> Vec<Candidate> {
         let beam = Beam { width: DESCENT_CANDIDATES, visits_max: usize::MAX, accepts: None };
-        let mut nearest: Vec<_> = self.entry.iter().map(|entry| self.near(query, *entry)).collect();
+        let mut nearest: Vec<_> = self.entry.iter().map(|entry| self.score(query, *entry)).collect();
         for layer in (layer + 1..=self.height()).rev() {
             nearest = self.search_layer(query, &nearest, layer, &beam).unwrap_or_default();
         }
@@ -214,7 +214,7 @@ impl Hnsw {
             unvisited.iter().for_each(|point| self.points.get(*point).prefetch_bytes());
             visits += unvisited.len();
             for point in unvisited.drain(..) {
-                let candidate = self.near(query, point);
+                let candidate = self.score(query, point);
                 if is_too_far(&found, candidate) {
                     continue;
                 }
@@ -239,11 +239,11 @@ impl Hnsw {
 
     /// Selects diverse neighbors from sorted candidates, skipping any that is closer to a selected neighbor
     /// than to the point itself.
-    fn choose(&self, candidates: &[Candidate], count_max: usize) -> Links {
+    fn select_neighbors(&self, candidates: &[Candidate], count_max: usize) -> Links {
         let mut chosen = Links::default();
         for candidate in candidates {
             let vector = self.points.get(candidate.point);
-            let is_nearer = |other: &u32| self.near(vector, *other).distance_bits < candidate.distance_bits;
+            let is_nearer = |other: &u32| self.score(vector, *other).distance_bits < candidate.distance_bits;
             if chosen.as_slice().len() < count_max && !chosen.as_slice().iter().any(is_nearer) {
                 chosen.push(candidate.point);
             }
@@ -257,9 +257,9 @@ impl Hnsw {
             links.push(to);
         } else {
             let all = links.as_slice().iter().chain([&to]);
-            let mut candidates: Vec<_> = all.map(|point| self.near(self.points.get(from), *point)).collect();
+            let mut candidates: Vec<_> = all.map(|point| self.score(self.points.get(from), *point)).collect();
             candidates.sort_unstable();
-            links = self.choose(&candidates, LINKS_MAX);
+            links = self.select_neighbors(&candidates, LINKS_MAX);
         }
         match layer {
             0 => *self.bottom.get_mut(from) = links,
