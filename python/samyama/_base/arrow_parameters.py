@@ -44,20 +44,24 @@ def encode_table(source: object) -> bytes:
     return bytes(sink.getvalue())
 
 
-def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) -> Any:
+def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: bool) -> Any:
     """Return the widest type of the same kind."""
     types = arrow.types
     inner = partial(_plain_type, arrow, column=column, keeps_dictionaries=keeps_dictionaries)
-    if types.is_dictionary(own):
-        values = inner(own.value_type)
-        return arrow.dictionary(own.index_type, values) if keeps_dictionaries else values
-    if types.is_list(own) or types.is_large_list(own) or types.is_fixed_size_list(own):
-        return arrow.large_list(inner(own.value_type))
-    if types.is_struct(own):
-        return arrow.struct([(field.name, inner(field.type)) for field in own])
-    if types.is_timestamp(own) and own.unit == "s":
+    if types.is_dictionary(data_type):
+        values = inner(data_type.value_type)
+        return arrow.dictionary(data_type.index_type, values) if keeps_dictionaries else values
+    if (
+        types.is_list(data_type)
+        or types.is_large_list(data_type)
+        or types.is_fixed_size_list(data_type)
+    ):
+        return arrow.large_list(inner(data_type.value_type))
+    if types.is_struct(data_type):
+        return arrow.struct([(field.name, inner(field.type)) for field in data_type])
+    if types.is_timestamp(data_type) and data_type.unit == "s":
         # This cast rejects years outside Cypher's range.
-        return arrow.timestamp("ms", own.tz)
+        return arrow.timestamp("ms", data_type.tz)
     kinds = {
         arrow.int64(): [types.is_integer],
         arrow.float64(): [types.is_floating],
@@ -72,7 +76,7 @@ def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) 
         arrow.time64("ns"): [types.is_time],
     }
     for plain, tests in kinds.items():
-        if any(test(own) for test in tests):
+        if any(test(data_type) for test in tests):
             return plain
     passthrough_tests = (
         types.is_null,
@@ -81,10 +85,10 @@ def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) 
         types.is_duration,
         types.is_interval,
     )
-    if any(test(own) for test in passthrough_tests):
-        return own
+    if any(test(data_type) for test in passthrough_tests):
+        return data_type
     raise TypeError(
-        f"column `{column}` has the type {own}, which Cypher lacks; cast it, for example to a float or a string"
+        f"column `{column}` has the type {data_type}, which Cypher lacks; cast it, for example to a float or a string"
     )
 
 

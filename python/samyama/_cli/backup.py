@@ -17,7 +17,7 @@ from samyama._cli.connection import (
     server_options,
     usage_errors,
 )
-from samyama._cli.output import echo
+from samyama._cli.output import describe_size, echo
 from samyama._cli.progress import status_line
 from samyama._transfer.errors import CorruptBackup
 
@@ -348,8 +348,6 @@ def _print_summary(saved: BackupDirectory, verdict: str) -> None:
 
 
 def _describe(graph: SavedGraph) -> str:
-    nodes, relationships = "s" * (graph.nodes != 1), "s" * (graph.relationships != 1)
     return (
-        f"{graph.nodes:,} node{nodes}, {graph.relationships:,} relationship{relationships},"
-        f" transaction {graph.transaction_number}"
+        f"{describe_size(graph.nodes, graph.relationships)}, transaction {graph.transaction_number}"
     )

@@ -10,7 +10,7 @@ from rich.table import Table
 
 from samyama._base.exit_codes import Exit
 from samyama._cli.connection import connect, current_login, login_options, usage_errors
-from samyama._cli.output import echo, json_option
+from samyama._cli.output import echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._client.address import Address
 from samyama._ops.load_generator import (
@@ -103,7 +103,7 @@ def run(
         except OSError as error:
             raise Unreachable(str(error)) from None
     if as_json:
-        echo(msgspec.json.format(msgspec.json.encode({"load": load, "report": report})))
+        echo_json({"load": load, "report": report})
     else:
         _print_report(report)
     sys.exit(Exit.FAILED if report.errors else Exit.OK)

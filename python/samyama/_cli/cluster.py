@@ -21,7 +21,7 @@ from samyama._cli.connection import (
     current_login,
     http_addresses,
 )
-from samyama._cli.output import echo, json_option
+from samyama._cli.output import describe_size, echo, echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
@@ -65,7 +65,7 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     survey = _survey(addresses)
     database, findings = _database(survey, name), diagnose(survey)
     if as_json:
-        _print_json(
+        echo_json(
             {**_to_json(survey, database), "findings": findings, "healthy": is_healthy(findings)}
         )
     else:
@@ -100,7 +100,7 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
         for member in newest.members
     ]
     if as_json:
-        _print_json({"cluster_id": newest.cluster_id, "members": rows})
+        echo_json({"cluster_id": newest.cluster_id, "members": rows})
         return
     table = _table(["id", "votes", "bolt", "peer", "http", "version"], right={"id"})
     for row in rows:
@@ -149,7 +149,7 @@ def transfer_leader(
                 err=True,
             )
     if as_json:
-        _print_json({"leader": leader, "databases": [database.name for database in chosen]})
+        echo_json({"leader": leader, "databases": [database.name for database in chosen]})
 
 
 def _transferable_databases(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
@@ -207,7 +207,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     Example: samyama cluster verify 10.0.0.1:7474
     """
     survey, deadline = _survey(addresses), time.monotonic() + timeout_s
-    https = {response.id: response.http for response in survey.responses}
+    http_by_id = {response.id: response.http for response in survey.responses}
     results: dict[str, dict[str, Any]] = {}
     for database in by_database(survey):
         if database.is_stopped:
@@ -215,7 +215,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             lines = ["not compared, because it is stopped"]
         else:
             nodes = {member.id for member in database.members} - database.quarantined.keys()
-            endpoints = sorted(https[node] for node in nodes & https.keys())
+            endpoints = sorted(http_by_id[node] for node in nodes & http_by_id.keys())
             verdict = verify(endpoints, current_login(), deadline - time.monotonic(), database.name)
             missing = sorted(nodes - verdict.fingerprints.keys())
             is_equal = verdict.equal and not missing and not database.quarantined
@@ -229,7 +229,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             echo(f"{database.name}: {line}")
     is_equal = all(result["equal"] for result in results.values())
     if as_json:
-        _print_json({"equal": is_equal, "databases": results})
+        echo_json({"equal": is_equal, "databases": results})
     sys.exit(Exit.OK if is_equal else Exit.FAILED)
 
 
@@ -271,10 +271,6 @@ def _console() -> Console:
     return Console(highlight=False) if sys.stdout.isatty() else Console(highlight=False, width=80)
 
 
-def _print_json(data: Any) -> None:
-    echo(msgspec.json.format(msgspec.json.encode(data), indent=2).decode())
-
-
 def _to_json(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
     return {
         "cluster_id": survey.newest.cluster_id if survey.newest else None,
@@ -288,9 +284,7 @@ def _to_json(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
 def _table(columns: Sequence[str], right: set[str]) -> Table:
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for column in columns:
-        table.add_column(
-            column, justify="right" if column in right else "left", overflow="fold", no_wrap=False
-        )
+        table.add_column(column, justify="right" if column in right else "left", overflow="fold")
     return table
 
 
@@ -304,9 +298,7 @@ def _print_replicas(console: Console, survey: Survey, database: DatabaseSurvey) 
     """Show the leader and the size of one database, and its replica on each node."""
     heading = _leadership(database)
     if (newest := database.newest) is not None:
-        nodes = f"{newest.nodes:,} node{'s' * (newest.nodes != 1)}"
-        relationships = f"{newest.relationships:,} relationship{'s' * (newest.relationships != 1)}"
-        heading += f"; {nodes}, {relationships} at log index {newest.applied_index:,}"
+        heading += f"; {describe_size(newest.nodes, newest.relationships)} at log index {newest.applied_index:,}"
     console.print(Text(heading))
     table = _table(
         ["id", "role", "http", "term", "applied", "behind", "for"],

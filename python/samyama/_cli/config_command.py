@@ -9,7 +9,7 @@ from typing import Any
 import click
 import msgspec
 
-from samyama._cli.output import echo, json_option
+from samyama._cli.output import echo, echo_json, json_option
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.user_procedures import UserProcedures
@@ -108,7 +108,7 @@ def show(config_file: Path | None, origin: bool, as_json: bool) -> None:
                 }
                 for section, values in sections.items()
             }
-        echo(msgspec.json.format(msgspec.json.encode(document), indent=2).decode())
+        echo_json(document)
         return
     for section, values in sections.items():
         for key, value in values.items():

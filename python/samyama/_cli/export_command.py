@@ -13,8 +13,7 @@ from samyama._cli.connection import (
 from samyama._cli.logical_backup import path_option
 from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
-from samyama._cli.requirements import require_pyarrow
-from samyama._cli.transfer import open_graph, writing_to
+from samyama._cli.transfer import open_graph, require_pyarrow, writing_to
 
 __all__ = ["command"]
 

@@ -19,8 +19,7 @@ from samyama._cli.connection import (
 from samyama._cli.failures import on_failure
 from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
-from samyama._cli.requirements import require_pyarrow
-from samyama._cli.transfer import interruptible, snapshot_sink
+from samyama._cli.transfer import interruptible, require_pyarrow, snapshot_sink
 from samyama._transfer.importer.rejects import Rejects
 
 __all__ = ["command"]

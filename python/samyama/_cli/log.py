@@ -14,7 +14,7 @@ from rich.progress import Progress
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
-from samyama._cli.output import echo, json_option
+from samyama._cli.output import echo, echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._ops.inspect import Corruption, group_of, read_log, replay, verify
 from samyama._ops.inspect.directory import Progress as OnProgress
@@ -149,7 +149,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
             },
             "corruptions": [describe_corruption(corruption) for corruption in verdict.corruptions],
         }
-        echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
+        echo_json(document)
     else:
         for line in verdict_lines(verdict):
             echo(line)
@@ -223,7 +223,7 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
     with progress_bar() as on_progress:
         done = salvage(directory, target, standalone=standalone, progress=on_progress)
     if as_json:
-        echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
+        echo_json(done)
         return
     for corruption in done.corruptions:
         echo(f"CORRUPT {corruption}")

@@ -20,7 +20,7 @@ from samyama._cli.connection import (
     reject_options,
     server_options,
 )
-from samyama._cli.output import echo
+from samyama._cli.output import describe_size, echo
 from samyama._cli.progress import status_line
 from samyama._cli.transfer import interruptible, open_graph, snapshot_sink, writing_to
 from samyama._client.retry import DEFAULT_RETRY
@@ -158,9 +158,4 @@ def _output(target: Path | None) -> Iterator[Callable[[bytes], object]]:
 
 
 def _describe(counts: Counts) -> str:
-    nodes = "node" if counts.nodes == 1 else "nodes"
-    relationships = "relationship" if counts.relationships == 1 else "relationships"
-    return (
-        f"{counts.nodes:,} {nodes}, {counts.relationships:,} {relationships},"
-        f" {counts.schema:,} indexes and constraints"
-    )
+    return f"{describe_size(counts.nodes, counts.relationships)}, {counts.schema:,} indexes and constraints"

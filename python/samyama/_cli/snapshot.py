@@ -5,10 +5,9 @@ from __future__ import annotations
 from pathlib import Path
 
 import click
-import msgspec
 
 from samyama._cli.log import DATABASE, progress_bar
-from samyama._cli.output import echo, json_option
+from samyama._cli.output import echo, echo_json, json_option
 from samyama._ops.inspect import group_of, open_snapshot, snapshot_files, snapshots_of
 from samyama._ops.inspect.render import plain, snapshot_lines, state_document
 
@@ -48,7 +47,7 @@ def show(path: Path, database: str | None, header_only: bool, as_json: bool) -> 
         }
         if content is not None:
             document["content"] = plain(content) | {"fingerprint": f"{content.fingerprint:032x}"}
-        echo(msgspec.json.format(msgspec.json.encode(document), indent=2))
+        echo_json(document)
         return
     for line in snapshot_lines(snapshot, content):
         echo(line)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import importlib.util
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -16,7 +17,14 @@ from samyama._transfer.graph_source import GraphSource
 from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory, SnapshotSink
 from samyama.errors import Rejected
 
-__all__ = ["check_target", "interruptible", "open_graph", "snapshot_sink", "writing_to"]
+__all__ = [
+    "check_target",
+    "interruptible",
+    "open_graph",
+    "require_pyarrow",
+    "snapshot_sink",
+    "writing_to",
+]
 
 
 @contextmanager
@@ -32,6 +40,11 @@ def open_graph(
         server = open_lost_member(path) if rescue else Database(path)
     with server, server.session(database=database, default_access_mode="READ") as session:
         yield GraphSource(session.begin_transaction())
+
+
+def require_pyarrow() -> None:
+    if importlib.util.find_spec("pyarrow") is None:
+        raise click.UsageError("this command needs pyarrow: pip install pyarrow")
 
 
 def check_target(target: str, database: str | None) -> None:

@@ -94,6 +94,27 @@ class AsyncResult:
         ['x'] <Record x=1>
         [<Record x=1>] [<Record x=2>]
         r True
+
+        Each of the other methods reads all remaining rows, like the :class:`Result` method of the same name.
+
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         run = lambda: db.execute("RETURN 1 AS x")
+        ...         print(await (await run()).single(), await (await run()).value())
+        ...         print(await (await run()).values(), await (await run()).data())
+        ...         print((await (await run()).to_eager_result()).records)
+        ...         print((await (await run()).to_df()).shape, (await (await run()).to_arrow()).to_pydict())
+        ...         reader = await (await run()).to_arrow_reader()
+        ...         print((await asyncio.to_thread(reader.read_all)).to_pydict())
+        ...         result = await db.execute("CREATE (p:Person) RETURN p")
+        ...         print((await result.to_networkx()).number_of_nodes())
+        >>> asyncio.run(main())
+        <Record x=1> [1]
+        [[1]] [{'x': 1}]
+        [<Record x=1>]
+        (1, 1) {'x': [1]}
+        {'x': [1]}
+        1
     """
 
     def __init__(self, worker: Worker, result: Result) -> None:
@@ -159,15 +180,6 @@ class AsyncResult:
 
         Raises:
             ResultError: There is more than one row, or there is none and ``strict`` is true.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.single()
-            >>> asyncio.run(main())
-            <Record x=1>
         """
         if strict:
             return await self._take(lambda: self._result.single(strict=True))
@@ -182,15 +194,6 @@ class AsyncResult:
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.value()
-            >>> asyncio.run(main())
-            [1]
         """
         return await self._take(lambda: self._result.value(key, default))
 
@@ -204,15 +207,6 @@ class AsyncResult:
             KeyError: A column name is unknown.
             IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.values()
-            >>> asyncio.run(main())
-            [[1]]
         """
         return await self._take(lambda: self._result.values(*keys))
 
@@ -226,15 +220,6 @@ class AsyncResult:
             KeyError: A column name is unknown.
             IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.data()
-            >>> asyncio.run(main())
-            [{'x': 1}]
         """
         return await self._take(lambda: self._result.data(*keys))
 
@@ -243,15 +228,6 @@ class AsyncResult:
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.to_eager_result()
-            >>> asyncio.run(main()).records
-            [<Record x=1>]
         """
         return await self._take(self._result.to_eager_result)
 
@@ -278,15 +254,6 @@ class AsyncResult:
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.to_df()
-            >>> asyncio.run(main()).shape
-            (1, 1)
         """
         return await self._take(lambda: self._result.to_df(expand))
 
@@ -302,15 +269,6 @@ class AsyncResult:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
             TypeError: A column holds nodes, relationships or paths, or values of different types.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("RETURN 1 AS x")
-            ...         return await result.to_arrow()
-            >>> asyncio.run(main()).to_pydict()
-            {'x': [1]}
         """
         return await self._take(lambda: self._result.to_arrow(column_types))
 
@@ -328,15 +286,6 @@ class AsyncResult:
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
             TypeError: A column holds nodes, relationships or paths, or values of different types.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         reader = await (await db.execute("RETURN 1 AS x")).to_arrow_reader()
-            ...         return await asyncio.to_thread(reader.read_all)
-            >>> asyncio.run(main()).to_pydict()
-            {'x': [1]}
         """
         return await self._take(lambda: self._result.to_arrow_reader(column_types))
 
@@ -345,15 +294,6 @@ class AsyncResult:
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
-
-        Examples:
-            >>> import asyncio
-            >>> async def main():
-            ...     async with samyama.AsyncDatabase() as db:
-            ...         result = await db.execute("CREATE (p:Person) RETURN p")
-            ...         return await result.to_networkx()
-            >>> asyncio.run(main()).number_of_nodes()
-            1
         """
         return await self._take(self._result.to_networkx)
 

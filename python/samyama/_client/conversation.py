@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 __all__ = ["Conversation", "Backend"]
 
 
+_FAILED = "a later statement in the session failed"
+
+
 class Backend(Protocol):
     """Runs statements: ``_core.Session`` in this process, or ``BoltBackend`` on a server."""
 
@@ -53,15 +56,15 @@ class Conversation:
     def _streaming(self) -> list[Result]:
         if not self._results:
             return []
-        held = [reference() for reference in tuple(self._results)]
-        return [result for result in held if result is not None and result._is_streaming]
+        results = [reference() for reference in tuple(self._results)]
+        return [result for result in results if result is not None and result._is_streaming]
 
     def begin(self, options: dict[str, Any]) -> None:
         self._buffer_open_results()
         try:
             self._backend.begin(options)
         except BaseException:
-            self._fail()
+            self.reset(_FAILED)
             raise
         self.transaction = object()
 
@@ -76,7 +79,7 @@ class Conversation:
             reject_driver_values(parameters)
             keys, qid = self._backend.run(query, parameters, options)
         except BaseException:
-            self._fail()
+            self.reset(_FAILED)
             raise
         result = Result(self, query, keys, qid, self._fetch_rows)
         # A statement executes at its first pull. Pull now, so that `run` commits or raises.
@@ -91,7 +94,7 @@ class Conversation:
         try:
             return self._backend.pull(qid, n, discard, into)
         except BaseException:
-            self._fail()
+            self.reset(_FAILED)
             raise
 
     def abandon(self, qid: int) -> None:
@@ -106,7 +109,7 @@ class Conversation:
         try:
             return self._backend.commit()
         except BaseException:
-            self._fail()
+            self.reset(_FAILED)
             raise
 
     def rollback(self) -> None:
@@ -125,10 +128,10 @@ class Conversation:
         """Interrupt the call that is running on another thread. It fails unless it has already succeeded."""
         self._backend.interrupt()
 
-    def reset(self) -> None:
-        """Discard all open results and roll back the open transaction."""
+    def reset(self, reason: str = "the session was reset") -> None:
+        """Discard all open results, roll back the open transaction, and drain any reply still in flight."""
         self.transaction = None
-        self._end_results("the session was reset")
+        self._end_results(reason)
         self._backend.reset()
 
     def close(self) -> None:
@@ -146,9 +149,3 @@ class Conversation:
     def _end_results(self, reason: str) -> None:
         for result in self._streaming():
             result._end(reason)
-
-    def _fail(self) -> None:
-        """Close all results and reset the backend, which also drains any reply still in flight."""
-        self.transaction = None
-        self._end_results("a later statement in the session failed")
-        self._backend.reset()

@@ -176,11 +176,9 @@ class Result:
             <Record x=1>
         """
         rows = self.fetch(2)
-        if len(rows) == 2 or (strict and not rows):
-            self.consume()
-            found = "more" if rows else "none"
-            raise ResultError(f"expected one row, got {found}: {self._query}")
         self.consume()
+        if len(rows) == 2 or (strict and not rows):
+            raise ResultError(f"expected one row, got {'more' if rows else 'none'}: {self._query}")
         return rows[0] if rows else None
 
     def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
@@ -381,12 +379,10 @@ class Result:
 
     def _repr_html_(self) -> str:
         """Show the next rows as a table in a notebook. They can still be read afterwards."""
-        from samyama._client.convert.html import ROWS_SHOWN_MAX, render_table
+        from samyama._client.convert.html import render_table
 
         self._has_row()
-        ahead = list(self._rows)
-        more = len(ahead) > ROWS_SHOWN_MAX or self._summary is None
-        return render_table(self.keys(), [list(row) for row in ahead[:ROWS_SHOWN_MAX]], more=more)
+        return render_table(self.keys(), list(self._rows), more=self._summary is None)
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, Any]:
         """Draw the next rows' nodes in a notebook, with the table as a fallback."""

@@ -13,8 +13,6 @@ __all__ = ["Catalog", "IndexInfo", "decode"]
 
 
 class IndexInfo(msgspec.Struct, frozen=True):
-    """One index."""
-
     name: str
     #: ``node`` or ``relationship``.
     entity: str
@@ -50,6 +48,10 @@ class Catalog(msgspec.Struct, frozen=True):
     patterns: dict[str, dict[str, tuple[int, int]]] = {}
     #: The database name if it is composite (and so has no graph), otherwise empty.
     composite: str = ""
+
+    def count_relationships(self, types: list[str]) -> int:
+        """An empty list means all types."""
+        return sum(self.types.get(name, 0) for name in types) if types else self.relationships
 
 
 _decoder = msgspec.msgpack.Decoder(Catalog)

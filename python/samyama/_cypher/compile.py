@@ -4,12 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence, Set
 
-from samyama._cypher import errors as e
 from samyama._cypher import plan
 from samyama._cypher.catalog import Catalog, decode
 from samyama._cypher.depth import with_deep_recursion
-from samyama._cypher.errors import CypherError
-from samyama._cypher.parser import TOO_DEEP, parse
+from samyama._cypher.parser import parse
 from samyama._cypher.planner import plan_statement
 from samyama._cypher.procedures import Registry
 from samyama._cypher.procedures.registry import decode as decode_registry
@@ -47,10 +45,7 @@ def compile(
     def compile_and_encode() -> bytes:
         return plan.encode(compile_plan(text, literals, known, registry, parameter_types))
 
-    try:
-        return with_deep_recursion(compile_and_encode)
-    except RecursionError:
-        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
+    return with_deep_recursion(text, compile_and_encode)
 
 
 def do_nothing() -> None:
@@ -75,7 +70,4 @@ def compile_plan(
         analysis = analyse(text, statement, registry, parameter_types, known.composite)
         return plan_statement(text, statement, known, spans, registry, analysis, without)
 
-    try:
-        return with_deep_recursion(run_phases)
-    except RecursionError:
-        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
+    return with_deep_recursion(text, run_phases)

@@ -14,9 +14,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from threading import Lock
 from typing import TypeVar
+
+from samyama._cypher.errors import NESTED_TOO_DEEP, CypherError
 
 __all__ = ["with_deep_recursion"]
 
@@ -33,17 +35,17 @@ _users = 0
 _original_limit = 0
 
 
-def with_deep_recursion(work: Callable[[], T]) -> T:
+def with_deep_recursion(text: str, work: Callable[[], T]) -> T:
     """Runs ``work``. If it exceeds Python's default recursion limit, runs it again with a higher one.
 
-    Raises: RecursionError: the higher limit was not enough either.
+    Raises: CypherError: the query ``text`` also exceeds the higher limit, which includes the caller's frames.
     """
-    try:
+    with suppress(RecursionError):
         return work()
-    except RecursionError:
-        pass
-    with _raised_limit():
+    with suppress(RecursionError), _raised_limit():
         return work()
+    message = "The query nests too deeply; split it into several clauses"
+    raise CypherError(text, 0, message, NESTED_TOO_DEEP)
 
 
 @contextmanager

@@ -185,7 +185,5 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
         for candidate in known
         if min_length <= len(candidate) <= max_length
     }
-    if not by_lower:
-        return ""
     near = difflib.get_close_matches(name.lower(), by_lower, 1, _SIMILARITY)
     return f". Did you mean `{by_lower[near[0]]}`?" if near and by_lower[near[0]] != name else ""

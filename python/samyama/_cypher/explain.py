@@ -49,12 +49,12 @@ def render(operator: Any, depth: int = 0) -> str:
 
 def details(operator: Any, names: Names | None = None) -> str:
     """Describes what an operator does, for example ``_0:Person`` for a scan of a label. Its name is not included."""
-    described = _DETAILS.get(type(operator))
-    if described is None:
+    describe = _DETAILS.get(type(operator))
+    if describe is None:
         return ""
     known = names or Names()
     calls = {"_": known.slot, "#": known.literal}
-    return _PLACEHOLDER.sub(lambda found: calls[found[1]](int(found[2])), described(operator))
+    return _PLACEHOLDER.sub(lambda found: calls[found[1]](int(found[2])), describe(operator))
 
 
 def _arrow(direction: str, what: str) -> str:
@@ -108,18 +108,6 @@ def _stateful(operator: p.StatefulShortestPath) -> str:
             text += f"{{{segment.min},{'' if segment.max is None else segment.max}}}"
         text += f"({_slot(segment.end)})"
     return text + (" into" if operator.into else "")
-
-
-def _without(operator: p.Eager) -> str:
-    return f"without {', '.join(map(_slot, operator.dead))}" if operator.dead else ""
-
-
-def _hash_join(operator: p.HashJoin) -> str:
-    return _pairs(map(_format, operator.left_keys), operator.right_keys)
-
-
-def _projection(operator: p.Projection) -> str:
-    return _pairs((f"{_slot(slot)}" for slot in operator.slots), operator.expressions)
 
 
 def _pairs(left: Iterable[str], right: Iterable[p.Expression]) -> str:
@@ -186,8 +174,8 @@ def _format_all(expressions: Iterable[p.Expression]) -> str:
 
 
 def _format(expression: Any) -> str:
-    formatted = _FORMATTERS.get(type(expression))
-    return formatted(expression) if formatted is not None else type(expression).__name__
+    formatter = _FORMATTERS.get(type(expression))
+    return formatter(expression) if formatter is not None else type(expression).__name__
 
 
 def _comparison(expression: p.Comparison) -> str:
@@ -225,9 +213,9 @@ _DETAILS: dict[type, Callable[[Any], str]] = {
     p.NodeIndexSeek: lambda o: f"{_slot(o.slot)}:{o.label}({_seek(o)})",
     p.RelationshipIndexSeek: _relationship_seek,
     p.RelationshipScan: _relationship_scan,
-    p.HashJoin: _hash_join,
+    p.HashJoin: lambda o: _pairs(map(_format, o.left_keys), o.right_keys),
     p.StatefulShortestPath: _stateful,
-    p.Eager: _without,
+    p.Eager: lambda o: f"without {', '.join(map(_slot, o.dead))}" if o.dead else "",
     p.DynamicLabelNodeLookup: lambda o: (
         f"{_slot(o.slot)}:$({_format(o.labels)}) {_pairs(o.keys, o.values)}".strip()
     ),
@@ -236,7 +224,7 @@ _DETAILS: dict[type, Callable[[Any], str]] = {
     p.Expand: _walk,
     p.VarLengthExpand: _walk,
     p.Filter: lambda o: _format(o.predicate),
-    p.Projection: _projection,
+    p.Projection: lambda o: _pairs(map(_slot, o.slots), o.expressions),
     p.Aggregation: _aggregation,
     p.Sort: _sort,
     p.Skip: lambda o: _format(o.count),

@@ -128,22 +128,22 @@ def tokenize(text: str) -> Tokens:
     at = _first_token_start(text)
     for found in _PATTERN.finditer(text, at):
         group = found.lastindex
-        piece = found[group]  # type: ignore[index]
-        end = at + len(piece)
+        lexeme = found[group]  # type: ignore[index]
+        end = at + len(lexeme)
         if group == _NAME_GROUP:
             kinds.append(NAME)
-            values.append(piece)
-            uppers.append(piece.upper())
+            values.append(lexeme)
+            uppers.append(lexeme.upper())
             starts.append(at)
             ends.append(end)
         elif group == _OPERATOR_GROUP:
             kinds.append(OPERATOR)
-            values.append(piece)
-            uppers.append(piece)
+            values.append(lexeme)
+            uppers.append(lexeme)
             starts.append(at)
             ends.append(end)
         else:
-            _READERS[group](tokens, piece, at, end)  # type: ignore[index]
+            _READERS[group](tokens, lexeme, at, end)  # type: ignore[index]
         at = found.end()
     for _ in range(1 + AHEAD_MAX):
         tokens.add(EOF, None, "", at, at)
@@ -151,27 +151,26 @@ def tokenize(text: str) -> Tokens:
 
 
 def _first_token_start(text: str) -> int:
-    """Returns the position of the first token."""
     found = _SPACES.match(text)
     return found.end() if found else 0
 
 
-def _add_string(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    tokens.add(STRING, _unescape(tokens.text, piece, start), "", start, end)
+def _add_string(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
+    tokens.add(STRING, _unescape(tokens.text, lexeme, start), "", start, end)
 
 
-def _add_parameter(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    name = piece[1:]
+def _add_parameter(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
+    name = lexeme[1:]
     if name.startswith("`"):
         name = _unquote(tokens.text, name, start + 1)
     tokens.add(PARAMETER, name, "", start, end)
 
 
-def _add_quoted(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    tokens.add(QUOTED, _unquote(tokens.text, piece, start), "", start, end)
+def _add_quoted(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
+    tokens.add(QUOTED, _unquote(tokens.text, lexeme, start), "", start, end)
 
 
-def _unquote(text: str, piece: str, at: int) -> str:
+def _unquote(text: str, lexeme: str, at: int) -> str:
     """Returns the value of a name in backticks.
 
     As in Neo4j, its only escapes are those with ``u`` and four digits. Unlike in Neo4j, an escape never ends the name.
@@ -180,7 +179,7 @@ def _unquote(text: str, piece: str, at: int) -> str:
     def replace(match: re.Match[str]) -> str:
         return _unescape(text, f"'{match[0]}'", at, is_name=True) if len(match[1]) > 1 else match[0]
 
-    name = _ESCAPE.sub(replace, piece[1:-1].replace("``", "`"))
+    name = _ESCAPE.sub(replace, lexeme[1:-1].replace("``", "`"))
     if "\0" in name:
         message = "A name cannot contain the character U+0000"
         raise CypherError(text, at, message, e.BAD_NAME)
@@ -188,46 +187,37 @@ def _unquote(text: str, piece: str, at: int) -> str:
 
 
 def _reject(tokens: Tokens, _: str, start: int, __: int) -> None:
-    raise _invalid_input(tokens.text, start)
+    text, character = tokens.text, tokens.text[start]
+    if text.startswith("/*", start):
+        raise CypherError(text, start, "Unterminated comment", e.UNCLOSED_COMMENT)
+    if character in "'\"`":
+        message = f"Unterminated string or name: missing closing {character}"
+        raise CypherError(text, start, message, e.UNCLOSED_STRING)
+    if not character.isascii():
+        message = f"Invalid character '{character}' (U+{ord(character):04X})"
+        raise CypherError(text, start, message, e.INVALID_CHARACTER)
+    raise CypherError(text, start, f"Invalid input '{character}'", e.UNEXPECTED_SYNTAX)
 
 
-def _invalid_input(text: str, at: int) -> CypherError:
-    if text.startswith("/*", at):
-        return CypherError(text, at, "Unterminated comment", e.UNCLOSED_COMMENT)
-    if text[at] in "'\"`":
-        return CypherError(
-            text, at, f"Unterminated string or name: missing closing {text[at]}", e.UNCLOSED_STRING
-        )
-    code = ord(text[at])
-    if code > 127:
-        return CypherError(
-            text,
-            at,
-            f"Invalid character '{text[at]}' (U+{code:04X})",
-            e.INVALID_CHARACTER,
-        )
-    return CypherError(text, at, f"Invalid input '{text[at]}'", e.UNEXPECTED_SYNTAX)
-
-
-def _add_number(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    lower = piece.lower()
+def _add_number(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
+    lower = lexeme.lower()
     is_float = False
     try:
         if lower.startswith(("0x", "0o")):
             value: object = int(lower, 0)
-        elif re.fullmatch(r"[0-9][0-9_]*", piece):
-            value = int(piece)
+        elif re.fullmatch(r"[0-9][0-9_]*", lexeme):
+            value = int(lexeme)
         else:
-            is_float, value = True, float(piece)
+            is_float, value = True, float(lexeme)
     except ValueError:
-        tokens.add(BAD_NUMBER, piece, "", start, end)
+        tokens.add(BAD_NUMBER, lexeme, "", start, end)
         return
     if is_float:
         if value == float("inf"):
             raise CypherError(
                 tokens.text,
                 start,
-                f"'{piece}' is too large for a float",
+                f"'{lexeme}' is too large for a float",
                 e.FLOAT_OVERFLOW,
             )
         tokens.add(FLOAT, value, "", start, end)
@@ -236,21 +226,21 @@ def _add_number(tokens: Tokens, piece: str, start: int, end: int) -> None:
     # 2^63 is allowed here, because ``-2^63`` is a valid integer. The parser rejects it where no minus precedes it.
     if value > _INTEGER_MAX:
         raise CypherError(
-            tokens.text, start, f"integer is too large: '{piece}'", e.INTEGER_OVERFLOW
+            tokens.text, start, f"integer is too large: '{lexeme}'", e.INTEGER_OVERFLOW
         )
     tokens.add(INTEGER, value, "", start, end)
 
 
-def _add_typographic(tokens: Tokens, piece: str, start: int, end: int) -> None:
-    tokens.add(OPERATOR, piece, TYPOGRAPHIC[piece], start, end)
+def _add_typographic(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
+    tokens.add(OPERATOR, lexeme, TYPOGRAPHIC[lexeme], start, end)
 
 
-def _unescape(text: str, piece: str, start: int, *, is_name: bool = False) -> str:
+def _unescape(text: str, lexeme: str, start: int, *, is_name: bool = False) -> str:
     """Returns the value of a string token.
 
     Unknown escapes are preserved: ``'\\d'`` is a backslash and a d.
     """
-    body = piece[1:-1]
+    body = lexeme[1:-1]
     if "\\" not in body:
         return body
 
@@ -265,7 +255,7 @@ def _unescape(text: str, piece: str, start: int, *, is_name: bool = False) -> st
                 # Neo4j would take it as the start of another escape.
                 message = "A backslash in a string cannot be a Unicode escape; write '\\\\'"
                 raise CypherError(text, start + 1 + match.start(), message, e.BAD_UNICODE_ESCAPE)
-            if number <= 0x10FFFF and number not in _SURROGATES:
+            if number not in _SURROGATES:
                 return chr(number)
         elif escape != "u":
             return _SIMPLE.get(escape, match[0])

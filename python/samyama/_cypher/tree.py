@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import fields
+from functools import cache
 from typing import Any
 
 from samyama._cypher import ast
@@ -19,9 +21,6 @@ __all__ = [
     "walk",
 ]
 
-# The results of ``_fields`` and ``_inner`` for each class of nodes.
-_FIELDS: dict[type, tuple[str, ...]] = {}
-_INNER: dict[type, tuple[str, ...]] = {}
 #: Types of fields that hold no node, as ``ast`` writes them.
 _PLAIN = (
     *("int", "int | None", "str", "str | None", "bool", "list[str]", "list[str] | None", "None"),
@@ -32,20 +31,16 @@ _SEQUENCES = (list, tuple)
 _POSITION_FIELDS = ("start", "end", "auto", "stripped")
 
 
+@cache
 def _fields(kind: type) -> tuple[str, ...]:
     """Returns the fields that ``signature`` compares and ``transform`` visits."""
-    if kind not in _FIELDS:
-        declared: Iterable[str] = kind.__dataclass_fields__  # type: ignore[attr-defined]
-        _FIELDS[kind] = tuple(name for name in declared if name not in _POSITION_FIELDS)
-    return _FIELDS[kind]
+    return tuple(field.name for field in fields(kind) if field.name not in _POSITION_FIELDS)
 
 
-def _inner(kind: type) -> tuple[str, ...]:
+@cache
+def _child_fields(kind: type) -> tuple[str, ...]:
     """Returns the fields that can hold nodes, according to their declared types."""
-    if kind not in _INNER:
-        declared = kind.__dataclass_fields__.values()  # type: ignore[attr-defined]
-        _INNER[kind] = tuple(field.name for field in declared if field.type not in _PLAIN)
-    return _INNER[kind]
+    return tuple(field.name for field in fields(kind) if field.type not in _PLAIN)
 
 
 class _LiteralKey:
@@ -104,11 +99,8 @@ def pin_literals(root: ast.Node) -> None:
 
 def children(node: ast.Node) -> Sequence[ast.Node]:
     """Returns the nodes directly below this one, in order."""
-    kind = node.__class__
-    names = _INNER.get(kind)
-    if names is None:
-        names = _inner(kind)
-    if not names:
+    kind: type = node.__class__
+    if not (names := _child_fields(kind)):
         return ()
     found: list[ast.Node] = []
     for name in names:
@@ -216,7 +208,8 @@ def transform(node: ast.Node, replace: Callable[[ast.Node], ast.Node | None]) ->
     found = replace(node)
     if found is not None:
         return found
-    for name in _fields(type(node)):
+    kind: type = type(node)
+    for name in _fields(kind):
         value = getattr(node, name)
         changed = _transform_value(value, replace)
         if changed is not value:

@@ -81,8 +81,8 @@ class Cluster:
             Path(tempfile.mkdtemp(prefix="samyama-")) if directory is None else directory
         ).absolute()
         self.settings = {section: dict(values) for section, values in (settings or {}).items()}
-        #: The shared secret for peer authentication.
         self.directory.mkdir(parents=True, exist_ok=True)
+        #: The shared secret for peer authentication.
         self.secret_file = self.directory / "secret"
         if not self.secret_file.exists():
             self.secret_file.touch(0o600)
@@ -93,7 +93,7 @@ class Cluster:
         nodes = [
             Node(
                 i + 1,
-                self._make_directory(i + 1),
+                self.directory / f"node-{i + 1}",
                 *(f"127.0.0.1:{ports[3 * i + k]}" for k in range(3)),
                 guard=self._guard,
             )
@@ -109,13 +109,9 @@ class Cluster:
         self._links = Links({n.id: n.peer for n in nodes}, seed) if links else None
         tls = self.settings.get("tls", {})
         for node in nodes:
+            node.directory.mkdir(exist_ok=True)
             node.requires_tls = bool(tls) and tls.get("clients", "required") == "required"
             self.write_config(node)
-
-    def _make_directory(self, id: int) -> Path:
-        path = self.directory / f"node-{id}"
-        path.mkdir(parents=True, exist_ok=True)
-        return path
 
     # ------------------------------------------------------------------------------------------------- lifecycle
 
@@ -573,16 +569,8 @@ def _have_equal_databases(statuses: Sequence[NodeStatus]) -> bool:
         for database in (status.system, *status.databases):
             replicas_by_name.setdefault(database.name, []).append(database)
     for name, replicas in replicas_by_name.items():
-        if (
-            len(
-                {
-                    index
-                    for replica in replicas
-                    for index in (replica.applied_index, replica.last_log_index)
-                }
-            )
-            != 1
-        ):
+        index = replicas[0].applied_index
+        if not all(r.applied_index == r.last_log_index == index for r in replicas):
             return False
         fingerprints = {replica.fingerprint for replica in replicas}
         assert len(fingerprints) == 1, f"the graphs of {name} differ at the same index: {replicas}"

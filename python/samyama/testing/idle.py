@@ -6,12 +6,13 @@ machine speed: a slow node just takes longer to become idle.
 
 from __future__ import annotations
 
-import ssl
 import time
-from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from contextlib import suppress
 from pathlib import Path
 
+from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama.errors import Unreachable
 from samyama.testing.node import Node
 
 __all__ = ["wait_until_idle"]
@@ -59,27 +60,17 @@ def wait_until_idle(
 
 
 def _held_resources(node: Node) -> list[str]:
+    # The certificate is not verified, because a test may have installed an untrusted one.
+    admin = Admin("https+ssc://" * node.requires_tls + node.http, Login())
     try:
-        lines = _metrics_page(node).splitlines()
-    except (OSError, HTTPException) as error:
+        status, page = admin.get("/metrics", timeout_s=10)
+    except Unreachable as error:
         return [f"no response: {error}"]
+    if status != 200:
+        return [f"no response: /metrics returned status {status}"]
+    lines = page.splitlines()
     values = dict(line.split() for line in lines if line.partition(" ")[0] in GAUGES)
     return [f"{name} is {value}" for name, value in values.items() if float(value)]
-
-
-def _metrics_page(node: Node) -> str:
-    """The certificate is not checked, because a test may have given the node one that nobody trusts."""
-    connection = HTTPConnection(node.http, timeout=10)
-    if node.requires_tls:
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-        connection = HTTPSConnection(node.http, timeout=10, context=context)
-    with closing(connection):
-        connection.request("GET", "/metrics")
-        response = connection.getresponse()
-        if response.status != 200:
-            raise HTTPException(f"/metrics returned status {response.status}")
-        return response.read().decode()
 
 
 def _busy_threads(node: Node) -> list[str]:

@@ -215,7 +215,6 @@ class Links:
     """
 
     def __init__(self, addresses: dict[int, str], seed: int = 0) -> None:
-        """``addresses`` maps node ids to the peer addresses (host:port) of the nodes."""
         self.random = random.Random(seed)
         self.wires: dict[tuple[int, int], _Wire] = {}
         #: Called on the proxy thread with every chunk that a node sends, so that tests can scan for leaked data.

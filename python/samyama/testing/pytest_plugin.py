@@ -77,8 +77,7 @@ def samyama_driver(samyama_cluster: Cluster) -> Iterator[neo4j.Driver]:
 
 
 def _recover(cluster: Cluster) -> None:
-    if cluster.has_links:
-        cluster.heal()
+    cluster.heal()
     for node in cluster:
         if node.paused:
             node.resume()

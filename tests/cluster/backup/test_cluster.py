@@ -26,9 +26,9 @@ from tests.support.command import samyama_command
 import samyama
 from samyama._client.admin import Admin
 from samyama._client.login import PASSWORD_VARIABLE, USER_VARIABLE
+from samyama._core import LoadedGraph
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
-from samyama._transfer.backup.cluster.graphs import check_checksums
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
@@ -302,7 +302,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
         (tmp_path / "part").write_bytes(b"".join(copy.chunks))
     with pytest.raises(OSError, match="snapshot"):
-        check_checksums(tmp_path / "part")
+        LoadedGraph.check(tmp_path / "part")
     with pytest.raises((Rejected, samyama.SamyamaError)):
         create_backup(samyama.connect(source.uri), tmp_path / "c", [], print, 120)
     run_query(node, "DROP DATABASE large")

@@ -30,10 +30,9 @@ class DemoFailed(AssertionError):
     """The cluster did not do what the demonstration claims."""
 
 
-def check(condition: bool, what: str) -> None:
-    """Raise :class:`DemoFailed` with the message ``what`` unless ``condition``."""
+def check(condition: bool, message: str) -> None:
     if not condition:
-        raise DemoFailed(what)
+        raise DemoFailed(message)
 
 
 class Demo:
@@ -67,7 +66,7 @@ class Demo:
         return records
 
 
-def run_demo(console: Console, size: int = 3) -> None:
+def run_demo(console: Console) -> None:
     """Run all steps on a new cluster, which is removed when this returns.
 
     Raises: DemoFailed: a claim did not hold; the message says which.
@@ -77,11 +76,11 @@ def run_demo(console: Console, size: int = 3) -> None:
             logging.CRITICAL
         )  # Do not print the driver's warnings: its retries are expected here.
     began = time.monotonic()
-    with Cluster(size, links=True) as cluster, cluster.driver() as driver:
+    with Cluster(3, links=True) as cluster, cluster.driver() as driver:
         demo = Demo(cluster, driver, console)
         demo.facts.append(
             (
-                f"{size} processes, one cluster",
+                "3 processes, one cluster",
                 f"{time.monotonic() - began:.1f} s to the first leader",
             )
         )

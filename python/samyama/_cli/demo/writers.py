@@ -43,9 +43,6 @@ class Writers:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.stop()
-
-    def stop(self) -> None:
         """Stop each thread after its current write."""
         self._stopping.set()
         self._stopped_at = time.monotonic()
@@ -97,7 +94,7 @@ class Writers:
     def gap_ms(self, around: float) -> float:
         """Return the longest pause between acknowledgements that includes ``around`` or begins in the second after it.
 
-        Acknowledgements after :meth:`stop` are ignored: the threads end one by one then, and the
+        Acknowledgements after the ``with`` block are ignored: the threads end one by one then, and the
         pauses grow.
         """
         timestamps = sorted(at for at in self.acknowledged.values() if at <= self._stopped_at)

@@ -17,7 +17,7 @@ from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._cli.shell.render import FORMATS
 from samyama._client.client import Client
 from samyama._client.convert.literals import display, quote_name
-from samyama._client.session import Query
+from samyama._client.session import Query, Transaction
 
 if TYPE_CHECKING:
     from samyama._cli.shell.shell import Shell
@@ -66,10 +66,15 @@ def run_command(shell: Shell, line: str) -> None:
     name, *rest = line.split(maxsplit=1)
     command = COMMANDS.get(name)
     if command is None:
-        near = [known for known in COMMANDS if known.startswith(name)]
-        hint = f"; did you mean {near[0]}?" if near else "; :help lists the commands"
+        matches = [known for known in COMMANDS if known.startswith(name)]
+        hint = f"; did you mean {matches[0]}?" if matches else "; :help lists the commands"
         raise CommandError(f"unknown command {name}{hint}")
     command.run(shell, rest[0].strip() if rest else "")
+
+
+def _require_no_transaction(shell: Shell) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
 
 
 def _help(shell: Shell, _: str) -> None:
@@ -84,8 +89,7 @@ def _help(shell: Shell, _: str) -> None:
 
 
 def _auto(shell: Shell, text: str) -> None:
-    if shell.transaction is not None:
-        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    _require_no_transaction(shell)
     if not text:
         raise CommandError("usage: :auto STATEMENT")
     shell.print_query(text, shell.parameters)
@@ -99,22 +103,24 @@ def _begin(shell: Shell, _: str) -> None:
     shell.begin()
 
 
-def _commit(shell: Shell, _: str) -> None:
-    if shell.transaction is None:
+def _take_transaction(shell: Shell) -> Transaction:
+    transaction, shell.transaction = shell.transaction, None
+    if transaction is None:
         raise CommandError("no transaction is open; :begin opens one")
-    shell.print_message(f"Committed: {shell.commit()}")
+    return transaction
+
+
+def _commit(shell: Shell, _: str) -> None:
+    shell.print_message(f"Committed: {_take_transaction(shell).commit()}")
 
 
 def _rollback(shell: Shell, _: str) -> None:
-    if shell.transaction is None:
-        raise CommandError("no transaction is open; :begin opens one")
-    shell.rollback()
+    _take_transaction(shell).rollback()
     shell.print_message("Rolled back.")
 
 
 def _isolation(shell: Shell, text: str) -> None:
-    if shell.transaction is not None:
-        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    _require_no_transaction(shell)
     if text not in ("serializable", "snapshot", "default"):
         raise CommandError("usage: :isolation serializable|snapshot|default")
     shell.isolation = None if text == "default" else text
@@ -156,8 +162,7 @@ def _use(shell: Shell, text: str) -> None:
 
 
 def _at(shell: Shell, text: str) -> None:
-    if shell.transaction is not None:
-        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    _require_no_transaction(shell)
     if not text:
         raise CommandError(
             "usage: :at TRANSACTION|TIME|now, with a time such as 2026-12-29T14:02:00Z"
@@ -240,8 +245,7 @@ def _graph(shell: Shell, _: str) -> None:
     """
     if not isinstance(shell.connection, Client):
         raise CommandError("only a server has a console; this database is embedded")
-    if shell.transaction is not None:
-        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    _require_no_transaction(shell)
     if not shell.last_read:
         raise CommandError("run a query first; :graph shows the last read-only one")
     fragment = urlencode({"query": shell.last_read, "database": shell.database_name()})

@@ -65,14 +65,9 @@ def complete(before: str, names: Names, commands: Iterable[str] = ()) -> list[st
     if re.fullmatch(r"\s*:\w*", before):
         word = before.strip()
         return sorted(command for command in commands if command.startswith(word))
-    word = _word(before)
+    word = match[0] if (match := _WORD.search(before)) else ""
     head = before[: len(before) - len(word)]
     return sorted(set(_matching(head, word, names)))
-
-
-def _word(before: str) -> str:
-    found = _WORD.search(before)
-    return found[0] if found else ""
 
 
 def _matching(head: str, word: str, names: Names) -> Iterable[str]:

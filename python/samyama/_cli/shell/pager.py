@@ -45,7 +45,11 @@ class Screen(io.TextIOBase):
             self._buffer.append(text)
             self._lines_left -= text.count("\n")
             if self._lines_left <= 0 and self._command:
-                self._begin_paging(self._command)
+                environment = {"LESS": LESS, **os.environ}
+                self._pager = subprocess.Popen(
+                    self._command, stdin=subprocess.PIPE, encoding="utf-8", env=environment
+                )
+                self._send("".join(self._buffer))
         else:
             self._send(text)
         return len(text)
@@ -63,13 +67,6 @@ class Screen(io.TextIOBase):
             # Ignore Ctrl-C here: the pager receives it too and handles it.
             with suppress(KeyboardInterrupt):
                 self._pager.wait()
-
-    def _begin_paging(self, command: list[str]) -> None:
-        environment = {"LESS": LESS, **os.environ}
-        self._pager = subprocess.Popen(
-            command, stdin=subprocess.PIPE, text=True, encoding="utf-8", env=environment
-        )
-        self._send("".join(self._buffer))
 
     def _send(self, text: str) -> None:
         assert self._pager is not None, "there is a pager to send it to"

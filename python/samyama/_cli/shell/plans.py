@@ -34,7 +34,7 @@ def print_plan(console: Console, plan: dict[str, Any]) -> None:
                 f"{operator['rows']:,}",
                 f"{operator['dbHits']:,}",
                 f"{args.get('Memory', 0):,}",
-                _time(operator["time"]),
+                f"{operator['time'] / 1e6:,.1f} ms",
             ]
         table.add_row(*map(Text, cells))
     console.print(table)
@@ -75,11 +75,3 @@ def _walk(operator: dict[str, Any], depth: int) -> Iterator[tuple[int, dict[str,
     yield depth, operator
     for child in operator.get("children", []):
         yield from _walk(child, depth + 1)
-
-
-def _time(nanoseconds: int) -> str:
-    """
-    >>> _time(0), _time(1_234), _time(56_789_000)
-    ('0.0 ms', '0.0 ms', '56.8 ms')
-    """
-    return f"{nanoseconds / 1e6:,.1f} ms"

@@ -31,11 +31,6 @@ def print_result(console: Console, result: Result, format: str) -> int:
     return FORMATS[format](console, result)
 
 
-def _write(console: Console, text: str) -> None:
-    """Write the text unchanged: without wrapping, markup or colour."""
-    console.file.write(text)
-
-
 def _table(console: Console, result: Result) -> int:
     rows, count = iter(result), 0
     while batch := list(islice(rows, TABLE_ROWS)):
@@ -61,13 +56,13 @@ def _plain(console: Console, result: Result) -> int:
 
 
 def _csv(console: Console, result: Result) -> int:
-    is_shown = console.file.isatty()
+    is_terminal = console.file.isatty()
 
     def row(values: Iterable[Any]) -> str:
         out = io.StringIO()
         csv.writer(out, lineterminator="").writerow(values)
         # CSV has no escapes, so control characters are preserved for the consuming program.
-        return printable(out.getvalue()) if is_shown else out.getvalue()
+        return printable(out.getvalue()) if is_terminal else out.getvalue()
 
     return _lines(console, result, lambda record: row(map(_csv_value, record)), row)
 
@@ -87,13 +82,13 @@ def _lines(
     console: Console,
     result: Result,
     render: Callable[[Record], str],
-    head: Callable[[Sequence[str]], str] | None,
+    header: Callable[[Sequence[str]], str] | None,
 ) -> int:
-    if head is not None and result.keys():
-        _write(console, head(result.keys()) + "\n")
+    if header is not None and result.keys():
+        console.file.write(header(result.keys()) + "\n")
     count = 0
     for record in result:
-        _write(console, render(record) + "\n")
+        console.file.write(render(record) + "\n")
         count += 1
     return count
 

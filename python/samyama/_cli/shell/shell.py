@@ -216,21 +216,8 @@ class Shell:
     # ------------------------------------------------------------------------------------------- transactions
 
     def begin(self) -> None:
-        """Open a transaction."""
         self.database_name()  # It cannot be queried while a transaction is open.
         self.transaction = self.session().begin_transaction(self._metadata())
-
-    def commit(self) -> str:
-        """Commit the open transaction and return its bookmark."""
-        assert self.transaction is not None, "there is a transaction to commit"
-        transaction, self.transaction = self.transaction, None
-        return transaction.commit()
-
-    def rollback(self) -> None:
-        """Roll back the open transaction."""
-        assert self.transaction is not None, "there is a transaction to roll back"
-        transaction, self.transaction = self.transaction, None
-        transaction.rollback()
 
     def end_script(self) -> None:
         """End a script. If a transaction is still open, roll it back and say so, because its changes are lost.
@@ -238,7 +225,7 @@ class Shell:
         Raises: StatementFailed: a transaction was open.
         """
         if self.transaction is not None:
-            self.rollback()
+            self.transaction.rollback()
             self.warn("the open transaction was rolled back: the script ended without :commit")
             raise StatementFailed(Exit.FAILED)
 

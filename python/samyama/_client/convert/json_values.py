@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import math
 from collections.abc import Mapping
 from typing import Any
 
@@ -49,7 +50,7 @@ def _json_value(value: Any) -> Any:
             return iso(value)
         case bytes():
             return value.hex()
-        case float() if value != value or value in (float("inf"), float("-inf")):
+        case float() if not math.isfinite(value):
             return display(value)
         case list():
             return [_json_value(item) for item in value]

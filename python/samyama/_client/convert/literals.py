@@ -201,17 +201,12 @@ def _split(number: int, by: int) -> tuple[int, int]:
 
 def _civil_date(days: int) -> str:
     """Return a date of the proleptic Gregorian calendar. Years outside 0 to 9999 have a sign."""
-    # Days from 0000-03-01, in eras of 400 years (Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms").
-    shifted = days + 719_468
-    era, of_era = divmod(shifted, 146_097)
-    year_of_era = (of_era - of_era // 1460 + of_era // 36_524 - of_era // 146_096) // 365
-    of_year = of_era - (365 * year_of_era + year_of_era // 4 - year_of_era // 100)
-    month_shifted = (5 * of_year + 2) // 153
-    day = of_year - (153 * month_shifted + 2) // 5 + 1
-    month = month_shifted + 3 if month_shifted < 10 else month_shifted - 9
-    year = year_of_era + era * 400 + (month <= 2)
+    # The calendar repeats every 400 years, which have 146,097 days.
+    cycles, days = divmod(days, 146_097)
+    date = dt.date(1970, 1, 1) + dt.timedelta(days)
+    year = date.year + 400 * cycles
     sign = "-" if year < 0 else "+" if year > 9999 else ""
-    return f"{sign}{abs(year):04d}-{month:02d}-{day:02d}"
+    return f"{sign}{abs(year):04d}-{date:%m-%d}"
 
 
 def _clock(seconds: int, nanoseconds: int) -> str:

@@ -7,6 +7,6 @@ what comes next. It backtracks only where that is not enough, for example after
 ``[x IN``.
 """
 
-from samyama._cypher.parser.query import TOO_DEEP, parse, parse_expression
+from samyama._cypher.parser.query import parse, parse_expression
 
-__all__ = ["TOO_DEEP", "parse", "parse_expression"]
+__all__ = ["parse", "parse_expression"]

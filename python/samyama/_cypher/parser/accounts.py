@@ -13,8 +13,6 @@ KINDS = ("USER", "ROLE")
 
 
 class Accounts(Privileges):
-    """Parses user and role commands."""
-
     def account_command(self) -> ast.Command | None:
         """Parses a command that changes users, roles or privileges. Returns None if there is none here."""
         word = self.uppers[self.at]
@@ -45,18 +43,23 @@ class Accounts(Privileges):
             self.fail("ALTER ROLE is not supported; use RENAME ROLE, GRANT and REVOKE", at=start)
         return self._define(start, kind, name, word, is_replaced=lookahead == 3)
 
-    def _define(
-        self, start: int, kind: str, name: ast.Expr, word: str, *, is_replaced: bool
-    ) -> ast.Command:
-        """Parses what follows the name in CREATE USER, ALTER USER and CREATE ROLE."""
+    def _mode(self, kind: str, word: str, *, is_replaced: bool) -> str:
+        """Parses IF EXISTS or IF NOT EXISTS. Returns the command's mode."""
         at, mode = self.start(), "replace" if is_replaced else word.lower()
         if word == "ALTER":
-            mode = "alter_existing" if self.accept_words("IF", "EXISTS") else mode
-        elif self.accept_words("IF", "NOT", "EXISTS"):
+            return "alter_existing" if self.accept_words("IF", "EXISTS") else mode
+        if self.accept_words("IF", "NOT", "EXISTS"):
             if is_replaced:
                 message = f"Failed to create the specified {kind}: cannot have both `OR REPLACE` and `IF NOT EXISTS`"
                 self.fail(message, at=at)
             mode = "create_missing"
+        return mode
+
+    def _define(
+        self, start: int, kind: str, name: ast.Expr, word: str, *, is_replaced: bool
+    ) -> ast.Command:
+        """Parses what follows the name in CREATE USER, ALTER USER and CREATE ROLE."""
+        mode = self._mode(kind, word, is_replaced=is_replaced)
         if kind == "role":
             copy_of = None
             if self.accept_words("AS", "COPY", "OF"):

@@ -27,7 +27,6 @@ __all__ = ["CONCATENATE", "Atoms"]
 
 #: The function that stands for ``a || b || ...`` in the syntax tree.
 CONCATENATE = "operator ||"
-#: Comparison operators.
 COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 QUANTIFIERS = ("ALL", "ANY", "NONE", "SINGLE")
 #: Keywords that can start an expression.
@@ -317,11 +316,7 @@ class Atoms(Patterns, Types):
         ):
             return self._pattern_comprehension()
         self.expect_op("[")
-        items: list[ast.Expr] = []
-        if not self.is_op("]"):
-            items.append(self.expression())
-            while self.accept_op(","):
-                items.append(self.expression())
+        items = [] if self.is_op("]") else self.comma_separated(self.expression)
         self.expect_op("]")
         return ast.ListLiteral(start, self.end(), items)
 

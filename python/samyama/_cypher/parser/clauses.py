@@ -25,8 +25,6 @@ def _pair(target: ast.Index, value: ast.Expr) -> ast.Expr:
 
 
 class Clauses(Matching):
-    """Parses clauses."""
-
     def clause(self) -> ast.Clause | None:
         """Parses the next clause. Returns None if the next word does not begin one."""
         if self.kinds[self.at] != NAME:
@@ -53,7 +51,7 @@ class Clauses(Matching):
         while self.is_word("USING"):
             hints.append(self._hint())
         search = self.search(paths)
-        where = self.expression() if self.accept_word("WHERE") else None
+        where = self.optional_where()
         return ast.Match(0, 0, optional, paths, where, hints, search or self.search(paths))
 
     def _hint(self) -> ast.Hint:
@@ -66,9 +64,7 @@ class Clauses(Matching):
         self.expect_word("USING")
         if self.accept_word("JOIN"):
             self.expect_word("ON")
-            variables = [self.expect_name("a variable")]
-            while self.accept_op(","):
-                variables.append(self.expect_name("a variable"))
+            variables = self.comma_separated(lambda: self.expect_name("a variable"))
             return ast.Hint(start, self.end(), "join", variables, "", [])
         if self.accept_word("SCAN"):
             kind, seek = "scan", False
@@ -83,18 +79,9 @@ class Clauses(Matching):
         keys: list[str] = []
         if kind == "index":
             self.expect_op("(")
-            keys.append(self.expect_name("a property key"))
-            while self.accept_op(","):
-                keys.append(self.expect_name("a property key"))
+            keys = self.comma_separated(lambda: self.expect_name("a property key"))
             self.expect_op(")")
         return ast.Hint(start, self.end(), kind, [variable], name, keys, seek)
-
-    def paths(self) -> list[ast.PathPattern]:
-        """Parses one or several paths, separated by commas."""
-        paths = [self.path_pattern()]
-        while self.accept_op(","):
-            paths.append(self.path_pattern())
-        return paths
 
     def _unwind(self) -> ast.Clause:
         self.expect_word("UNWIND")
@@ -140,13 +127,8 @@ class Clauses(Matching):
             self.at += not (distinct or self.begins_operand(2))
         elif not distinct:
             self.accept_all()
-        star, items = False, []
-        if self.accept_op("*"):
-            star = True
-            if self.accept_op(","):
-                items = self._items()
-        else:
-            items = self._items()
+        star = self.accept_op("*")
+        items = self.comma_separated(self._item) if not star or self.accept_op(",") else []
         order, skip, limit = self.order_skip_limit()
         where = self.expression() if not is_return and self.accept_word("WHERE") else None
         return ast.Projection(0, 0, is_return, distinct, star, items, order, skip, limit, where)
@@ -156,9 +138,7 @@ class Clauses(Matching):
         order: list[ast.SortItem] = []
         if self.accept_word("ORDER"):
             self.expect_word("BY")
-            order.append(self._sort_item())
-            while self.accept_op(","):
-                order.append(self._sort_item())
+            order = self.comma_separated(self._sort_item)
         skip = self.expression() if self.accept_word("SKIP") or self.accept_word("OFFSET") else None
         limit = self.expression() if self.accept_word("LIMIT") else None
         return order, skip, limit
@@ -167,12 +147,6 @@ class Clauses(Matching):
         """Parses ORDER BY, SKIP and LIMIT between other clauses. ``LIMIT 1`` means ``WITH * LIMIT 1``."""
         order, skip, limit = self.order_skip_limit()
         return ast.Projection(0, 0, False, False, True, [], order, skip, limit, None)
-
-    def _items(self) -> list[ast.Item]:
-        items = [self._item()]
-        while self.accept_op(","):
-            items.append(self._item())
-        return items
 
     def _item(self) -> ast.Item:
         first, start = self.at, self.start()
@@ -197,7 +171,7 @@ class Clauses(Matching):
 
     def _create(self) -> ast.Clause:
         self.at += 1
-        return ast.Create(0, 0, self.paths())
+        return ast.Create(0, 0, self.comma_separated(self.path_pattern))
 
     def _merge(self) -> ast.Clause:
         self.expect_word("MERGE")
@@ -210,13 +184,7 @@ class Clauses(Matching):
 
     def _set(self) -> ast.Set:
         self.expect_word("SET")
-        return ast.Set(0, 0, self.set_items())
-
-    def set_items(self) -> list[ast.Node]:
-        items = [self._set_item()]
-        while self.accept_op(","):
-            items.append(self._set_item())
-        return items
+        return ast.Set(0, 0, self.comma_separated(self._set_item))
 
     def _set_item(self) -> ast.Node:
         start = self.start()
@@ -278,9 +246,7 @@ class Clauses(Matching):
         detach = self.accept_word("DETACH")
         self.accept_word("NODETACH")
         self.expect_word("DELETE")
-        targets = [self.expression()]
-        while self.accept_op(","):
-            targets.append(self.expression())
+        targets = self.comma_separated(self.expression)
         return ast.Delete(0, 0, targets, detach)
 
     def _foreach(self) -> ast.Clause:
@@ -331,17 +297,12 @@ class Clauses(Matching):
             name += "." + self.expect_name("a procedure")
         arguments: list[ast.Expr] | None = None
         if self.accept_op("("):
-            arguments = []
-            if not self.is_op(")"):
-                arguments.append(self.expression())
-                while self.accept_op(","):
-                    arguments.append(self.expression())
+            arguments = [] if self.is_op(")") else self.comma_separated(self.expression)
             self.expect_op(")")
         call = ast.ProcedureCall(0, 0, name, arguments, None, False, None)
         if self.accept_word("YIELD"):
             call.star, call.yields = self.yields()
-            if self.accept_word("WHERE"):
-                call.where = self.expression()
+            call.where = self.optional_where()
         return call
 
     def yields(self) -> tuple[bool, list[tuple[str, str]]]:
@@ -365,9 +326,7 @@ class Clauses(Matching):
             if self.accept_op("*"):
                 import_all = True
             elif not self.is_op(")"):
-                imports.append(self.expect_name("a variable"))
-                while self.accept_op(","):
-                    imports.append(self.expect_name("a variable"))
+                imports = self.comma_separated(lambda: self.expect_name("a variable"))
             self.expect_op(")")
         self.expect_op("{")
         self.enter()

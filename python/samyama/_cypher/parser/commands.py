@@ -16,8 +16,6 @@ INDEX_KINDS = ("RANGE", "TEXT", "POINT", "LOOKUP", "FULLTEXT", "VECTOR", "BTREE"
 
 
 class Commands(Databases):
-    """Parses commands."""
-
     def command(self) -> ast.Command | None:
         """Parses a command. Returns None if the statement is a query."""
         if self.is_word("CREATE") and not self.is_op("(", 1):
@@ -40,7 +38,6 @@ class Commands(Databases):
         return None
 
     def _reject_server_commands(self) -> None:
-        """Rejects Neo4j's commands about servers."""
         word = self.uppers[self.at]
         is_server_command = word in ("DROP", "ALTER", "ENABLE", "RENAME") and self.is_word(
             "SERVER", 1
@@ -92,9 +89,7 @@ class Commands(Databases):
         self.expect_op(":")
         label = self.expect_name("a label")
         self.expect_op("(")
-        keys = [self.expect_name("a property key")]
-        while self.accept_op(","):
-            keys.append(self.expect_name("a property key"))
+        keys = self.comma_separated(lambda: self.expect_name("a property key"))
         self.expect_op(")")
         return ast.CreateIndex(start, self.end(), None, "range", "node", label, keys, False)
 
@@ -321,19 +316,12 @@ class Commands(Databases):
 
     def _show_names(self) -> list[ast.Expr]:
         """Parses the names after the command: one name, strings separated by commas, a parameter or a list."""
-        if self.kinds[self.at] == EOF or any(
-            self.is_word(word) for word in ("YIELD", "WHERE", "RETURN")
-        ):
-            return []
-        if self.is_op(";"):
+        if self.kinds[self.at] == EOF or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN", ";"):
             return []
         if self.is_name():
             start, name = self.start(), self.expect_name()
             return [ast.Literal(start, self.end(), name)]
-        names = [self.expression()]
-        while self.accept_op(","):
-            names.append(self.expression())
-        return names
+        return self.comma_separated(self.expression)
 
     def _finish_show(self, show: ast.Show) -> ast.Command:
         """Parses YIELD, WHERE and the clauses after them."""

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import NoReturn
+from collections.abc import Callable
+from typing import NoReturn, TypeVar
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
@@ -10,6 +11,8 @@ from samyama._cypher.errors import CypherError, Problem, did_you_mean
 from samyama._cypher.lexer import EOF, NAME, OPERATOR, QUOTED, TYPOGRAPHIC, Tokens
 
 __all__ = ["CHAIN_MAX", "DEPTH_MAX", "Cursor"]
+
+T = TypeVar("T")
 
 #: The maximum nesting depth of expressions, maps and subqueries. `(` counts as one level and `{a: ` as two.
 DEPTH_MAX = 1_500
@@ -76,7 +79,6 @@ class Cursor:
     """The base class of the parser."""
 
     def __init__(self, tokens: Tokens, literals: dict[int, int]) -> None:
-        self.tokens = tokens
         self.text = tokens.text
         self.kinds, self.values, self.uppers = tokens.kinds, tokens.values, tokens.uppers
         self.starts, self.ends = tokens.starts, tokens.ends
@@ -171,11 +173,13 @@ class Cursor:
             is_predicate = self.is_op("(", 1) and self.is_name(2) and self.is_word("IN", 3)
             self.at += self.begins_operand(1) and not is_predicate
 
-    def accept_op(self, operator: str) -> bool:
-        if self.uppers[self.at] == operator:
-            self.at += 1
-            return True
-        return False
+    accept_op = accept_word
+
+    def comma_separated(self, parse_item: Callable[[], T]) -> list[T]:
+        items = [parse_item()]
+        while self.accept_op(","):
+            items.append(parse_item())
+        return items
 
     def check_sign(self) -> None:
         """Rejects a typographic dash or angle bracket, which is accepted in patterns only."""
@@ -205,14 +209,14 @@ class Cursor:
 
     # -------------------------------------------------------------------------------------------------- errors
 
-    def fail_expected(self, what: str, problem: Problem = e.UNEXPECTED_SYNTAX) -> NoReturn:
+    def fail_expected(self, what: str) -> NoReturn:
         """Reports what was expected here instead of the next token, with a hint if that is a misspelled keyword."""
         kind = self.kinds[self.at]
         found = (
             "end of input" if kind == EOF else f"'{self.text[self.start() : self.ends[self.at]]}'"
         )
         hint = did_you_mean(self.uppers[self.at], KEYWORDS) if kind == NAME else ""
-        self.fail(f"Invalid input {found}: expected {what}{hint}", problem)
+        self.fail(f"Invalid input {found}: expected {what}{hint}")
 
     def fail(
         self, message: str, problem: Problem = e.UNEXPECTED_SYNTAX, at: int | None = None
@@ -221,7 +225,6 @@ class Cursor:
         raise CypherError(self.text, self.start() if at is None else at, message, problem)
 
     def enter(self) -> None:
-        """Counts one more level of nesting."""
         self.depth += 1
         if self.depth > DEPTH_MAX:
             self.fail(

@@ -27,8 +27,6 @@ _DEFAULTS = {"txLogEnrichment": "OFF", "defaultIsolation": "serializable"}
 
 
 class Databases(Accounts):
-    """Parses database commands."""
-
     def database_command(self) -> ast.Command | None:
         """Parses a command that changes databases or aliases. Returns None if there is none here."""
         word, start = self.uppers[self.at], self.start()
@@ -57,18 +55,6 @@ class Databases(Accounts):
             return self._drop_database(start, name, is_composite=is_composite)
         mode = self._mode("database", word, is_replaced=lookahead == 3)
         return self._define_database(start, mode, name, is_composite=is_composite)
-
-    def _mode(self, kind: str, word: str, *, is_replaced: bool) -> str:
-        """Parses IF EXISTS or IF NOT EXISTS. Returns the command's mode."""
-        at, mode = self.start(), "replace" if is_replaced else word.lower()
-        if word == "ALTER":
-            return "alter_existing" if self.accept_words("IF", "EXISTS") else mode
-        if self.accept_words("IF", "NOT", "EXISTS"):
-            if is_replaced:
-                message = f"Failed to create the specified {kind}: cannot have both `OR REPLACE` and `IF NOT EXISTS`"
-                self.fail(message, at=at)
-            mode = "create_missing"
-        return mode
 
     def _define_database(
         self, start: int, mode: str, name: ast.Expr, *, is_composite: bool

@@ -58,16 +58,13 @@ class Expressions(Atoms):
 
     def _not(self) -> ast.Expr:
         if self.uppers[self.at] != "NOT" or not self.begins_operand(1):
-            return self._comparison()
+            return self._comparison_of(self._predicate())
         start = self.start()
         self.enter()
         self.at += 1
         operand = self._not()
         self.leave()
         return ast.Unary(start, self.end(), "NOT", operand)
-
-    def _comparison(self) -> ast.Expr:
-        return self._comparison_of(self._predicate())
 
     def parse_test(self, subject: ast.Expr) -> ast.Expr:
         """Parses the operators after an already parsed operand, such as ``> 3`` in ``CASE x WHEN > 3``."""

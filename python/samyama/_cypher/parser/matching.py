@@ -33,9 +33,7 @@ class Matching(Expressions):
         is_repeatable = self._match_mode("REPEATABLE", "ELEMENT")
         if not is_repeatable:
             self._match_mode("DIFFERENT", "RELATIONSHIP")
-        paths = [self.path_pattern(allow_mode=True)]
-        while self.accept_op(","):
-            paths.append(self.path_pattern(allow_mode=True))
+        paths = self.comma_separated(lambda: self.path_pattern(allow_mode=True))
         is_acyclic = any(path.mode == "acyclic" for path in paths)
         for path in paths:
             if is_repeatable and path.mode not in ("", "walk"):
@@ -85,7 +83,7 @@ class Matching(Expressions):
         index = self.expect_name("the name of an index")
         self.expect_word("FOR")
         vector = self.expression()
-        where = self.expression() if self.accept_word("WHERE") else None
+        where = self.optional_where()
         conditions = [
             condition for part in conjuncts(where) for condition in self._conditions(variable, part)
         ]

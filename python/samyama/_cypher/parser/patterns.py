@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.lexer import FLOAT, INTEGER, OPERATOR, PARAMETER
+from samyama._cypher.lexer import FLOAT, INTEGER, NAME, OPERATOR, PARAMETER, QUOTED
 from samyama._cypher.parser.cursor import Cursor
 
 __all__ = ["Patterns"]
 
 
 class Patterns(Cursor):
-    """Parses patterns."""
-
     def expression(self) -> ast.Expr:
         raise AssertionError("implemented by the expression parser")
 
     def map_literal(self) -> ast.MapLiteral:
         raise AssertionError("implemented by the expression parser")
+
+    def optional_where(self) -> ast.Expr | None:
+        return self.expression() if self.accept_word("WHERE") else None
 
     def looks_like_pattern(self, ahead: int) -> bool:
         """Returns whether the parenthesis at the token ``ahead`` is the first node of a pattern with a relationship."""
@@ -27,7 +28,7 @@ class Patterns(Cursor):
         depth, size = 0, len(self.kinds)
         inner = position + 1
         # In a node pattern, the parenthesis is followed by an optional name and then `)`, `:` or `{`.
-        if inner < size and self.kinds[inner] in (0, 1):
+        if inner < size and self.kinds[inner] in (NAME, QUOTED):
             inner += 1
         if (
             inner < size
@@ -167,7 +168,7 @@ class Patterns(Cursor):
         self.enter()
         self.expect_op("(")
         inner = self.path_pattern(allow_variable=True)
-        where = self.expression() if self.accept_word("WHERE") else None
+        where = self.optional_where()
         self.expect_op(")")
         self.leave()
         quantifier = self._quantifier_bounds()
@@ -218,7 +219,7 @@ class Patterns(Cursor):
         if self.accept_op(":") or self.accept_word("IS"):
             labels = self.label_expression(colon_joins=True)
         properties = self.properties()
-        where = self.expression() if self.accept_word("WHERE") else None
+        where = self.optional_where()
         if not self.is_op(")"):
             self.fail_expected("')', a label or properties")
         self.expect_op(")")
@@ -245,12 +246,7 @@ class Patterns(Cursor):
         """Parses the properties of a pattern, a map or a parameter. Returns None if there are none."""
         if self.is_op("{"):
             return self.map_literal()
-        if self.kinds[self.at] == PARAMETER:
-            self.at += 1
-            return ast.Parameter(
-                self.starts[self.at - 1], self.end(), str(self.values[self.at - 1])
-            )
-        return None
+        return self.atom() if self.kinds[self.at] == PARAMETER else None
 
     def relationship_pattern(self) -> ast.RelationshipPattern:
         start = self.start()
@@ -282,8 +278,7 @@ class Patterns(Cursor):
         elif self.is_op(".."):
             self.fail("A range of lengths needs '*' before it", e.BAD_RELATIONSHIP_PATTERN)
         pattern.properties = self.properties()
-        if self.accept_word("WHERE"):
-            pattern.where = self.expression()
+        pattern.where = self.optional_where()
         if not self.is_op("]"):
             self.fail_expected("']', a type, a length or properties")
 

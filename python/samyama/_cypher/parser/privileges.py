@@ -35,22 +35,16 @@ Segment = tuple[str, str, ast.Expr | None]
 
 
 class Privileges(Clauses):
-    """Parses GRANT, DENY and REVOKE."""
-
     def account_name(self, what: str) -> ast.Expr:
         """Parses the name of a user, role or database, which can be a parameter."""
         start = self.start()
         if self.kinds[self.at] == PARAMETER:
-            self.at += 1
-            return ast.Parameter(start, self.end(), str(self.values[self.at - 1]))
+            return self.atom()
         name = self.expect_name(f"{what} or a parameter")
         return ast.Literal(start, self.end(), name)
 
     def account_names(self, what: str) -> list[ast.Expr]:
-        names = [self.account_name(what)]
-        while self.accept_op(","):
-            names.append(self.account_name(what))
-        return names
+        return self.comma_separated(lambda: self.account_name(what))
 
     def database_name(self) -> ast.Expr:
         """Parses the name of a database. Such names are not case-sensitive."""
@@ -118,7 +112,8 @@ class Privileges(Clauses):
         elif "users" in argument_kind:
             segments = self._users()
         elif argument_kind and argument_kind <= {"PROCEDURE", "FUNCTION", "SETTING"}:
-            segments = [(kind, name, None) for kind in argument_kind for name in self._globs()]
+            globs = self.comma_separated(self._glob)
+            segments = [(kind, name, None) for kind in argument_kind for name in globs]
         self.expect_word("ON")
         graph = "HOME" if self.is_word("HOME") else "*"
         privilege, databases = self._target(found)
@@ -168,12 +163,6 @@ class Privileges(Clauses):
         self.expect_op(")")
         return segments
 
-    def _globs(self) -> list[str]:
-        globs = [self._glob()]
-        while self.accept_op(","):
-            globs.append(self._glob())
-        return globs
-
     def _glob(self) -> str:
         """Parses a pattern for names, such as ``apoc.*``. It ends at the first blank."""
         parts, first = [], self.at
@@ -207,9 +196,7 @@ class Privileges(Clauses):
         self.at += 1
         if is_home or word in ("DBMS", "DATA") or self.accept_op("*"):
             return privilege, [None]
-        graphs: list[ast.Expr | None] = [self.database_name()]
-        while self.accept_op(","):
-            graphs.append(self.database_name())
+        graphs: list[ast.Expr | None] = self.comma_separated(self.database_name)
         return privilege, graphs
 
     def _elements_of(self, privilege: Privilege) -> list[Segment]:

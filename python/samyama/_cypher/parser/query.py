@@ -7,14 +7,11 @@ from collections.abc import Sequence
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.depth import with_deep_recursion
-from samyama._cypher.errors import CypherError
 from samyama._cypher.lexer import EOF, FLOAT, INTEGER, QUOTED, tokenize
 from samyama._cypher.parser.commands import Commands
 
-__all__ = ["TOO_DEEP", "parse", "parse_expression"]
+__all__ = ["parse", "parse_expression"]
 
-#: The error message if Python's recursion limit is reached before the parser's own limits.
-TOO_DEEP = "The query nests too deeply; split it into several clauses"
 RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
 #: These options tune Neo4j's planner and runtime, and cannot change a result. In lower case.
 TUNING_OPTIONS = (
@@ -97,7 +94,6 @@ class Parser(Commands):
         return runtime
 
     def _use(self) -> ast.Use | None:
-        """Parses USE, if present."""
         if not (self.is_word("USE") and self.is_name(1)):
             return None
         start = self.start()
@@ -225,7 +221,7 @@ class Parser(Commands):
         start = self.start()
         if self.is_op("(") or (self.is_name() and self.is_op("=", 1)) or self.begins_match_mode():
             paths = self.graph_pattern()
-            where = self.expression() if self.accept_word("WHERE") else None
+            where = self.optional_where()
             match = ast.Match(start, self.end(), False, paths, where)
             return ast.Query(start, self.end(), [ast.SingleQuery(start, self.end(), [match])], [])
         return self.query()
@@ -280,11 +276,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
         ends = dict(zip(tokens.starts, tokens.ends, strict=True))
         assert all(ends.get(start) == end for start, end in literals), "only tokens are stripped"
     numbers = {start: number for number, (start, _) in enumerate(literals)}
-    try:
-        return with_deep_recursion(lambda: Parser(tokens, numbers).statement())
-    except RecursionError:
-        # The caller's frames count too, so Python's limit can be reached before the parser's.
-        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
+    return with_deep_recursion(text, lambda: Parser(tokens, numbers).statement())
 
 
 def parse_expression(text: str) -> ast.Expr:

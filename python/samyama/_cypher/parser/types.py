@@ -73,8 +73,6 @@ _LONGEST = max(len(name.split()) for name in NAMES)
 
 
 class Types(Cursor):
-    """Parses types."""
-
     def type_text(self) -> str:
         """Parses a type such as ``INTEGER NOT NULL | LIST<STRING>``."""
         parts = [self._alternative()]
@@ -92,7 +90,7 @@ class Types(Cursor):
         if self.is_word("ANY") and self.is_op("<", 1):
             self.at += 2
             inner = self.type_text()
-            self._close()
+            self.expect_op(">")
             return inner
         if self.accept_word("VECTOR"):
             return self._postfix_list(self._vector() + self._not_null())
@@ -123,7 +121,7 @@ class Types(Cursor):
         coordinates = dimension = ""
         if self.accept_op("<"):
             coordinates = f"<{self.coordinate_type()}>"
-            self._close()
+            self.expect_op(">")
         if self.accept_op("("):
             if self.kinds[self.at] != INTEGER or int(str(self.values[self.at])) >= 2**31:
                 self.fail_expected("the dimension of the vector")
@@ -137,7 +135,7 @@ class Types(Cursor):
     def _list(self) -> str:
         self.at += 2
         inner = self.type_text()
-        self._close()
+        self.expect_op(">")
         return self._postfix_list(f"LIST<{inner}>{self._not_null()}")
 
     def _postfix_list(self, name: str) -> str:
@@ -154,7 +152,3 @@ class Types(Cursor):
 
     def _not_null(self) -> str:
         return " NOT NULL" if self.accept_words("NOT", "NULL") or self.accept_op("!") else ""
-
-    def _close(self) -> None:
-        # `>>` is two tokens, so each `>` closes one list.
-        self.expect_op(">")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.query_graph import Predicate, Relationship
@@ -43,16 +44,11 @@ def scan_cost(count: int) -> float:
 
 
 def all_nodes(slot: int, nodes: int) -> Access:
-    def build(source: p.Operator) -> p.Operator:
-        return p.AllNodesScan(input=source, slot=slot)
-
-    return Access({slot}, scan_cost(nodes) + 1, [], False, build)
+    return Access({slot}, scan_cost(nodes) + 1, [], False, partial(p.AllNodesScan, slot=slot))
 
 
 def label_scan(slot: int, label: str, predicate: Predicate, cost: float) -> Access:
-    def build(source: p.Operator) -> p.Operator:
-        return p.NodeByLabelScan(input=source, slot=slot, label=label)
-
+    build = partial(p.NodeByLabelScan, slot=slot, label=label)
     return Access({slot}, cost, [predicate], False, build)
 
 

@@ -6,6 +6,7 @@ a query graph.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from typing import Any
 
@@ -76,8 +77,8 @@ def annotate(
     elif isinstance(operator, p.Expand | p.VarLengthExpand):
         rows = before * _fan_out(operator, catalog, labels.get(operator.from_))
     else:
-        counted = _ROWS.get(kind)
-        rows = before if counted is None else counted(operator, before, right, catalog)
+        estimator = _ROWS.get(kind)
+        rows = before if estimator is None else estimator(operator, before, right, catalog)
     changes["info"] = p.Info(details=details(operator, names), rows=rows)
     return msgspec.structs.replace(operator, **changes)
 
@@ -99,18 +100,12 @@ def _find_labels(operator: Any, labels: dict[int, str]) -> None:
         _find_labels(child, labels)
 
 
-def _relationships(types: list[str], catalog: Catalog) -> float:
-    if not types:
-        return float(catalog.relationships)
-    return float(sum(catalog.types.get(name, 0) for name in types))
-
-
 def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | None) -> float:
     """Returns the estimated number of rows per input row of an expansion.
 
     ``label`` is a label of the node at which it begins.
     """
-    onward = _relationships(walk.types, catalog) / max(1, catalog.nodes)
+    onward = catalog.count_relationships(walk.types) / max(1, catalog.nodes)
     if walk.direction == "both":
         onward *= 2
     degree = onward
@@ -155,12 +150,8 @@ def _seek_rows(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog
 
 
 def _selectivity(predicate: p.Expression, catalog: Catalog) -> float:
-    """Returns the estimated selectivity of a predicate."""
     if isinstance(predicate, p.And):
-        selectivity = 1.0
-        for operand in predicate.operands:
-            selectivity *= _selectivity(operand, catalog)
-        return selectivity
+        return math.prod(_selectivity(operand, catalog) for operand in predicate.operands)
     if isinstance(predicate, p.HasLabels) and isinstance(predicate.labels, p.LabelName):
         return min(1.0, catalog.labels.get(predicate.labels.name, 0) / max(1, catalog.nodes))
     return default_selectivity(predicate)
@@ -179,7 +170,7 @@ def _rows_sorted(operator: p.Sort, before: float, _: float, __: Catalog) -> floa
 
 def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog: Catalog) -> float:
     both = 2 if operator.direction == "both" else 1
-    return before * _relationships(operator.types, catalog) * both
+    return before * catalog.count_relationships(operator.types) * both
 
 
 #: Row estimators, called with the operator, its input rows, the total rows of its right side, and the catalog. Other

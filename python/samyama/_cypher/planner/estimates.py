@@ -8,7 +8,7 @@ The cost of a plan is the number of rows that its operators produce.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 
 from samyama._cypher import plan as p
 from samyama._cypher.catalog import Catalog
@@ -88,9 +88,9 @@ class Estimates:
         """Returns a predicate's selectivity. For an equality, index statistics are used if available."""
         if isinstance(expression, p.Comparison) and expression.operators == ["="]:
             for index in self.catalog.indexes:
-                is_own = (index.entity, index.label) == ("node", self.labels.get(slot))
+                has_label = (index.entity, index.label) == ("node", self.labels.get(slot))
                 if (
-                    is_own
+                    has_label
                     and index.kind == "range"
                     and index.distinct
                     and len(index.keys) == 1
@@ -115,8 +115,7 @@ class Estimates:
         if label is not None and label in catalog.patterns:
             total = sum(self._sides(label, name, relationship, is_left) for name in types or ("",))
             return total / max(1, catalog.labels.get(label, 0))
-        both = 2 if relationship.direction == "both" else 1
-        return self._total(types) * both / max(1, catalog.nodes)
+        return self._total(relationship) / max(1, catalog.nodes)
 
     def _intermediate_fan_out(self, relationship: Relationship, is_left: bool) -> float:
         """Returns the estimated fan-out at the intermediate nodes of a path.
@@ -126,7 +125,7 @@ class Estimates:
         by how often a relationship ends at each.
         """
         types = relationship.types or ("",)
-        total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
+        total = self._total(relationship)
         reached, degrees = 0.0, 0.0
         for label in {*self.labels.values()} & self.catalog.patterns.keys():
             ends = sum(self._sides(label, name, relationship, not is_left) for name in types)
@@ -137,10 +136,9 @@ class Estimates:
         degrees += rest * self._degree(relationship, None, is_left)
         return degrees / max(1.0, reached + rest)
 
-    def _total(self, types: Sequence[str]) -> int:
-        if not types:
-            return self.catalog.relationships
-        return sum(self.catalog.types.get(name, 0) for name in types)
+    def _total(self, relationship: Relationship) -> int:
+        directions = 2 if relationship.direction == "both" else 1
+        return directions * self.catalog.count_relationships(relationship.types)
 
     def _sides(self, label: str, name: str, relationship: Relationship, is_left: bool) -> int:
         """Returns the number of relationships at nodes with a label, in the direction in which they are followed.
@@ -169,7 +167,7 @@ class Estimates:
 
     def _label_fraction(self, relationship: Relationship, end: int, label: str) -> float:
         """Returns the fraction of all such relationships that have the label at this end."""
-        total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
+        total = self._total(relationship)
         is_left, types = end == relationship.left, relationship.types or ("",)
         ends = sum(self._sides(label, name, relationship, is_left) for name in types)
         return min(1.0, ends / max(1, total))
@@ -220,7 +218,6 @@ def list_length(expression: p.Expression) -> float:
 
 
 def default_selectivity(expression: p.Expression) -> float:
-    """Returns the default selectivity of a predicate."""
     if isinstance(expression, p.Comparison) and expression.operators == ["="]:
         return EQUALITY_SELECTIVITY
     return DEFAULT_SELECTIVITY

@@ -13,6 +13,7 @@ from samyama._cypher.parser.expressions import PROCEDURE_ARGUMENT
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.rules import partial_list, rewrite_subplan
 from samyama._cypher.planner.slots import FIRST_COLUMN_PROCEDURE, slots_read
+from samyama._cypher.planner.trees import walk_plan
 from samyama._cypher.privileges import EXTENSION_PREFIXES
 from samyama._cypher.semantic.aggregation import is_aggregate
 from samyama._cypher.semantic.signatures import (
@@ -58,7 +59,6 @@ FILTERS_MAX = 16
 
 
 def add_filters(source: p.Operator, predicates: Sequence[p.Expression]) -> p.Operator:
-    """Adds filters for the predicates."""
     if len(predicates) > FILTERS_MAX:
         return p.Filter(input=source, predicate=p.And(list(predicates)))
     for predicate in predicates:
@@ -89,12 +89,7 @@ def slots_of(expression: Any) -> set[int]:
 
 def has_subplan(expression: Any) -> bool:
     """Returns whether an expression contains a plan, which can read parts of the graph that no variable holds."""
-    if isinstance(expression, p.Subplan):
-        return True
-    if isinstance(expression, list):
-        return any(map(has_subplan, expression))
-    names = getattr(expression, "__struct_fields__", ())
-    return any(has_subplan(getattr(expression, name)) for name in names)
+    return any(isinstance(part, p.Subplan) for part in walk_plan(expression))
 
 
 class Lowering:
@@ -126,18 +121,14 @@ class Lowering:
         return inner
 
     def lower(self, node: ast.Expr) -> p.Expression:
-        """Translates one expression."""
         if self.replace and (slot := self.replace.get(signature(node))) is not None:
             return p.Slot(slot)
-        kind = type(node)
-        method = _LOWERINGS.get(kind) or _lowering(kind)
-        return method(self, node)
+        return _lowering(type(node).__name__)(self, node)
 
     def all(self, nodes: list[ast.Expr]) -> list[p.Expression]:
         return [self.lower(node) for node in nodes]
 
     def optional(self, node: ast.Expr | None) -> p.Expression | None:
-        """Translates an expression that may be missing."""
         return None if node is None else self.lower(node)
 
     # ----------------------------------------------------------------------------------- literals and variables
@@ -404,12 +395,7 @@ def _lower_labels(labels: ast.LabelExpr) -> p.LabelExpr:
             return p.LabelAny()
 
 
-_LOWERINGS: dict[type, Callable[[Lowering, Any], p.Expression]] = {}
-
-
-def _lowering(kind: type) -> Callable[[Lowering, Any], p.Expression]:
-    """Finds the method for a class of expressions, by its name, and stores it in ``_LOWERINGS``."""
-    found = getattr(Lowering, "_" + kind.__name__.lower(), None)
-    assert found is not None, f"no lowering for {kind.__name__}"
-    _LOWERINGS[kind] = found
-    return _LOWERINGS[kind]
+@cache
+def _lowering(class_name: str) -> Callable[[Lowering, Any], p.Expression]:
+    method: Callable[[Lowering, Any], p.Expression] = getattr(Lowering, f"_{class_name.lower()}")
+    return method

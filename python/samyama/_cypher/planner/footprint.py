@@ -81,7 +81,6 @@ class Footprint:
     everything: bool = False
 
     def add(self, other: Footprint) -> None:
-        """Adds everything that the other footprint contains."""
         self.scanned = _add(self.scanned, other.scanned)
         self.tested = _add(self.tested, other.tested)
         self.walked = _add(self.walked, other.walked)
@@ -94,7 +93,6 @@ class Footprint:
 
     @property
     def writes(self) -> bool:
-        """Whether anything is written."""
         writes = (self.created, self.labelled, self.related, self.written)
         return self.everything or any(names is None or names for names in writes)
 
@@ -165,10 +163,9 @@ def _visit_own(node: Any, found: Footprint) -> None:
     kind = type(node)
     if kind in _LEAVES:
         return
-    visitor = _VISITORS.get(kind)
-    if visitor is not None:
-        visitor(node, found)
-    elif kind in _WALKS:
+    _record_reads(node, found)
+    _record_writes(node, found)
+    if kind in _WALKS:
         found.walked = _add(found.walked, set(node.types) or None)
     elif kind in _DELETIONS_AND_COMMANDS:
         found.everything = True
@@ -209,97 +206,53 @@ def _function(node: p.Function, found: Footprint) -> None:
         found.walked = None
 
 
-def _has_labels(node: p.HasLabels, found: Footprint) -> None:
-    found.tested = _add(found.tested, _labels_of(node.labels))
+def _record_reads(node: Any, found: Footprint) -> None:
+    match node:
+        case p.Property():
+            found.read = _add(found.read, {node.key})
+        case p.Function():
+            _function(node, found)
+        case p.HasLabels():
+            found.tested = _add(found.tested, _labels_of(node.labels))
+        case p.Index():
+            found.read = None
+        case p.AllNodesScan() | p.NodeByIdSeek():
+            found.scanned = None
+        case p.DynamicLabelNodeLookup():
+            found.scanned, found.read = None, _add(found.read, set(node.keys))
+        case p.NodeByLabelScan():
+            found.scanned = _add(found.scanned, {node.label})
+        case p.NodeIndexSeek():
+            found.scanned = _add(found.scanned, {node.label})
+            found.read = _add(found.read, set(node.keys))
+        case p.RelationshipIndexSeek():
+            found.walked = _add(found.walked, {node.type})
+            found.read = _add(found.read, set(node.keys))
+        case p.CountStore(kind="nodes"):
+            found.scanned = _add(found.scanned, None if node.label is None else {node.label})
+        case p.CountStore():
+            found.walked = _add(found.walked, set(node.types) or None)
+            ends = {label for label in (node.start_label, node.end_label) if label is not None}
+            found.tested = _add(found.tested, ends)
 
 
-def _property(node: p.Property, found: Footprint) -> None:
-    found.read = _add(found.read, {node.key})
-
-
-def _index(_: p.Index, found: Footprint) -> None:
-    found.read = None
-
-
-def _scan(_: p.AllNodesScan | p.NodeByIdSeek, found: Footprint) -> None:
-    found.scanned = None
-
-
-def _dynamic_lookup(node: p.DynamicLabelNodeLookup, found: Footprint) -> None:
-    found.scanned, found.read = None, _add(found.read, set(node.keys))
-
-
-def _label_scan(node: p.NodeByLabelScan, found: Footprint) -> None:
-    found.scanned = _add(found.scanned, {node.label})
-
-
-def _node_seek(node: p.NodeIndexSeek, found: Footprint) -> None:
-    found.scanned = _add(found.scanned, {node.label})
-    found.read = _add(found.read, set(node.keys))
-
-
-def _relationship_seek(node: p.RelationshipIndexSeek, found: Footprint) -> None:
-    found.walked = _add(found.walked, {node.type})
-    found.read = _add(found.read, set(node.keys))
-
-
-def _count_store(node: p.CountStore, found: Footprint) -> None:
-    if node.kind == "nodes":
-        found.scanned = _add(found.scanned, None if node.label is None else {node.label})
-        return
-    found.walked = _add(found.walked, set(node.types) or None)
-    ends = {label for label in (node.start_label, node.end_label) if label is not None}
-    found.tested = _add(found.tested, ends)
-
-
-def _create_node(node: p.CreateNode, found: Footprint) -> None:
-    found.created = _add(found.created, None if node.label_values else set(node.labels) or {""})
-
-
-def _create_relationship(node: p.CreateRelationship, found: Footprint) -> None:
-    found.related = _add(found.related, None if node.type is None else {node.type})
-
-
-def _set_property(node: p.SetProperty, found: Footprint) -> None:
-    for key in node.keys:
-        names = {key.value} if isinstance(key, p.Literal) else None
-        found.written = _add(found.written, names)  # type: ignore[arg-type]
-
-
-def _remove_property(node: p.RemoveProperty, found: Footprint) -> None:
-    found.written = _add(found.written, {node.key})
-
-
-def _set_properties(node: p.SetProperties, found: Footprint) -> None:
-    is_map = isinstance(node.value, p.MapLiteral)
-    if not is_map:
-        # The value can be a node or relationship, whose properties are then all read.
-        found.read = None
-    keys = set(node.value.keys) if isinstance(node.value, p.MapLiteral) else None
-    found.written = _add(found.written, None if node.replace else keys)
-
-
-def _set_labels(node: p.SetLabels | p.RemoveLabels, found: Footprint) -> None:
-    found.labelled = _add(found.labelled, None if node.values else set(node.labels))
-
-
-_VISITORS: dict[type, Any] = {
-    p.Function: _function,
-    p.HasLabels: _has_labels,
-    p.Property: _property,
-    p.Index: _index,
-    p.AllNodesScan: _scan,
-    p.NodeByIdSeek: _scan,
-    p.DynamicLabelNodeLookup: _dynamic_lookup,
-    p.NodeByLabelScan: _label_scan,
-    p.NodeIndexSeek: _node_seek,
-    p.RelationshipIndexSeek: _relationship_seek,
-    p.CountStore: _count_store,
-    p.CreateNode: _create_node,
-    p.CreateRelationship: _create_relationship,
-    p.SetProperty: _set_property,
-    p.RemoveProperty: _remove_property,
-    p.SetProperties: _set_properties,
-    p.SetLabels: _set_labels,
-    p.RemoveLabels: _set_labels,
-}
+def _record_writes(node: Any, found: Footprint) -> None:
+    match node:
+        case p.CreateNode():
+            labels = None if node.label_values else set(node.labels) or {""}
+            found.created = _add(found.created, labels)
+        case p.CreateRelationship():
+            found.related = _add(found.related, None if node.type is None else {node.type})
+        case p.SetProperty():
+            for key in node.keys:
+                names = {key.value} if isinstance(key, p.Literal) else None
+                found.written = _add(found.written, names)  # type: ignore[arg-type]
+        case p.RemoveProperty():
+            found.written = _add(found.written, {node.key})
+        case p.SetProperties(value=p.MapLiteral(keys=keys)):
+            found.written = _add(found.written, None if node.replace else set(keys))
+        case p.SetProperties():
+            # The value can be a node or relationship, whose properties are then all read.
+            found.read = found.written = None
+        case p.SetLabels() | p.RemoveLabels():
+            found.labelled = _add(found.labelled, None if node.values else set(node.labels))

@@ -81,15 +81,12 @@ def plan_on_graph(
 def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
     """Returns whether a read-only query's result is independent of the input row."""
     assert part.use is not None, "checked by the caller"
-    if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
+    argument = walk(part.use.argument) if part.use.argument else ()
+    if part.imports or any(isinstance(node, ast.Variable) for node in argument):
         return False
     return not any(
         isinstance(node, ast.ProcedureCall) or is_volatile_call(node) for node in walk(part)
     )
-
-
-def _is_variable(node: ast.Node) -> bool:
-    return isinstance(node, ast.Variable)
 
 
 def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Column]:
@@ -111,8 +108,8 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
     if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
-    ended = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
-    return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, ended]
+    suffix = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
+    return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]
 
 
 def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:

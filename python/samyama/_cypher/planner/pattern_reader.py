@@ -36,14 +36,14 @@ class PatternReader:
         self.context, self.graph = context, graph
         self._nodes: set[int] = set()
 
-    def defer_hops(self, relationship: Relationship, own: set[int]) -> None:
+    def defer_hops(self, relationship: Relationship, local_slots: set[int]) -> None:
         """Moves a predicate out of a variable-length path if it uses other variables of this clause.
 
         It becomes a predicate on the list of the path's relationships, which is tested when those
         variables are bound.
         """
         hop, predicate = relationship.hop, relationship.hop_predicate
-        if hop is None or predicate is None or not slots_of(predicate) & own:
+        if hop is None or predicate is None or not slots_of(predicate) & local_slots:
             return
         relationship.hop = relationship.hop_predicate = None
         self.add_predicate(p.Quantifier("all", hop, p.Slot(relationship.slot), predicate))
@@ -196,9 +196,8 @@ class PatternReader:
                 self.add_predicate(lowering.has_labels(p.Slot(slot), part))
         for condition in self._property_conditions(lowering, slot, properties):
             self.add_predicate(condition)
-        if where is not None:
-            for condition_node in conjuncts(where):
-                self.add_predicate(lowering.lower(condition_node))
+        for conjunct in conjuncts(where):
+            self.add_predicate(lowering.lower(conjunct))
 
     def _property_conditions(
         self, lowering: Lowering, slot: int, properties: ast.Expr | None
@@ -233,17 +232,11 @@ class PatternReader:
             conditions.append(inner.lower(pattern.where))
         if not conditions:
             return
+        predicate = p.And(conditions) if len(conditions) > 1 else conditions[0]
         if relationship.is_bound:
-            list_predicate = p.Quantifier(
-                "all",
-                hop,
-                p.Slot(relationship.slot),
-                p.And(conditions) if len(conditions) > 1 else conditions[0],
-            )
-            self.add_predicate(list_predicate)
-            return
-        relationship.hop = hop
-        relationship.hop_predicate = p.And(conditions) if len(conditions) > 1 else conditions[0]
+            self.add_predicate(p.Quantifier("all", hop, p.Slot(relationship.slot), predicate))
+        else:
+            relationship.hop, relationship.hop_predicate = hop, predicate
 
 
 def _inner_types(pattern: ast.Quantified) -> tuple[list[str], p.Direction]:

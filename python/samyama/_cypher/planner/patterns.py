@@ -100,12 +100,7 @@ class Patterns:
         self.starts.hints = usable_hints(self.context, names, hints)
         bound = set(outer.values())
         # A predicate has to wait only for slots that this clause binds.
-        local_slots = {
-            *graph.nodes,
-            *(r.slot for r in graph.relationships),
-            *(slot for slot, _ in graph.paths),
-            *(slot for r in graph.relationships for slot in r.groups.values()),
-        } - bound
+        local_slots = self._bound_slots(graph) - bound
         for relationship in graph.relationships:
             reader.defer_hops(relationship, local_slots)
         # A previously bound variable on its own, as in `MATCH (n)`, can hold null (no match) or a non-node (an error).

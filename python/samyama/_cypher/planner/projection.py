@@ -73,7 +73,7 @@ def _project(
 
 
 def _aggregate(
-    context: Context, source: p.Operator, names: Names, kept: Names, items: list[ast.Item]
+    context: Context, source: p.Operator, names: Names, retained: Names, items: list[ast.Item]
 ) -> tuple[p.Operator, list[Column]]:
     """Plans a projection with aggregates.
 
@@ -82,7 +82,7 @@ def _aggregate(
     keys = Lowering(context, names, Patterns)
     key_slots: dict[int, int] = {}
     expressions: list[p.Expression] = []
-    grouped_names = dict(kept)
+    grouped_names = dict(retained)
     for index, item in enumerate(items):
         if find_aggregate(item.expression):
             continue
@@ -132,13 +132,13 @@ class _Aggregates:
 
     def make(self, call: ast.Call) -> p.Expression:
         """Returns the expression that reads the result of an aggregate."""
-        same = signature(call)
-        if same not in self.slots or any(map(is_volatile_call, walk(call))):
-            self.slots[same] = slot = self.context.new_slot()
+        key = signature(call)
+        if key not in self.slots or any(map(is_volatile_call, walk(call))):
+            self.slots[key] = slot = self.context.new_slot()
             function = "count_star" if call.star else call.name.lower()
             arguments = self.arguments.all(call.arguments)
             self.found.append(p.Aggregate(slot, function, arguments, call.distinct))
-        return p.Slot(self.slots[same])
+        return p.Slot(self.slots[key])
 
 
 def _order(

@@ -280,7 +280,11 @@ def _union(
             parts.append(part)
             continue
         part.run(single.clauses)
-        if _has_no_columns(single, part, top=top):
+        last = single.clauses[-1]
+        is_standalone_call = (
+            top and len(single.clauses) == 1 and isinstance(last, ast.ProcedureCall)
+        )
+        if not (isinstance(last, ast.Projection) or is_standalone_call):
             part.columns = []
         parts.append(part)
     first = parts[0].columns
@@ -303,11 +307,3 @@ def _csv_position(part: Part, outer: Names) -> list[Column]:
     """Returns hidden columns for ``file()`` and ``linenumber()`` if a subquery loads a file."""
     slots = {name: part.names[name] for name in CSV_POSITION.values() if name in part.names}
     return [(name, slot, None) for name, slot in slots.items() if slot != outer.get(name)]
-
-
-def _has_no_columns(single: ast.SingleQuery, part: Part, *, top: bool) -> bool:
-    """Returns whether a query has no columns. Only RETURN has columns, and a CALL that is the whole statement."""
-    last = single.clauses[-1]
-    if isinstance(last, ast.ProcedureCall):
-        return not (top and len(single.clauses) == 1)
-    return not isinstance(last, ast.Projection) or not part.columns

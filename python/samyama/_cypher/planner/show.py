@@ -19,18 +19,18 @@ __all__ = ["plan_show"]
 
 def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
     assert command.yields is not None, "checked by semantic analysis"
-    shown = SHOW_COMMANDS[command.target]
-    context.require(*shown.requires)
+    definition = SHOW_COMMANDS[command.target]
+    context.require(*definition.requires)
     context.reads_system = command.target in SYSTEM_COMMANDS
-    context.shows_transactions = shown.source in ("transactions", "terminate")
+    context.shows_transactions = definition.source in ("transactions", "terminate")
     found = {column: context.new_slot() for column in dict(command.yields)}
-    if shown.source in ("functions", "procedures"):
+    if definition.source in ("functions", "procedures"):
         source = _table(context, command, found)
     else:
         source = p.ProcedureCall(
             input=p.Argument(),
-            name=f"show.{shown.source}",
-            arguments=[_names(context, command), _constant([*command.kinds, *shown.kinds])],
+            name=f"show.{definition.source}",
+            arguments=[_names(context, command), _constant([*command.kinds, *definition.kinds])],
             yield_columns=list(found),
             yield_slots=list(found.values()),
         )
@@ -78,7 +78,7 @@ def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Oper
         )
     return p.Projection(
         input=source,
-        slots=[found[column] for column in found],
+        slots=list(found.values()),
         expressions=[p.Property(p.Slot(row), column) for column in found],
     )
 

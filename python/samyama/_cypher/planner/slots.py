@@ -11,6 +11,7 @@ from typing import Any
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
+from samyama._cypher.planner.trees import walk_plan
 from samyama._cypher.semantic.signatures import VOLATILE_FUNCTIONS
 
 __all__ = [
@@ -36,18 +37,14 @@ _LISTS = ("slots", "key_slots", "right_slots", "yield_slots", "position_slots", 
 
 def slots_read(value: Any) -> set[int]:
     """Returns every slot that occurs in a value, in the operators below it and in the expressions inside it."""
-    return set(_collect_slots(value))
+    _collect(value, found := list[int]())
+    return set(found)
 
 
 def slot_uses(value: Any) -> Counter[int]:
     """Returns how often each slot of ``slots_read`` occurs."""
-    return Counter(_collect_slots(value))
-
-
-def _collect_slots(value: Any) -> list[int]:
-    found: list[int] = []
-    _collect(value, found)
-    return found
+    _collect(value, found := list[int]())
+    return Counter(found)
 
 
 def _collect(value: Any, found: list[int]) -> None:
@@ -104,9 +101,5 @@ def is_volatile_call(node: ast.Node) -> bool:
 
 def is_volatile(value: Any) -> bool:
     """Returns whether an expression gives a new value at each evaluation, as rand() does."""
-    if isinstance(value, p.Function | p.ProcedureCall) and value.name in _VOLATILE:
-        return True
-    if isinstance(value, list):
-        return any(map(is_volatile, value))
-    fields = getattr(value, "__struct_fields__", ())
-    return any(is_volatile(getattr(value, name)) for name in fields)
+    calls = (part for part in walk_plan(value) if isinstance(part, p.Function | p.ProcedureCall))
+    return any(call.name in _VOLATILE for call in calls)

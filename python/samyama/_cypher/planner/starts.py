@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
@@ -52,7 +53,12 @@ class Starts:
                     bound,
                     lambda at=slot: [self.node_access(at, graph, bound)],  # type: ignore[misc]
                 )
-        return found + self._relationship_accesses(graph, pending, bound)
+        for relationship in pending:
+            ends = {relationship.left, relationship.right}
+            if is_plain(relationship) and not ends & bound and len(ends) == 2:
+                find = partial(self._access_paths, relationship, graph, bound)
+                found += self._cached(graph, relationship.slot, bound, find)
+        return found
 
     @staticmethod
     def _cached(
@@ -69,23 +75,6 @@ class Starts:
         if known is None or known[0] != waiting:
             known = graph.accesses[slot] = waiting, find()
         return known[1]
-
-    def _relationship_accesses(
-        self, graph: QueryGraph, pending: list[Relationship], bound: set[int]
-    ) -> list[Access]:
-        """Returns the seeks and scans for every relationship whose two nodes are not bound."""
-        found: list[Access] = []
-        for relationship in pending:
-            ends = {relationship.left, relationship.right}
-            if not is_plain(relationship) or ends & bound or len(ends) < 2:
-                continue
-            found += self._cached(
-                graph,
-                relationship.slot,
-                bound,
-                lambda at=relationship: self._access_paths(at, graph, bound),  # type: ignore[misc]
-            )
-        return found
 
     def _access_paths(
         self, relationship: Relationship, graph: QueryGraph, bound: set[int]
@@ -106,9 +95,7 @@ class Starts:
             and hint is None
             and not {relationship.left, relationship.right} & set(self.hints)
         ):
-            catalog = self.context.catalog
-            counts = [catalog.types.get(name, 0) for name in relationship.types]
-            cost = scan_cost(sum(counts) if counts else catalog.relationships)
+            cost = scan_cost(self.context.catalog.count_relationships(relationship.types))
             found.append(id_range.restrict_scan(relationship_scan(relationship, cost), bounds))
         return found
 

@@ -125,11 +125,11 @@ def _name(context: Context, column: Column) -> list[str | int]:
     return context.pieces(item.start, item.end)
 
 
-def _drop_target(what: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
-    if what is None:
+def _drop_target(target: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
+    if target is None:
         return None
-    kind = what.kind if isinstance(what, ast.CreateConstraint) else None
-    return p.Described(what.entity, what.label, what.keys, kind)  # type: ignore[arg-type]
+    kind = target.kind if isinstance(target, ast.CreateConstraint) else None
+    return p.Described(target.entity, target.label, target.keys, kind)  # type: ignore[arg-type]
 
 
 def _schema(context: Context, command: ast.Command) -> p.Operator:

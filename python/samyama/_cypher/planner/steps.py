@@ -8,7 +8,7 @@ from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.query_graph import QueryGraph, Relationship
 from samyama._cypher.planner.rules import expand_direction, expand_into
-from samyama._cypher.planner.rules.path_predicates import Pushdown, push_down
+from samyama._cypher.planner.rules.path_predicates import push_down
 from samyama._cypher.planner.trees import conjunction
 
 __all__ = ["bound_step", "shortest_step", "step"]
@@ -74,12 +74,20 @@ def step(
             exclude=exclude,
         )
     else:
-        hop = _var_length(
-            source,
-            relationship,
-            (from_, end, direction),
-            exclude,
-            push_down(context, graph, relationship, bound),
+        found = push_down(context, graph, relationship, bound)
+        hop = p.VarLengthExpand(
+            input=source,
+            from_=from_,
+            relationships=relationship.slot,
+            to=end,
+            types=relationship.types,
+            direction=direction,  # type: ignore[arg-type]
+            min=relationship.length[0],
+            max=relationship.length[1],
+            exclude=exclude,
+            hop=found.hop,
+            predicate=conjunction([relationship.hop_predicate, *found.every]),
+            longest=found.longest,
         )
         hop = hop if mode == "trail" else _as_repeat(context, hop, mode)
     if end != to:
@@ -95,31 +103,6 @@ def _into(hop: p.Operator, end: int, to: int, without: Set[str]) -> p.Operator:
     test = p.Filter(input=hop, predicate=p.Comparison([p.Slot(end), p.Slot(to)], ["="]))
     optimized = None if "expand_into" in without else expand_into.apply(test)
     return optimized or test
-
-
-def _var_length(
-    source: p.Operator,
-    relationship: Relationship,
-    orientation: tuple[int, int, str],
-    exclude: list[int],
-    found: Pushdown,
-) -> p.VarLengthExpand:
-    from_, to, direction = orientation
-    low, high = relationship.length or (1, 1)
-    return p.VarLengthExpand(
-        input=source,
-        from_=from_,
-        relationships=relationship.slot,
-        to=to,
-        types=relationship.types,
-        direction=direction,  # type: ignore[arg-type]
-        min=low,
-        max=high,
-        exclude=exclude,
-        hop=found.hop,
-        predicate=conjunction([relationship.hop_predicate, *found.every]),
-        longest=found.longest,
-    )
 
 
 def _as_repeat(context: Context, walk: p.VarLengthExpand, mode: p.PathMode) -> p.Repeat:

@@ -10,7 +10,7 @@ from msgspec.structs import astuple, replace
 
 from samyama._cypher import plan as p
 
-__all__ = ["conjunction", "let", "walk_plan", "transform_plan"]
+__all__ = ["conjunction", "let", "rebuild", "walk_plan", "transform_plan"]
 
 
 def walk_plan(root: Any) -> Iterator[Any]:
@@ -32,6 +32,13 @@ def transform_plan(value: Any, change: Callable[[Any], Any]) -> Any:
         return value
     fields = zip(value.__struct_fields__, astuple(value), strict=True)
     return change(replace(value, **{name: transform_plan(old, change) for name, old in fields}))
+
+
+def rebuild(ancestors: Sequence[Any], source: p.Operator) -> p.Operator:
+    """Stacks a chain of operators, listed from the top down, on a new input."""
+    for operator in reversed(ancestors):
+        source = replace(operator, input=source)
+    return source
 
 
 def conjunction(conditions: Sequence[p.Expression | None]) -> p.Expression | None:

@@ -65,19 +65,19 @@ def _procedure(procedure: Procedure) -> Row:
     }
 
 
-def columns(shown: ShowCommand, registry: Registry) -> list[str]:
+def columns(command: ShowCommand, registry: Registry) -> list[str]:
     """Returns all columns of a SHOW command."""
-    if shown.source == "functions":
+    if command.source == "functions":
         return list(_function(FUNCTIONS[0]))
-    if shown.source == "procedures":
+    if command.source == "procedures":
         return list(_procedure(next(iter(registry.all()))))
-    declared = registry.internal[f"show.{shown.source}"].column_names
-    return [column for column in declared if column not in shown.without]
+    declared = registry.internal[f"show.{command.source}"].column_names
+    return [column for column in declared if column not in command.without]
 
 
-def rows(what: str, registry: Registry) -> list[Row]:
+def rows(source: str, registry: Registry) -> list[Row]:
     """Returns the rows of the table ``functions`` or ``procedures``."""
-    if what == "functions":
+    if source == "functions":
         user_defined = [
             _function(function_of(declared)) | {"isBuiltIn": False}
             for declared in registry.functions.values()

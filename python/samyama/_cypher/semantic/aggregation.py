@@ -110,14 +110,14 @@ def check_outside_aggregates(
         if signature(ast.Variable(0, 0, name)) in keys:
             name = None
     if name in outside:
-        what = (
+        text = (
             f"{display_name(name)}.{node.key}"
             if isinstance(node, ast.Property)
             else display_name(name)
         )
         message = (
-            f"`{what}` is "
-            f"used with an aggregate but is not a grouping key; project it separately, or use WITH {what} AS x first"
+            f"`{text}` is "
+            f"used with an aggregate but is not a grouping key; project it separately, or use WITH {text} AS x first"
         )
         analyser.fail(node, e.AMBIGUOUS_GROUPING, message)
     for child in children(node):

@@ -160,13 +160,13 @@ class _Aggregates:
     Nearly every expression is analysed inside one, and a generator would take three times as long.
     """
 
-    __slots__ = ("analyser", "before", "why_not")
+    __slots__ = ("analyser", "before", "reason")
 
     def __init__(self, analyser: Analyser, reason: str) -> None:
-        self.analyser, self.why_not = analyser, reason
+        self.analyser, self.reason = analyser, reason
 
     def __enter__(self) -> None:
-        self.before, self.analyser.no_aggregates = self.analyser.no_aggregates, self.why_not
+        self.before, self.analyser.no_aggregates = self.analyser.no_aggregates, self.reason
 
     def __exit__(self, *_: object) -> None:
         self.analyser.no_aggregates = self.before

@@ -37,9 +37,9 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
 
 
 def _show(queries: Queries, command: ast.Show) -> None:
-    shown = SHOW_COMMANDS[command.target]
+    definition = SHOW_COMMANDS[command.target]
     scope = Scope()
-    pairs = _yields(queries, command, shown)
+    pairs = _yields(queries, command, definition)
     for _, variable in pairs:
         queries.analyser.declare(scope, variable, ANY, command)
     command.yields = [(column, scope.names[variable].name) for column, variable in pairs]
@@ -78,13 +78,13 @@ def _expand_return_star(clause: ast.Projection, yielded: list[str], scope: Scope
     clause.items, clause.star = star_items + clause.items, False
 
 
-def _yields(queries: Queries, command: ast.Show, shown: ShowCommand) -> list[tuple[str, str]]:
+def _yields(queries: Queries, command: ast.Show, definition: ShowCommand) -> list[tuple[str, str]]:
     """Returns the columns to show and their variables. Without YIELD only the first columns are shown."""
-    known = tables.columns(shown, queries.analyser.registry)
+    known = tables.columns(definition, queries.analyser.registry)
     if command.yields:
         pairs = command.yields
     else:
-        columns = known if command.star else known[: shown.default]
+        columns = known if command.star else known[: definition.default]
         pairs = [(column, column) for column in columns]
     for column, _ in pairs:
         if column not in known:

@@ -22,21 +22,21 @@ _NOT_RETURNED = "is not visible after NEXT; return it from the preceding query"
 
 
 class Composition:
-    """Checks NEXT, WHEN and braces. ``done`` holds the checked clauses of a query."""
+    """Checks NEXT, WHEN and braces. ``checked`` holds the checked clauses of a query."""
 
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
         self._name_count = 0
 
     def next(
-        self, clause: ast.Next, before: ast.Clause, scope: Scope, done: list[ast.Clause]
+        self, clause: ast.Next, before: ast.Clause, scope: Scope, checked: list[ast.Clause]
     ) -> Scope:
         """Returns the scope after NEXT. ``before`` is the clause before it, as parsed.
 
         RETURN becomes WITH. A query without columns passes on one row. As in Neo4j, it passes on all its rows if it
         ends with CALL or is a WHEN.
         """
-        last = done[-1]
+        last = checked[-1]
         if isinstance(last, ast.Projection) and last.is_return:
             for item in last.items:
                 if not item.aliased:
@@ -48,28 +48,28 @@ class Composition:
         is_call = isinstance(before, ast.CallSubquery | ast.ProcedureCall)
         if not (is_call or (isinstance(before, ast.Operand) and before.per_row)):
             count = ast.Call(clause.start, clause.start, "count", [], star=True)
-            self._add(_with(clause.start, {self._new_name(): count}), scope, done)
+            self._add(_with(clause.start, {self._new_name(): count}), scope, checked)
         return scope.after_projection({}, e.UNDEFINED_VARIABLE, _NOT_RETURNED)
 
     def operand(
-        self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]
+        self, clause: ast.Operand, scope: Scope, checked: list[ast.Clause]
     ) -> tuple[Scope, list[Column]]:
         """Adds ``CALL (*) { query }``, and a RETURN of its columns if any."""
         if scope.names and not clause.per_row:
-            scope = self._pass_all_rows(clause, scope, done)
+            scope = self._pass_all_rows(clause, scope, checked)
         self.analyser.replaceable |= {symbol.name for symbol in scope.names.values()}
         call = ast.CallSubquery(clause.start, clause.end, clause.query, None, True, False)
         columns = self.queries.subqueries.columns(call, scope)
-        done.append(call)
+        checked.append(call)
         scope = scope.after_projection(dict(columns), e.UNDEFINED_VARIABLE, _NOT_RETURNED)
         if not columns:
             return scope, []
         at = clause.start
         returned = _with(at, {name: ast.Variable(at, at, name) for name, _ in columns})
         returned.is_return = True
-        return self._add(returned, scope, done)
+        return self._add(returned, scope, checked)
 
-    def _pass_all_rows(self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]) -> Scope:
+    def _pass_all_rows(self, clause: ast.Operand, scope: Scope, checked: list[ast.Clause]) -> Scope:
         """Collects the rows into one list, which each part of the UNION unwinds, so that aggregates see them all."""
         at, rows, names = clause.start, self._new_name(), list(scope.names)
         for part in clause.query.parts:
@@ -83,12 +83,14 @@ class Composition:
                 _with(at, cells),
             ]
         values = ast.ListLiteral(at, at, [ast.Variable(at, at, name) for name in names])
-        return self._add(_with(at, {rows: ast.Call(at, at, "collect", [values])}), scope, done)[0]
+        return self._add(_with(at, {rows: ast.Call(at, at, "collect", [values])}), scope, checked)[
+            0
+        ]
 
     def _add(
-        self, clause: ast.Clause, scope: Scope, done: list[ast.Clause]
+        self, clause: ast.Clause, scope: Scope, checked: list[ast.Clause]
     ) -> tuple[Scope, list[Column]]:
-        done.append(clause)
+        checked.append(clause)
         return self.queries.clause(clause, scope)
 
     def _new_name(self) -> str:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.errors import Problem, did_you_mean
+from samyama._cypher.errors import did_you_mean
 from samyama._cypher.parser.atoms import CONCATENATE
 from samyama._cypher.parser.expressions import IS_NORMALIZED, IS_TYPE, MAP_FROM_PAIRS
 from samyama._cypher.replacements import replacement_hint
@@ -92,14 +92,12 @@ class Expressions:
         """Resolves an expression and returns its type."""
         return self._readers[type(node)](self, node, scope)
 
-    def expect(
-        self, node: ast.Expr, scope: Scope, expected_type: Type, problem: Problem = e.WRONG_TYPE
-    ) -> Type:
-        """Resolves an expression, and reports ``problem`` if it cannot have the type ``expected_type``."""
+    def expect(self, node: ast.Expr, scope: Scope, expected_type: Type) -> Type:
+        """Resolves an expression, and fails if it cannot have the type ``expected_type``."""
         found = self.value(node, scope)
         if not is_compatible(found, expected_type):
             message = f"Type mismatch: expected {expected_type} but was {found}"
-            self.analyser.fail(node, problem, message)
+            self.analyser.fail(node, e.WRONG_TYPE, message)
         return found
 
     def predicate(self, node: ast.Expr, scope: Scope) -> None:
@@ -108,6 +106,11 @@ class Expressions:
             self._existence(node, scope)
         else:
             self.expect(node, scope, BOOLEAN)
+
+    def where(self, node: ast.Expr | None, scope: Scope) -> None:
+        if node is not None:
+            with self.analyser.aggregates("in WHERE; use WITH first"):
+                self.predicate(node, scope)
 
     def element_type(self, node: ast.Expr, scope: Scope) -> Type:
         """Resolves a list and returns the type of its elements."""

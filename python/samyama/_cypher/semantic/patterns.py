@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.semantic.scope import Scope, Symbol, inside
+from samyama._cypher.semantic.scope import Scope, Symbol, display_name, inside
 from samyama._cypher.semantic.types import (
     FLOAT,
     INTEGER,
@@ -38,8 +38,7 @@ class Patterns:
     """Checks patterns that are matched."""
 
     def __init__(self, queries: Queries) -> None:
-        self.queries, self.analyser = queries, queries.analyser
-        self.expressions = queries.expressions
+        self.analyser, self.expressions = queries.analyser, queries.expressions
 
     def match(self, paths: Sequence[ast.PathPattern], scope: Scope) -> None:
         """Declares the variables of the paths in ``scope``, and resolves everything in the paths."""
@@ -163,12 +162,10 @@ class Patterns:
                 new = [name for name in scope.names if before.find(name) is None]
                 inner = self._inside(part, before.without(new, e.OUT_OF_PATTERN, reason))
                 self._conditions(part.path, inner, before)
-                if part.where is not None:
-                    self._where(part.where, inner)
+                self.expressions.where(part.where, inner)
             else:
                 self._part(part, scope)
-        if path.where is not None:
-            self._where(path.where, scope)
+        self.expressions.where(path.where, scope)
         if path.selector is not None:
             self.expressions.expect(path.selector.count, Scope(), INTEGER)
 
@@ -181,8 +178,9 @@ class Patterns:
         types = self.analyser.analysis.types
         for part in path_parts(pattern.path):
             if not isinstance(part, ast.Quantified) and part.variable is not None:
-                written = part.variable.split("\0", 1)[0]
-                inner.names[written] = Symbol(part.variable, types[part.variable])
+                inner.names[display_name(part.variable)] = Symbol(
+                    part.variable, types[part.variable]
+                )
         return inner
 
     def _part(self, part: ast.NodePattern | ast.RelationshipPattern, scope: Scope) -> None:
@@ -198,10 +196,5 @@ class Patterns:
         if isinstance(part, ast.RelationshipPattern) and part.length and part.variable is not None:
             # The condition of a variable-length relationship applies to each single relationship.
             scope = scope.copy()
-            written = part.variable.split("\0", 1)[0]
-            scope.names[written] = Symbol(part.variable, RELATIONSHIP)
-        self._where(part.where, scope)
-
-    def _where(self, where: ast.Expr, scope: Scope) -> None:
-        with self.analyser.aggregates("in WHERE; use WITH first"):
-            self.expressions.predicate(where, scope)
+            scope.names[display_name(part.variable)] = Symbol(part.variable, RELATIONSHIP)
+        self.expressions.where(part.where, scope)

@@ -26,8 +26,6 @@ __all__ = ["Calls"]
 
 
 class Calls:
-    """Checks procedure calls."""
-
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
 
@@ -62,8 +60,7 @@ class Calls:
             if is_standalone:
                 message = "A standalone CALL cannot have WHERE; add RETURN after it"
                 self.analyser.fail(clause, e.NO_END, message)
-            with self.analyser.aggregates("in WHERE; use WITH first"):
-                self.queries.expressions.predicate(clause.where, scope)
+            self.queries.expressions.where(clause.where, scope)
         return scope, columns
 
     def _find(self, clause: ast.ProcedureCall) -> Procedure:

@@ -50,27 +50,22 @@ class _Shape:
     rebound: set[str]
 
     @property
-    def hides(self) -> bool:
+    def merges_rows(self) -> bool:
         """Whether ORDER BY and WHERE cannot use the old variables, because rows were merged."""
         return self.is_grouped or self.clause.distinct
 
     @property
-    def word(self) -> str:
+    def keyword(self) -> str:
         return "RETURN" if self.clause.is_return else "WITH"
 
 
-def _pin_significant_literals(clause: ast.Projection) -> None:
+def _pin_significant_literals(clause: ast.Projection, rebound: set[str]) -> None:
     """Prevents plan reuse if name resolution depends on literal values.
 
     After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
     """
-    redefined = {
-        item.name
-        for item in clause.items
-        if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
-    }
     if any(
-        any(isinstance(node, ast.Variable) and node.name in redefined for node in walk(item))
+        any(isinstance(node, ast.Variable) and node.name in rebound for node in walk(item))
         and any(isinstance(node, ast.Literal) for node in walk(item))
         for item in clause.items
     ):
@@ -78,11 +73,8 @@ def _pin_significant_literals(clause: ast.Projection) -> None:
 
 
 class Projections:
-    """Checks WITH and RETURN."""
-
     def __init__(self, queries: Queries) -> None:
-        self.queries, self.analyser = queries, queries.analyser
-        self.expressions = queries.expressions
+        self.analyser, self.expressions = queries.analyser, queries.expressions
 
     def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
         """Checks a projection. Returns the scope after the clause and the columns, in order."""
@@ -97,8 +89,8 @@ class Projections:
             if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
         }
         shape = _Shape(clause, grouped, written, rebound)
-        if clause.order or (is_looked_up and shape.hides):
-            _pin_significant_literals(clause)
+        if clause.order or (is_looked_up and shape.merges_rows):
+            _pin_significant_literals(clause, rebound)
         columns = self._items(shape, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
         order_scope = self._order_by_scope(shape, scope, names)
@@ -154,7 +146,6 @@ class Projections:
             seen.add(item.name)
 
     def _items(self, shape: _Shape, scope: Scope) -> list[Column]:
-        types: list[Type] = []
         with self.analyser.aggregates(
             "in LET or WHEN; use WITH first" if shape.clause.is_let else ""
         ):
@@ -202,17 +193,17 @@ class Projections:
 
         It has the new variables, and also the old ones unless rows were merged.
         """
-        if not shape.hides:
+        if not shape.merges_rows:
             return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
         what = "DISTINCT" if shape.clause.distinct else "an aggregate"
-        reason = f"is not visible after a {shape.word} with {what}, which does not project it"
+        reason = f"is not visible after a {shape.keyword} with {what}, which does not project it"
         return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
 
     def _order(self, shape: _Shape, order_scope: Scope) -> None:
         for item in shape.clause.order:
             aggregate = aggregation.find_aggregate(item.expression)
             if aggregate is not None and not shape.is_grouped:
-                message = f"{aggregate.name}() cannot be used in ORDER BY: the {shape.word} has no aggregate"
+                message = f"{aggregate.name}() cannot be used in ORDER BY: the {shape.keyword} has no aggregate"
                 self.analyser.fail(aggregate, e.MISPLACED_AGGREGATE, message)
             strict = aggregate is not None
             item.expression = self._substitute_projected(shape, item.expression, strict=strict)
@@ -229,7 +220,7 @@ class Projections:
             return
         for argument in aggregate.arguments:
             self.expressions.value(argument, order_scope)
-        message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.word}"
+        message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.keyword}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
     def _substitute_projected(
@@ -275,12 +266,12 @@ class Projections:
             if aggregate is not None:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
-            if shape.hides:
+            if shape.merges_rows:
                 where = self._substitute_projected(shape, where, strict=False, prefers_new=True)
                 shape.clause.where = where
             self.expressions.predicate(where, order_scope)
 
-    def _count(self, node: ast.Expr | None, word: str) -> None:
+    def _count(self, node: ast.Expr | None, keyword: str) -> None:
         """Checks SKIP or LIMIT. It must be an integer that does not depend on a row, and not a negative literal."""
         if node is None:
             return
@@ -290,15 +281,13 @@ class Projections:
             and isinstance(node.operand, ast.Literal)
             and isinstance(node.operand.value, int)
         ):
-            message = f"Invalid input for {word}: expected a non-negative integer"
+            message = f"Invalid input for {keyword}: expected a non-negative integer"
             self.analyser.fail(node, e.NEGATIVE_COUNT, message)
         try:
-            with self.analyser.aggregates(f"in {word}"):
+            with self.analyser.aggregates(f"in {keyword}"):
                 self.expressions.expect(node, Scope(), INTEGER)
         except CypherError as error:
             if error.problem is not e.UNDEFINED_VARIABLE:
                 raise
-            message = (
-                f"{word} cannot depend on variables of the query; it takes a number or a parameter"
-            )
+            message = f"{keyword} cannot depend on variables of the query; it takes a number or a parameter"
             self.analyser.fail(error.offset, e.NOT_CONSTANT, message)

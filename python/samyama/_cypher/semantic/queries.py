@@ -57,7 +57,7 @@ class Queries:
     ) -> list[Column]:
         """Checks one part of a query and returns its columns."""
         columns: list[Column] = []
-        terminator, done, last = "", list[ast.Clause](), len(part.clauses) - 1
+        terminator, checked, last = "", list[ast.Clause](), len(part.clauses) - 1
         # USE precedes the first clause, or follows an importing WITH.
         use_at = int(part.use is not None and part.use.start > part.clauses[0].start)
         for at, clause in enumerate(part.clauses):
@@ -65,7 +65,7 @@ class Queries:
                 self._graph(part, scope)
             if isinstance(clause, ast.Next):
                 scope, terminator = (
-                    self.composition.next(clause, part.clauses[at - 1], scope, done),
+                    self.composition.next(clause, part.clauses[at - 1], scope, checked),
                     "",
                 )
                 continue
@@ -79,7 +79,7 @@ class Queries:
                 self.analyser.pass_variables(clause, scope.size + hidden)
             before = scope.names
             if isinstance(clause, ast.Operand):
-                scope, columns = self.composition.operand(clause, scope, done)
+                scope, columns = self.composition.operand(clause, scope, checked)
                 terminator = "RETURN" if columns else "FINISH"
                 if at == last and not (columns or needs_end):
                     # It would forward every row, whether or not its parts match.
@@ -87,13 +87,13 @@ class Queries:
                     self.analyser.fail(clause, e.NO_END, message)
                 continue
             scope, columns = self.clause(clause, scope, is_standalone=is_standalone, top=top)
-            done.append(clause)
+            checked.append(clause)
             terminator = _terminator(clause)
             must_end = needs_end if at == last else isinstance(part.clauses[at + 1], ast.Next)
             if must_end and not terminator:
                 adds_variables = len(scope.names) > len(before)
-                self._check_end(clause, brings=adds_variables, is_standalone=is_standalone)
-        part.clauses = done
+                self._check_end(clause, adds_variables=adds_variables, is_standalone=is_standalone)
+        part.clauses = checked
         return columns if terminator == "RETURN" or (top and last == 0) else []
 
     def _graph(self, part: ast.SingleQuery, scope: Scope) -> None:
@@ -102,13 +102,13 @@ class Queries:
             with self.analyser.aggregates("in USE"):
                 self.expressions.expect(part.use.argument, scope, STRING)
 
-    def _check_end(self, clause: ast.Clause, *, brings: bool, is_standalone: bool) -> None:
+    def _check_end(self, clause: ast.Clause, *, adds_variables: bool, is_standalone: bool) -> None:
         """Rejects a last clause that neither returns nor changes anything.
 
         A CALL without columns and a standalone procedure call are accepted.
         """
         is_call = isinstance(clause, ast.ProcedureCall | ast.CallSubquery)
-        if isinstance(clause, WRITES) or (is_call and not brings):
+        if isinstance(clause, WRITES) or (is_call and not adds_variables):
             return
         if is_standalone and isinstance(clause, ast.ProcedureCall):
             return
@@ -149,9 +149,7 @@ class Queries:
         self.patterns.match(clause.paths, scope)
         if clause.search is not None:
             self.patterns.search(clause.search, before, scope)
-        if clause.where is not None:
-            with self.analyser.aggregates("in WHERE; use WITH first"):
-                self.expressions.predicate(clause.where, scope)
+        self.expressions.where(clause.where, scope)
         for hint in clause.hints:
             hint.variables = [
                 self.analyser.resolve(scope, name, hint).name for name in hint.variables

@@ -19,8 +19,6 @@ __all__ = ["Subqueries"]
 
 
 class Subqueries:
-    """Checks CALL { }."""
-
     def __init__(self, queries: Queries) -> None:
         self.queries, self.analyser = queries, queries.analyser
 
@@ -145,8 +143,7 @@ class Subqueries:
                     " use CALL (name) { } or a second WITH for expressions"
                 )
                 self.analyser.fail(item, e.BAD_IMPORT, message)
-        more = clause.where or clause.skip or clause.limit or clause.order or clause.distinct
-        if more:
+        if clause.where or clause.skip or clause.limit or clause.order or clause.distinct:
             message = (
                 "An importing WITH cannot have DISTINCT, WHERE, ORDER BY, SKIP or LIMIT;"
                 " use CALL (name) { }"

@@ -23,10 +23,8 @@ _DELETABLE = of("NODE", "RELATIONSHIP", "PATH")
 
 
 class Updates:
-    """Checks write clauses."""
-
     def __init__(self, queries: Queries) -> None:
-        self.queries, self.analyser = queries, queries.analyser
+        self.analyser = queries.analyser
         self.expressions, self.patterns = queries.expressions, queries.patterns
 
     def run(self, clause: ast.Clause, scope: Scope) -> Scope:
@@ -56,48 +54,56 @@ class Updates:
 
     # ------------------------------------------------------------------------------------------- CREATE and MERGE
 
-    def _new_pattern(self, path: ast.PathPattern, scope: Scope, word: str) -> None:
+    def _new_pattern(self, path: ast.PathPattern, scope: Scope, keyword: str) -> None:
         if path.shortest or path.selector:
-            message = f"Shortest paths cannot be used in {word}"
+            message = f"Shortest paths cannot be used in {keyword}"
             self.analyser.fail(path, e.UNEXPECTED_SYNTAX, message)
         if path.where is not None:
-            self.analyser.fail(path.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}")
+            self.analyser.fail(
+                path.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {keyword}"
+            )
         is_standalone = not path.relationships
         names = [
             part.variable for part in path_parts(path) if scope.find(part.variable or "") is None
         ]
-        reason = f"is created by the same {word}, so its properties cannot refer to it"
+        reason = f"is created by the same {keyword}, so its properties cannot refer to it"
         # MERGE also searches by these properties, so they can only use previously bound variables.
         before = scope.copy().without(names, e.CREATED_IN_SAME_CLAUSE, reason)
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
-                message = f"Quantified patterns cannot be used in {word}"
+                message = f"Quantified patterns cannot be used in {keyword}"
                 self.analyser.fail(part, e.UNEXPECTED_SYNTAX, message)
             if part.where is not None:
                 self.analyser.fail(
-                    part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}"
+                    part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {keyword}"
                 )
-            seen = (
+            visible = (
                 before
-                if word == "MERGE"
+                if keyword == "MERGE"
                 else scope.without(names, e.CREATED_IN_SAME_CLAUSE, reason)
             )
             if isinstance(part, ast.NodePattern):
-                self._new_node(part, scope, seen, word, is_standalone=is_standalone)
+                self._new_node(part, scope, visible, keyword, is_standalone=is_standalone)
             else:
-                self._new_relationship(part, scope, seen, word)
+                self._new_relationship(part, scope, visible, keyword)
         if path.variable is not None:
             path.variable = self.analyser.declare(scope, path.variable, PATH, path).name
 
     def _new_node(
-        self, node: ast.NodePattern, scope: Scope, seen: Scope, word: str, *, is_standalone: bool
+        self,
+        node: ast.NodePattern,
+        scope: Scope,
+        visible: Scope,
+        keyword: str,
+        *,
+        is_standalone: bool,
     ) -> None:
         known = scope.find(node.variable) if node.variable else None
         if known is not None and node.variable is not None:
             self.patterns.check_kind(node, node.variable, known, NODE)
             if node.labels is not None or node.properties is not None or is_standalone:
                 message = (
-                    f"Variable `{node.variable}` already declared: {word} can only use it unchanged, "
+                    f"Variable `{node.variable}` already declared: {keyword} can only use it unchanged, "
                     "as a relationship endpoint"
                 )
                 at = self.analyser.name_position(node, node.variable)
@@ -108,44 +114,44 @@ class Updates:
         if other is not None:
             message = "A created node can only have plain labels or $(...), joined by ':'"
             self.analyser.fail(other, e.UNEXPECTED_SYNTAX, message)
-        self.expressions.label_values(node.labels, seen)
-        self._properties(node.properties, seen, word)
+        self.expressions.label_values(node.labels, visible)
+        self._properties(node.properties, visible, keyword)
         if node.variable is not None:
             node.variable = self.analyser.declare(scope, node.variable, NODE, node).name
 
     def _new_relationship(
-        self, pattern: ast.RelationshipPattern, scope: Scope, seen: Scope, word: str
+        self, pattern: ast.RelationshipPattern, scope: Scope, visible: Scope, keyword: str
     ) -> None:
         name = pattern.variable
         if name is not None and (known := scope.find(name)) is not None:
             self.patterns.check_kind(pattern, name, known, RELATIONSHIP)
-            message = f"Variable `{name}` already declared: {word} creates new relationships"
+            message = f"Variable `{name}` already declared: {keyword} creates new relationships"
             self.analyser.fail(self.analyser.name_position(pattern, name), e.ALREADY_BOUND, message)
         if pattern.length is not None:
-            message = f"Variable length relationships cannot be used in {word}"
+            message = f"Variable length relationships cannot be used in {keyword}"
             self.analyser.fail(pattern, e.VARIABLE_LENGTH, message)
         is_value = isinstance(pattern.types, ast.LabelValue) and not pattern.types.is_any
         if not is_value and not isinstance(pattern.types, ast.LabelName):
-            message = f"Exactly one relationship type must be specified in {word}"
+            message = f"Exactly one relationship type must be specified in {keyword}"
             self.analyser.fail(pattern, e.ONE_TYPE, message)
-        if word == "CREATE" and pattern.direction in ("both", "arrows"):
+        if keyword == "CREATE" and pattern.direction in ("both", "arrows"):
             message = "Only directed relationships are supported in CREATE"
             self.analyser.fail(pattern, e.NO_DIRECTION, message)
-        self.expressions.label_values(pattern.types, seen)
-        self._properties(pattern.properties, seen, word)
+        self.expressions.label_values(pattern.types, visible)
+        self._properties(pattern.properties, visible, keyword)
         if name is not None:
             pattern.variable = self.analyser.declare(scope, name, RELATIONSHIP, pattern).name
 
-    def _properties(self, properties: ast.Expr | None, seen: Scope, word: str) -> None:
+    def _properties(self, properties: ast.Expr | None, visible: Scope, keyword: str) -> None:
         if properties is None:
             return
-        if word == "MERGE" and isinstance(properties, ast.Parameter):
+        if keyword == "MERGE" and isinstance(properties, ast.Parameter):
             message = (
                 "A parameter cannot be used as the properties in MERGE; write {key: $value},"
                 " or MERGE without it and SET n += $map"
             )
             self.analyser.fail(properties, e.PARAMETER_MAP, message)
-        self.expressions.value(properties, seen)
+        self.expressions.value(properties, visible)
 
     # ---------------------------------------------------------------------------------------- SET, REMOVE, DELETE
 

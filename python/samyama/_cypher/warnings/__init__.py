@@ -1,7 +1,7 @@
 """Warnings about queries that are valid but probably not what the user wants.
 
 Each kind of warning has its own module, with a function that examines the syntax tree after the semantic analysis, and
-at the catalog. The function reports what it finds with ``Context.notify`` and changes nothing.
+the catalog. The function reports what it finds with ``Context.notify`` and changes nothing.
 
 Warnings apply to the user's query, not to procedure bodies or the plan. The planner
 itself reports hints that it cannot follow (``planner.hints``).

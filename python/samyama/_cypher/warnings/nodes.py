@@ -18,16 +18,11 @@ class Nodes:
 
     def __init__(self, query: ast.Query) -> None:
         self.query = query
-        by_kind: dict[type[ast.Node], list[ast.Node]] = {}
-        self._by_kind = by_kind
+        self._by_kind: dict[type[ast.Node], list[ast.Node]] = {}
         stack: list[ast.Node] = [query]
         while stack:
             node = stack.pop()
-            same = by_kind.get(node.__class__)
-            if same is None:
-                by_kind[node.__class__] = [node]
-            else:
-                same.append(node)
+            self._by_kind.setdefault(node.__class__, []).append(node)
             stack += children(node)
 
     def of(self, kind: type[N]) -> Sequence[N]:

@@ -90,13 +90,13 @@ def check_names(context: Context, nodes: Nodes) -> None:
             _warn(context, kind, name, location, known[kind])
 
 
-def _warn(context: Context, kind: str, name: str, place: ast.Node, known: Collection[str]) -> None:
-    code, title, gql_status, word = KINDS[kind]
+def _warn(context: Context, kind: str, name: str, node: ast.Node, known: Collection[str]) -> None:
+    code, title, gql_status, noun = KINDS[kind]
     context.notify(
-        place,
+        node,
         code,
         title,
-        f"There is no {word} `{name}` in the graph{did_you_mean(name, known) or '.'}",
+        f"There is no {noun} `{name}` in the graph{did_you_mean(name, known) or '.'}",
         "UNRECOGNIZED",
         gql_status,
         unknown=(kind, name),

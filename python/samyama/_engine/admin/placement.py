@@ -37,7 +37,7 @@ def place(
     new replica goes to the member with the fewest.
 
     Examples:
-        >>> place([Demand(2, 0, Placement([1, 3]))], {1: True, 2: True, 3: False})
+        >>> place([PlacementRequest(2, 0, Placement([1, 3]))], {1: True, 2: True, 3: False})
         [Placement(primaries=[1, 2], secondaries=[], leader=None)]
     """
     voters = [member for member, votes in members.items() if votes]

@@ -40,15 +40,15 @@ _REVOKE = """
 _RENAME = """
     MATCH (role:Role {name: $name})
     SET role.name = $to, role.formerNames = [item IN coalesce(role.formerNames, []) WHERE item <> $name] + $name"""
-_DROP = "MATCH (role:Role {name: $role}) OPTIONAL MATCH (own)-[:OF_ROLE]->(role) DETACH DELETE own, role"
+_DROP = (
+    "MATCH (role:Role {name: $role}) OPTIONAL MATCH (p)-[:OF_ROLE]->(role) DETACH DELETE p, role"
+)
 
 
 def _privileges(context: Context, role: str) -> list[Map] | None:
     """Returns None if there is no such role."""
-    query = (
-        "MATCH (role:Role {name: $role}) RETURN [(one)-[:OF_ROLE]->(role) | properties(one)] AS own"
-    )
-    return next((row["own"] for row in context.run(query, role=role)), None)
+    query = "MATCH (role:Role {name: $role}) RETURN [(p)-[:OF_ROLE]->(role) | properties(p)] AS privileges"
+    return next((row["privileges"] for row in context.run(query, role=role)), None)
 
 
 def _exists(context: Context, role: str) -> bool:

@@ -25,8 +25,8 @@ _PRIVILEGES_ON_USER = (
     "MATCH (privilege:Privilege {segment: 'USER', pattern: $name})-[:OF_ROLE]->(role)"
 )
 _DELETE_DUPLICATES = f"""{_PRIVILEGES_ON_USER}
-    WITH role, properties(privilege) AS content, collect(privilege) AS same
-    FOREACH (item IN tail(same) | DETACH DELETE item)"""
+    WITH role, properties(privilege) AS content, collect(privilege) AS duplicates
+    FOREACH (item IN tail(duplicates) | DETACH DELETE item)"""
 
 
 def find_user(context: Context, name: str) -> dict[str, Any] | None:

@@ -60,9 +60,9 @@ def load(
     """
     merged: Layer = {}
     origins = {f"{section}.{key}": "default" for section, keys in _known().items() for key in keys}
-    for layer, origin in _layers(
-        file, os.environ if environment is None else environment, flags or {}
-    ):
+    environment = os.environ if environment is None else environment
+    layers = _file_layer(file), _environment_layer(environment), _flag_layer(flags or {})
+    for layer, origin in layers:
         for section, values in layer.items():
             for key, value in values.items():
                 _require_known(section, key, origin(section, key))
@@ -75,12 +75,6 @@ def load(
     for violation in find_violations(settings):
         raise ConfigError(violation)
     return Loaded(settings, origins)
-
-
-def _layers(
-    file: Path | None, environment: Mapping[str, str], flags: Mapping[str, Any]
-) -> list[tuple[Layer, Any]]:
-    return [_file_layer(file), _environment_layer(environment), _flag_layer(flags)]
 
 
 def _file_layer(file: Path | None) -> tuple[Layer, Any]:
@@ -137,16 +131,18 @@ def _known() -> dict[str, dict[str, msgspec.inspect.Field]]:
 def _require_known(section: str, key: str, origin: str) -> None:
     known = _known()
     if section not in known:
-        near = difflib.get_close_matches(section, known, 1)
+        similar = difflib.get_close_matches(section, known, 1)
         hint = (
-            f"; did you mean `{near[0]}`?" if near else f"; valid sections are {', '.join(known)}"
+            f"; did you mean `{similar[0]}`?"
+            if similar
+            else f"; valid sections are {', '.join(known)}"
         )
         raise ConfigError(f"{origin}: no section `{section}`{hint}")
     if key not in known[section]:
-        near = difflib.get_close_matches(key, known[section], 1)
+        similar = difflib.get_close_matches(key, known[section], 1)
         hint = (
-            f"; did you mean `{section}.{near[0]}`?"
-            if near
+            f"; did you mean `{section}.{similar[0]}`?"
+            if similar
             else f"; valid keys are {', '.join(known[section])}"
         )
         raise ConfigError(f"{origin}: no key `{section}.{key}`{hint}")

@@ -44,10 +44,10 @@ class Algorithm(Keys, kw_only=True):
     BYTES: ClassVar[tuple[int, int, int]]
 
     def memory_bytes(self, size: Size) -> int:
-        for_node, for_relationship, for_thread = self.BYTES
+        per_node, per_relationship, per_thread = self.BYTES
         return (
-            size.nodes * (for_node + size.threads * for_thread)
-            + size.relationships * for_relationship
+            size.nodes * (per_node + size.threads * per_thread)
+            + size.relationships * per_relationship
         )
 
     def run(self, graph: Subgraph) -> Outcome:
@@ -60,17 +60,14 @@ class Algorithm(Keys, kw_only=True):
         return graph.engine.compute(operation, self.memory_bytes(size))
 
     def topology(self, graph: Subgraph) -> tuple[Array, Array | None]:
-        return graph.topology(self.weight_key())
-
-    def weight_key(self) -> str | None:
-        return None
+        return graph.topology()
 
 
 class Weighted(Algorithm, kw_only=True):
     relationship_weight_property: Name | None = None
 
-    def weight_key(self) -> str | None:
-        return self.relationship_weight_property
+    def topology(self, graph: Subgraph) -> tuple[Array, Array | None]:
+        return graph.topology(self.relationship_weight_property)
 
 
 def seed_or_random(seed: int | None) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 
@@ -24,15 +24,14 @@ _COMPONENTS = "componentCount :: INTEGER, componentDistribution :: MAP"
 _COMMUNITIES = "communityCount :: INTEGER, communityDistribution :: MAP"
 
 
-def _community_result(
+def _community_outcome(
     graph: Subgraph,
     ids: Array,
-    word: str,
+    prefix: str,
     size_min: int | None,
-    *,
     is_consecutive: bool,
     **statistics: object,
-) -> tuple[NodeResult, Any]:
+) -> Outcome:
     """Returns each node's community, and a function that computes the statistics."""
 
     def group() -> tuple[Array, Array, Array]:
@@ -44,14 +43,13 @@ def _community_result(
     def summary() -> dict[str, object]:
         sizes = group()[1]
         return {
-            f"{word}Count": sizes.count,
-            f"{word}Distribution": distribution(graph.engine, sizes, "sizes"),
+            f"{prefix}Count": sizes.count,
+            f"{prefix}Distribution": distribution(graph.engine, sizes, "sizes"),
             **statistics,
         }
 
-    return NodeResult(
-        graph, {"": consecutive if is_consecutive else ids}, selected=selected if size_min else None
-    ), summary
+    properties = {"": consecutive if is_consecutive else ids}
+    return Outcome(NodeResult(graph, properties, selected=selected if size_min else None), summary)
 
 
 class _Seeded(Weighted, kw_only=True):
@@ -85,14 +83,8 @@ class Wcc(_Seeded, kw_only=True):
             graph=self.topology(graph), seeds=self.seeds(graph), threshold=self.threshold or None
         )
         ids = self.compute(graph, operation)
-        return Outcome(
-            *_community_result(
-                graph,
-                ids,
-                "component",
-                self.min_component_size,
-                is_consecutive=self.consecutive_ids,
-            )
+        return _community_outcome(
+            graph, ids, "component", self.min_component_size, self.consecutive_ids
         )
 
 
@@ -105,9 +97,7 @@ class Scc(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         ids = self.compute(graph, ops.StrongComponents(graph=self.topology(graph)))
-        return Outcome(
-            *_community_result(graph, ids, "component", None, is_consecutive=self.consecutive_ids)
-        )
+        return _community_outcome(graph, ids, "component", None, self.consecutive_ids)
 
 
 class LabelPropagation(_Seeded, kw_only=True):
@@ -136,10 +126,8 @@ class LabelPropagation(_Seeded, kw_only=True):
         ids, rounds, has_converged = self.compute(graph, operation)
         statistics = {"ranIterations": rounds, "didConverge": has_converged}
         size_min = self.min_community_size
-        return Outcome(
-            *_community_result(
-                graph, ids, "community", size_min, is_consecutive=self.consecutive_ids, **statistics
-            )
+        return _community_outcome(
+            graph, ids, "community", size_min, self.consecutive_ids, **statistics
         )
 
 
@@ -178,7 +166,7 @@ class _Hierarchical(_Seeded, kw_only=True):
             seed=seed,
         )
         levels, modularities, has_converged = self.compute(graph, operation)
-        result, statistics = _community_result(
+        result, statistics = _community_outcome(
             graph,
             levels[-1],
             "community",
@@ -190,6 +178,7 @@ class _Hierarchical(_Seeded, kw_only=True):
             didConverge=has_converged,
             nodeCount=graph.node_count,
         )
+        assert isinstance(result, NodeResult)
         columns: Sequence[Array | None] = (result.properties[""], None)
         if self.include_intermediate_communities:
             memory_bytes = graph.node_count * (96 + 32 * len(levels))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -11,7 +10,7 @@ from samyama._cypher.procedures.signature import Procedure, parse_signature
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.procedures import Context, Map, ProcedureError
 
-__all__ = ["ESTIMATE", "GdsProcedure", "Stopwatch", "declare", "estimate_row", "gds", "format_size"]
+__all__ = ["ESTIMATE", "GdsProcedure", "Stopwatch", "estimate_row", "gds", "format_size"]
 
 #: Takes a :class:`Caller` and the arguments. Returns rows keyed by column name, or has the engine emit them.
 Body = Callable[..., Iterable[Map] | None]
@@ -44,48 +43,25 @@ class GdsProcedure:
             yield tuple(row[column.name] for column in self.declaration.columns)
 
 
-def declare(
-    signature: str,
-    description: str,
-    body: Body,
-    *,
-    writes: bool = False,
-    projects_graph: bool = False,
-    engine_arguments: tuple[str, ...] = (),
-) -> GdsProcedure:
-    """A procedure that ``writes`` commits its own transactions."""
-    name, arguments, columns = parse_signature(signature)
-    declaration = Procedure(
-        name,
-        arguments,
-        columns,
-        description,
-        "WRITE" if writes else "READ",
-        commits=writes,
-        projects_graph=projects_graph,
-    )
-    return GdsProcedure(declaration, body, engine_arguments)
-
-
 def gds(
     signature: str,
+    description: str = "",
     *,
     writes: bool = False,
     projects_graph: bool = False,
     engine_arguments: tuple[str, ...] = (),
 ) -> Callable[[Body], GdsProcedure]:
-    """The decorator form of :func:`declare`. The docstring becomes the description."""
+    """Declares a procedure. ``description`` defaults to its docstring. One that ``writes`` commits on its own."""
 
     def decorate(body: Body) -> GdsProcedure:
-        description = " ".join(inspect.cleandoc(body.__doc__ or "").split())
-        return declare(
-            signature,
-            description,
-            body,
-            writes=writes,
+        declaration = Procedure(
+            *parse_signature(signature),
+            description or " ".join((body.__doc__ or "").split()),
+            "WRITE" if writes else "READ",
+            commits=writes,
             projects_graph=projects_graph,
-            engine_arguments=engine_arguments,
         )
+        return GdsProcedure(declaration, body, engine_arguments)
 
     return decorate
 
@@ -103,7 +79,7 @@ class Stopwatch:
 def format_size(size_bytes: int) -> str:
     """Formats a size as GDS does.
 
-    >>> size_text(624), size_text(4_840_240)
+    >>> format_size(624), format_size(4_840_240)
     ('624 Bytes', '4726 KiB')
     """
     for unit in ("Bytes", "KiB", "MiB", "GiB"):

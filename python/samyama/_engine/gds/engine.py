@@ -12,9 +12,7 @@ from samyama._core import ProgressGauge, ReadScope
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.requests import (
     Compute,
-    EmitPaths,
     EmitTable,
-    Forest,
     IsYielded,
     Operation,
     TakeBatch,
@@ -58,9 +56,6 @@ class Engine:
     def emit(self, *columns: object, first: int = 0, end: int | None = None) -> None:
         """Emits one row per array index. Columns that are not arrays are constant."""
         self.context.send(EmitTable(columns, first, end))
-
-    def emit_paths(self, forest: Forest, *, is_traversal: bool, are_stored: bool) -> None:
-        self.context.send(EmitPaths(forest, is_traversal, are_stored))
 
     def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
         """Runs a query for batches of rows, each in its own transaction, and returns the sum of its results.

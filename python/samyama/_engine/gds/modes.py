@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any
@@ -12,7 +11,13 @@ from msgspec import field
 from samyama._engine.gds.algorithm import Algorithm, Size
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.configuration import JobKeys, Keys, Names, as_map, parse_names, read_all
-from samyama._engine.gds.declaration import ESTIMATE, GdsProcedure, Stopwatch, declare, estimate_row
+from samyama._engine.gds.declaration import (
+    ESTIMATE,
+    GdsProcedure,
+    Stopwatch,
+    estimate_row,
+    gds,
+)
 from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
 from samyama._engine.gds.projection import Projection, Subgraph
 from samyama._engine.procedures import Map, ProcedureError
@@ -50,9 +55,9 @@ def _native(
         raise ProcedureError(
             "the graph must be a name, or a map with `nodeProjection` and `relationshipProjection`"
         )
-    what, keys, *others = read_all(config, _AnonymousKeys, NativeKeys, *kinds)
+    anonymous, keys, *others = read_all(config, _AnonymousKeys, NativeKeys, *kinds)
     return NativeProjection(
-        caller.engine, what.node_projection, what.relationship_projection, keys
+        caller.engine, anonymous.node_projection, anonymous.relationship_projection, keys
     ), others
 
 
@@ -138,17 +143,15 @@ def _columns(kind: type[Algorithm], mode: str) -> str:
 
 
 def procedures_of(kind: type[Algorithm]) -> Iterator[GdsProcedure]:
-    description = " ".join(inspect.cleandoc(kind.__doc__ or "").split())
+    description = " ".join((kind.__doc__ or "").split())
     for mode in ("stream", "stats", *mode_keys(kind)):
         name = f"gds.{kind.NAME}.{mode}"
-        yield declare(
+        yield gds(
             f"{name}(graphName :: ANY, configuration = {{}} :: MAP) :: ({_columns(kind, mode)})",
             f"{description} {_PURPOSES[mode]}",
-            partial(_run, kind, mode),
             writes=mode == "write",
-        )
-        yield declare(
+        )(partial(_run, kind, mode))
+        yield gds(
             f"{name}.estimate(graphNameOrConfiguration :: ANY, algoConfiguration = {{}} :: MAP) :: ({ESTIMATE})",
             f"The memory that {name} would reserve.",
-            partial(_estimate, kind, mode),
-        )
+        )(partial(_estimate, kind, mode))

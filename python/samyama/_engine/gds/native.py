@@ -106,10 +106,10 @@ def _entries(config: object, kind: type[Keys], what: str) -> dict[str, Any]:
     return found
 
 
-def _properties(own: object, common: object, kind: type[Keys]) -> dict[str, Any]:
+def _properties(specific: object, common: object, kind: type[Keys]) -> dict[str, Any]:
     both = [
         item
-        for part in (own, common)
+        for part in (specific, common)
         if part is not None
         for item in (part if isinstance(part, list) else [part])
     ]

@@ -16,7 +16,7 @@ from samyama._engine.gds.projection import (
     Relationships,
     Subgraph,
 )
-from samyama._engine.gds.requests import Forest
+from samyama._engine.gds.requests import EmitPaths, Forest
 from samyama._engine.procedures import ProcedureError
 
 __all__ = [
@@ -216,9 +216,7 @@ class PathResult:
 
     def stream(self) -> None:
         are_stored = self.graph.projection.are_stored
-        self.graph.engine.emit_paths(
-            self._with_ids(), is_traversal=self.IS_TRAVERSAL, are_stored=are_stored
-        )
+        self.graph.engine.context.send(EmitPaths(self._with_ids(), self.IS_TRAVERSAL, are_stored))
 
     def mutate(self, keys: Any) -> int:
         return add_relationships(self.graph, keys.mutate_relationship_type, *self._relationships())

@@ -62,8 +62,8 @@ def checked_rows(
             )
         check = ValueChecker(database_uuid).convert
         query_or_name, *others = astuple(request)
-        convert = [str(check(query_or_name, "STRING")), *map(check, others)]
-        return send(type(request)(*convert))
+        fields = [str(check(query_or_name, "STRING")), *map(check, others)]
+        return send(type(request)(*fields))
 
     context = ProcedureContext(checked_send, commits=code.declaration.commits)
     types, size_bytes = [column.type for column in code.declaration.columns], 0

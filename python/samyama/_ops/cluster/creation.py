@@ -171,6 +171,5 @@ def _render(document: dict[str, dict[str, Any]]) -> str:
 
 
 def _write(path: Path, text: str) -> None:
-    """Write a new file that only its owner can read."""
     with create_private(path) as file:
         file.write(text.encode())

@@ -9,7 +9,6 @@ from typing import Literal
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._client.status import Follower
 from samyama._ops.cluster.databases import (
     SILENCE_MS_MAX,
     DatabaseSurvey,
@@ -66,15 +65,9 @@ def _several_clusters(survey: Survey) -> Finding:
     )
 
 
-def _voters(survey: Survey) -> list[Follower]:
-    newest = survey.newest
-    return [member for member in newest.members if member.voter] if newest is not None else []
-
-
 def _unreachable(survey: Survey) -> Iterator[Finding]:
-    voters = _voters(survey)
+    voters = [member for member in survey.newest.members if member.voter] if survey.newest else []
     responding = {status.id for status in survey.statuses}
-    down = [voter for voter in voters if voter.id not in responding]
     for voter in voters:
         if not voter.http:
             yield Finding(
@@ -82,7 +75,7 @@ def _unreachable(survey: Survey) -> Iterator[Finding]:
                 text=f"node {voter.id} advertises no HTTP address, so it cannot be queried",
                 advice="set advertise.http (or listen.http) in its configuration",
             )
-    down = [voter for voter in down if voter.http]
+    down = [voter for voter in voters if voter.http and voter.id not in responding]
     if not down:
         return
     names = " and ".join(f"{voter.id} ({voter.http})" for voter in down)
@@ -96,11 +89,11 @@ def _unreachable(survey: Survey) -> Iterator[Finding]:
         )
         return
     verb = "is" if len(down) == 1 else "are"
-    more = left - needed
+    tolerated = left - needed
     yield Finding(
         severity="warning",
         text=f"{nodes} {names} {verb} unreachable: {left} of {len(voters)} voters are up,"
-        f" and can tolerate {more or 'no'} more failure{'s' * (more != 1)}",
+        f" and can tolerate {tolerated or 'no'} more failure{'s' * (tolerated != 1)}",
         advice="restart it with its own data directory (never with an empty one under its old id)"
         if len(down) == 1
         else "restart them with their own data directories",
@@ -194,11 +187,11 @@ def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
             text=f"the replica of {name} on node {node} is quarantined, because {reason}",
             advice=f"its files are kept: save them and report a bug; then run `samyama cluster {remedy}`",
         )
-    at: dict[int, dict[int, str]] = {}
+    by_index: dict[int, dict[int, str]] = {}
     for node, replica in database.replicas.items():
         if replica.fingerprint:
-            at.setdefault(replica.applied_index, {})[node] = replica.fingerprint
-    for index, fingerprints in at.items():
+            by_index.setdefault(replica.applied_index, {})[node] = replica.fingerprint
+    for index, fingerprints in by_index.items():
         if len(set(fingerprints.values())) > 1:
             yield Finding(
                 severity="critical",
@@ -242,18 +235,18 @@ def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Findin
     for node in sorted((members.keys() | assigned) & responding - database.quarantined.keys()):
         replica, member = database.replicas.get(node), members.get(node)
         if replica is None or member is None:
-            what = "does not serve it yet"
+            problem = "does not serve it yet"
         elif replica.leader != leader and replica.role != "leader":
-            what = f"does not follow its leader, node {leader}"
+            problem = f"does not follow its leader, node {leader}"
         elif is_lagging(member):
-            what = f"is {member.lag_entries or 0} entries and {(member.lag_ms or 0) / 1000:.1f} s behind"
+            problem = f"is {member.lag_entries or 0} entries and {(member.lag_ms or 0) / 1000:.1f} s behind"
         elif is_unresponsive(member):
-            what = f"is not responding to its leader, node {leader}"
+            problem = f"is not responding to its leader, node {leader}"
         else:
             continue
         yield Finding(
             severity="warning",
-            text=f"database {name}: node {node} {what}",
+            text=f"database {name}: node {node} {problem}",
             advice="it should catch up; if this persists, check its log and its peer network",
         )
     if database.is_moving and name != SYSTEM_DATABASE:

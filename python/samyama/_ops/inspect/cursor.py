@@ -43,6 +43,9 @@ class Cursor:
         self.at += count
         return chunk
 
+    def slice(self, count: int) -> Cursor:
+        return Cursor(self.take(count), self.file, self.offset - count)
+
     def u8(self) -> int:
         if self.at >= len(self._data):
             raise self.corruption("truncated: expected another byte")

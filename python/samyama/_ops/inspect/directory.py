@@ -73,9 +73,9 @@ class Replay:
                 for effect in transaction.effects:
                     graph.apply(effect)
                 graph.finish_transaction(transaction.number)
-            except Inconsistent as problem:
-                what = f"entry {index}, transaction {transaction.number}: {problem}"
-                raise Corruption(file, 0, what) from None
+            except Inconsistent as error:
+                message = f"entry {index}, transaction {transaction.number}: {error}"
+                raise Corruption(file, 0, message) from None
             if transaction.keyed is not None:
                 self.keys.record(transaction.keyed, index, transaction.number)
 
@@ -136,8 +136,10 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
         verdict.identity = read_identity(verdict.directory)
         verdict.peers = read_peers(verdict.directory)
         read_replicas(verdict.directory)
-    except (Corruption, FileNotFoundError) as problem:
-        verdict.corruptions.append(_as_corruption(problem, verdict.directory / "IDENTITY"))
+    except Corruption as corruption:
+        verdict.corruptions.append(corruption)
+    except FileNotFoundError:
+        verdict.corruptions.append(Corruption(verdict.directory / "IDENTITY", 0, "it is missing"))
     _verify_log(verdict, progress)
     _verify_snapshots(verdict, progress)
     _verify_snapshot_coverage(verdict)
@@ -145,10 +147,6 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
         system = replay(directory, group=SYSTEM, log=verdict.log).graph
         verdict.names = {group: name for name, group in groups_in(system).items()}
     return verdict
-
-
-def _as_corruption(problem: Exception, file: Path) -> Corruption:
-    return problem if isinstance(problem, Corruption) else Corruption(file, 0, "it is missing")
 
 
 def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
@@ -191,7 +189,7 @@ def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> No
 
 
 def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
-    for group in _groups(verdict):
+    for group in sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]:
         directory = snapshots_of(verdict.directory, group)
         if directory.is_dir():
             verdict.unfinished += sorted(
@@ -204,19 +202,12 @@ def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
                 verdict.corruptions.append(corruption)
 
 
-def _groups(verdict: Verdict) -> list[int]:
-    return sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]
-
-
 def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) -> Content:
-    def report_progress(done: int, total: int) -> None:
-        if progress is not None:
-            progress(file.name, done, total)
 
     with open_snapshot(file) as snapshot:
         if verdict.identity and snapshot.file_header.cluster != verdict.identity.cluster:
             raise Corruption(file, 17, "it belongs to another cluster")
-        return snapshot.scan(report_progress)
+        return snapshot.scan(None if progress is None else partial(progress, file.name))
 
 
 def _verify_snapshot_coverage(verdict: Verdict) -> None:
@@ -228,10 +219,10 @@ def _verify_snapshot_coverage(verdict: Verdict) -> None:
         files = snapshot_files(directory)
         newest = int(files[0].name.split("-")[1], 16) if files else None
         if newest is None or newest < purged.index:
-            what = (
+            message = (
                 f"the log is purged up to {purged.index}, and the newest snapshot ends at {newest}"
             )
-            verdict.corruptions.append(Corruption(directory, 0, what))
+            verdict.corruptions.append(Corruption(directory, 0, message))
 
 
 def replay(

@@ -133,9 +133,7 @@ def read_effect(cursor: Cursor) -> Effect:
     tag = cursor.u8()
     match tag:
         case 1:
-            kind = cursor.u8()
-            if kind >= len(TOKEN_KINDS):
-                raise cursor.corruption(f"unknown token kind {kind}")
+            kind = cursor.variant(range(len(TOKEN_KINDS)), "token kind")
             return CreateToken(kind, cursor.uint(), cursor.text())
         case 2:
             id = cursor.uint()

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import struct
 from pathlib import Path
 
 import msgspec
@@ -111,13 +112,7 @@ def read_proposal(payload: bytes, file: Path | str = "", offset: int = 0) -> Pro
     has_keys = bool(cursor.u8() & 1)
     cursor.take(2)
     epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
-    first, count, length, part, parts = (
-        cursor.u64(),
-        cursor.u32(),
-        cursor.u32(),
-        cursor.u32(),
-        cursor.u32(),
-    )
+    first, count, length, part, parts = struct.unpack("<Q4I", cursor.take(24))
     if length != cursor.left or count == 0:
         raise cursor.corruption("invalid proposal length or count")
     if part >= parts:
@@ -138,15 +133,12 @@ def read_body(
 
 
 def _read_transaction(cursor: Cursor, number: int) -> Transaction:
-    count, length, keys, described = (cursor.u32() for _ in range(4))
-    offset = cursor.offset
-    keyed = read_keyed(Cursor(cursor.take(keys), cursor.file, offset)) if keys else None
-    offset = cursor.offset
-    inner = Cursor(cursor.take(length), cursor.file, offset)
+    count, length, keys_bytes, description_bytes = (cursor.u32() for _ in range(4))
+    keyed = read_keyed(cursor.slice(keys_bytes)) if keys_bytes else None
+    inner = cursor.slice(length)
     effects = tuple(read_effect(inner) for _ in range(count))
     inner.expect_end(f"the effects of transaction {number}")
-    offset = cursor.offset
-    description = Cursor(cursor.take(described), cursor.file, offset)
+    description = cursor.slice(description_bytes)
     commit_us, fingerprint = description.uint(), int.from_bytes(description.take(16), "little")
     return Transaction(number, effects, keyed, commit_us, fingerprint)
 

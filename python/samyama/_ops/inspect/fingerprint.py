@@ -34,8 +34,6 @@ _LOW_FACTOR, _HIGH_FACTOR = 0x9E3779B97F4A7C15, 0xC2B2AE3D27D4EB4F
 
 
 class Fact(IntEnum):
-    """The kinds of facts."""
-
     node = 1
     label = 2
     node_property = 3
@@ -48,12 +46,8 @@ class Fact(IntEnum):
 
 def hash_fact(fact: Fact, words: Iterable[int]) -> int:
     """Return the 128-bit hash of a fact. Words are taken modulo 2**64, so they may be negative."""
-    low = (_LOW_START ^ fact) * _LOW_FACTOR & _MASK
-    low ^= low >> 29
-    high = _HIGH_START
-    high = ((high << 23 & _MASK | high >> 41) ^ fact) * _HIGH_FACTOR & _MASK
-    high ^= high >> 32
-    for word in words:
+    low, high = _LOW_START, _HIGH_START
+    for word in (fact, *words):
         word &= _MASK
         low = (low ^ word) * _LOW_FACTOR & _MASK
         low ^= low >> 29

@@ -50,11 +50,11 @@ def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
         raise Corruption(file, len(raw) - 4, "checksum mismatch")
     cursor = Cursor(raw[8:-4], file, 8)
     if (found := cursor.u16()) != version:
-        what = (
+        message = (
             f"format version {found}; this program reads {version}: take a backup with the version"
             " of Samyama that wrote it, and restore that into a new directory"
         )
-        raise Corruption(file, 8, what)
+        raise Corruption(file, 8, message)
     yield cursor
     cursor.expect_end("its content")
 

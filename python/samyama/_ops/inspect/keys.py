@@ -187,7 +187,7 @@ def read_key_table(cursor: Cursor) -> KeyTable:
     for _ in range(cursor.u32()):
         key, entry = cursor.text32(), _read_key_entry(cursor)
         clients.append((key, IdempotencyKeyEntry(cursor.u64(), entry)))
-    for key, client in sorted(clients, key=lambda each: each[1].transaction.number):
+    for key, client in sorted(clients, key=lambda pair: pair[1].transaction.number):
         table._add_client(key, client)
     cursor.expect_end("the keys")
     return table

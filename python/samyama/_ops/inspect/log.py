@@ -182,8 +182,8 @@ class _LogReader:
         log = self.log
         segment = read_header(file, number, data, self.owner)
         if log.segments and not (last := log.segments[-1]).sealed:
-            what = f"record {self.sequence} cannot be read, and later segments exist"
-            raise Corruption(last.file, last.end, what)
+            message = f"record {self.sequence} cannot be read, and later segments exist"
+            raise Corruption(last.file, last.end, message)
         self.owner = segment.owner
         if not log.segments or number != self.sequence:
             self.gaps[number] = self._describe_gap(segment)
@@ -229,17 +229,17 @@ class _LogReader:
                     self.before_gap.pop(record.group, None), recorded, segment.number
                 )
             elif group is None or group.state != recorded:
-                what = (
+                message = (
                     f"the state of Raft group {record.group} disagrees with the segments before it"
                 )
-                raise Corruption(segment.file, record.offset, what)
+                raise Corruption(segment.file, record.offset, message)
         elif group is None:
             group = GroupLog(Checkpoint())
         groups[record.group] = group
         try:
             _append(group, record)
-        except ValueError as problem:
-            raise Corruption(segment.file, record.offset, str(problem)) from None
+        except ValueError as error:
+            raise Corruption(segment.file, record.offset, str(error)) from None
 
     def _check_tail(self, segment: Segment, data: bytes) -> Tear | None:
         """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Corruption."""
@@ -291,14 +291,14 @@ class _LogReader:
     def _describe_gap(self, following: Segment) -> Corruption:
         """Return the error to raise if data is needed from the gap before a segment."""
         if not self.log.segments:
-            what = f"the log begins with record {following.number}, and the segments before it are missing"
-            return Corruption(following.file, 0, what)
+            message = f"the log begins with record {following.number}, and the segments before it are missing"
+            return Corruption(following.file, 0, message)
         last = self.log.segments[-1]
-        what = (
+        message = (
             f"the segment that begins with record {self.sequence} is missing; the next one begins "
             f"with {following.number}"
         )
-        return Corruption(last.file, last.end, what)
+        return Corruption(last.file, last.end, message)
 
     def _check(self) -> None:
         log = self.log
@@ -311,10 +311,8 @@ class _LogReader:
         for number, group in log.groups.items():
             try:
                 _check_group(group)
-            except ValueError as problem:
-                raise Corruption(
-                    newest.file, newest.end, f"Raft group {number}: {problem}"
-                ) from None
+            except ValueError as error:
+                raise Corruption(newest.file, newest.end, f"Raft group {number}: {error}") from None
 
 
 def _next_index(id: LogId | None) -> int:
@@ -379,18 +377,20 @@ def _check_group(group: GroupLog) -> None:
     if last != state.last:
         raise ValueError(f"the last entry, {state.last}, is missing from the log")
     if state.committed is not None:
-        _check_mark(group, state.committed)
+        _check_committed(group, state.committed)
 
 
-def _check_mark(group: GroupLog, mark: LogId) -> None:
+def _check_committed(group: GroupLog, committed: LogId) -> None:
     last, entries = group.state.last, group.entries
-    if last is None or last.index < mark.index:
+    if last is None or last.index < committed.index:
         end = "nothing" if last is None else str(last.index)
-        raise ValueError(f"entry {mark.index} is marked as committed, and the log ends with {end}")
-    position = mark.index - entries[0].id.index if entries else -1
-    if 0 <= position < len(entries) and entries[position].id != mark:
         raise ValueError(
-            f"entry {mark.index} is marked as committed with term {mark.leader.term}, but the "
+            f"entry {committed.index} is marked as committed, and the log ends with {end}"
+        )
+    position = committed.index - entries[0].id.index if entries else -1
+    if 0 <= position < len(entries) and entries[position].id != committed:
+        raise ValueError(
+            f"entry {committed.index} is marked as committed with term {committed.leader.term}, but the "
             f"stored entry has term {entries[position].id.leader.term}"
         )
 

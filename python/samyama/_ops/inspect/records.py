@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import struct
 from enum import IntEnum
 
 import msgspec
@@ -38,8 +39,6 @@ SYSTEM = 0
 
 
 class Kind(IntEnum):
-    """The kinds of records."""
-
     entry = 1
     vote = 2
     truncation = 3
@@ -56,7 +55,7 @@ class EntryKind(IntEnum):
     membership = 2
 
 
-_KINDS, _ENTRY_KINDS = {int(kind) for kind in Kind}, {int(kind) for kind in EntryKind}
+_KINDS = set(Kind)
 
 
 class Leader(msgspec.Struct, frozen=True, order=True):
@@ -131,8 +130,10 @@ class Checkpoint(msgspec.Struct, frozen=True):
             case Kind.commit, LogId():
                 return msgspec.structs.replace(self, committed=value)
             case Kind.purge, LogId():
-                trailer = last is None or last.index < value.index
-                return msgspec.structs.replace(self, purged=value, last=value if trailer else last)
+                is_past_end = last is None or last.index < value.index
+                return msgspec.structs.replace(
+                    self, purged=value, last=value if is_past_end else last
+                )
             case Kind.truncation, (LogId() | None) as keep:
                 shorter = last is not None and (keep is None or keep.index < last.index)
                 return msgspec.structs.replace(self, last=keep if shorter else last)
@@ -176,18 +177,7 @@ def read_record_header(data: bytes, at: int, seed: int) -> RecordHeader | None:
         return None
     if crc32c(raw[4:], seed) != int.from_bytes(raw[:4], "little"):
         return None
-    cursor = Cursor(raw[4:], "", at + 4)
-    body_crc, length, kind, version, mask = (
-        cursor.u32(),
-        cursor.u32(),
-        cursor.u8(),
-        cursor.u8(),
-        cursor.u8(),
-    )
-    cursor.u8()
-    return RecordHeader(
-        body_crc, length, kind, version, mask, cursor.u32(), cursor.u32(), cursor.u64()
-    )
+    return RecordHeader(*struct.unpack("<4x2I3Bx2IQ", raw))
 
 
 def read_record(
@@ -220,10 +210,8 @@ def read_record(
 def _read_value(kind: Kind, cursor: Cursor) -> Value:
     match kind:
         case Kind.entry:
-            id, entry_kind = read_log_id(cursor), cursor.u8()
-            if entry_kind not in _ENTRY_KINDS:
-                raise cursor.corruption(f"unknown kind of entry {entry_kind}")
-            return Entry(id, EntryKind(entry_kind), cursor.take(cursor.left))
+            id, entry_kind = read_log_id(cursor), cursor.variant(list(EntryKind), "kind of entry")
+            return Entry(id, entry_kind, cursor.take(cursor.left))
         case Kind.vote:
             return Vote(read_leader(cursor), cursor.u8() != 0)
         case Kind.purge | Kind.commit:

@@ -214,7 +214,7 @@ def _entry_lines(
     entry: Entry,
     reader: _PayloadReader,
     names: Names,
-    inside: bool,
+    is_shown: bool,
     effects: bool,
     batch: int | None,
 ) -> Iterator[str]:
@@ -230,7 +230,7 @@ def _entry_lines(
     for transaction in transactions:
         for effect in transaction.effects:
             names.record(effect)
-    if not inside:
+    if not is_shown:
         return
     yield f"{_location(record, batch)} entry      {_group_label(record)}{entry.id} {_summary(entry, payload)}"
     if not effects:

@@ -162,10 +162,8 @@ def read_value(cursor: Cursor, depth: int = 0) -> Value:
 
 
 def _read_date_time(cursor: Cursor) -> DateTime:
-    seconds, nanoseconds, zone = cursor.int_(), cursor.uint(), cursor.u8()
-    if zone not in (0, 1):
-        raise cursor.corruption(f"unknown zone tag {zone}")
-    name = cursor.text() if zone else None
+    seconds, nanoseconds = cursor.int_(), cursor.uint()
+    name = cursor.text() if cursor.variant((False, True), "zone tag") else None
     return DateTime(seconds, nanoseconds, cursor.int_(), name)
 
 
@@ -187,8 +185,6 @@ def show_value(value: Value) -> str:
             return (
                 "{" + ", ".join(f"{key}: {show_value(item)}" for key, item in value.items()) + "}"
             )
-        case int() | float():
-            return repr(value)
         case UUID():
             return f"uuid('{value}')"
         case Vector(coordinate_type=number, content=content) if number < 6:
@@ -196,5 +192,4 @@ def show_value(value: Value) -> str:
                 coordinate for (coordinate,) in struct.iter_unpack(">" + "bhiqfd"[number], content)
             ]
             return f"vector({numbers})"
-    name = type(value).__name__
-    return f"{name}({', '.join(f'{field}={getattr(value, field)!r}' for field in value.__struct_fields__)})"
+    return repr(value)

@@ -128,18 +128,18 @@ def salvage(
             source / "log", identity.owner, corruption is not None, partial(report_progress, "log")
         )
         groups = {SYSTEM, *scanned, *(int(path.name) for path in source.glob("groups/[0-9]*"))}
-        recovered_groups = {}
+        by_group = {}
         for group in sorted(groups):
             records = scanned.get(group, GroupRecords(is_last_certain=corruption is None))
-            recovered_groups[group] = _recover_group(
+            by_group[group] = _recover_group(
                 snapshots_of(source, group), records, identity, corruptions, report_progress
             )
         try:
             read_replicas(source)
-        except Corruption as replicas:
-            corruptions.append(str(replicas))
+        except Corruption as error:
+            corruptions.append(str(error))
         # No single indicator is enough: the log may be unreadable, and a member need not have the file PEERS.
-        has_peers = any(member.id != identity.node for member in _members(recovered_groups))
+        has_peers = any(member.id != identity.node for member in _members(by_group))
         is_member = has_peers or not identity.initial_member or (source / "PEERS").exists()
         if is_member and not standalone:
             raise Rejected(
@@ -149,12 +149,12 @@ def salvage(
             )
         if not corruptions and not is_member:
             raise Rejected(f"{source}: no required file is corrupt; start the node on it")
-        if all(recovered.last is None for recovered in recovered_groups.values()):
+        if all(recovered.last is None for recovered in by_group.values()):
             raise Rejected(f"{source}: no database is recoverable; restore a backup")
-        databases, last_group = _repair(recovered_groups, source, identity.node, is_member)
+        databases, last_group = _repair(by_group, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
-        _build(target, identity, recovered_groups, last_group)
+        _build(target, identity, by_group, last_group)
     return Salvage(
         corruptions=corruptions, databases=databases, node=identity.node, is_new_cluster=is_member
     )
@@ -215,27 +215,27 @@ def _recover_group(
 
 
 def _repair(
-    recovered_groups: dict[int, _RecoveredGroup], source: Path, node: int, is_member: bool
+    by_group: dict[int, _RecoveredGroup], source: Path, node: int, is_member: bool
 ) -> tuple[list[SalvagedDatabase], int]:
     """Append the entries that let the node open the recovered data. Return the report and the highest group id ever
     used.
     """
-    sole_voter = _sole_voter(recovered_groups, node)
-    system = recovered_groups[SYSTEM]
+    sole_voter = _sole_voter(by_group, node)
+    system = by_group[SYSTEM]
     graph = _graph(system, source)
     if is_system_lost := not graph.labelled("Cluster"):
-        recovered_groups[SYSTEM] = _RecoveredGroup(system.records, None, None, [], system.index_max)
+        by_group[SYSTEM] = _RecoveredGroup(system.records, None, None, [], system.index_max)
         system = _RecoveredGroup(system.records, None, None, _initial_entries(), -1)
         graph = _graph(system, source)
-    databases = list(_report(recovered_groups, graph))
-    recovered_groups[SYSTEM] = system
-    for group, recovered in recovered_groups.items():
+    databases = list(_report(by_group, graph))
+    by_group[SYSTEM] = system
+    for group, recovered in by_group.items():
         if recovered.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
             recovered.entries.append(
                 Entry(recovered.next_id(node), EntryKind.membership, sole_voter)
             )
     (cluster,) = graph.labelled("Cluster").values()
-    last_group = max(cluster["lastGroup"], *recovered_groups)
+    last_group = max(cluster["lastGroup"], *by_group)
     unlisted = [
         DatabaseNode(db.name, db.group, primaries=[node], initial_members=[])
         for db in databases
@@ -256,27 +256,21 @@ def _initial_entries() -> list[Entry]:
         return read_log(Path(directory, "log")).groups[SYSTEM].entries
 
 
-def _graph(recovered_groups: _RecoveredGroup, source: Path) -> Graph:
-    replay = (
-        Replay(Graph(), None)
-        if recovered_groups.snapshot is None
-        else Replay.from_snapshot(recovered_groups.snapshot)
-    )
-    for entry in recovered_groups.entries:
+def _graph(group: _RecoveredGroup, source: Path) -> Graph:
+    replay = Replay.from_snapshot(group.snapshot) if group.snapshot else Replay(Graph(), None)
+    for entry in group.entries:
         replay.apply(entry, source / "log")
     return replay.graph
 
 
-def _report(
-    recovered_groups: dict[int, _RecoveredGroup], system: Graph
-) -> Iterator[SalvagedDatabase]:
+def _report(by_group: dict[int, _RecoveredGroup], system: Graph) -> Iterator[SalvagedDatabase]:
     names = {group: name for name, group in groups_in(system).items()}
     listed = {
         properties["name"]: properties
         for properties in (system.labelled("Database") | system.labelled("Alias")).values()
     }
-    for group in sorted({*recovered_groups, *names}):
-        recovered = recovered_groups.get(group, _RecoveredGroup(GroupRecords(), None, None, [], -1))
+    for group in sorted({*by_group, *names}):
+        recovered = by_group.get(group, _RecoveredGroup(GroupRecords(), None, None, [], -1))
         name, last = names.get(group), None if recovered.last is None else recovered.last.index
         if name is None and recovered.index_max < 0:
             continue  # It was dropped.
@@ -297,11 +291,11 @@ def _report(
         )
 
 
-def _members(recovered_groups: dict[int, _RecoveredGroup]) -> list[Member]:
+def _members(by_group: dict[int, _RecoveredGroup]) -> list[Member]:
     """Return the members of all recovered memberships."""
     known = []
     # `system` has the newest addresses, so it comes last.
-    for _, recovered in sorted(recovered_groups.items(), reverse=True):
+    for _, recovered in sorted(by_group.items(), reverse=True):
         known += [] if recovered.file_header is None else [recovered.file_header.membership]
         known += [
             read_membership(e.payload) for e in recovered.entries if e.kind is EntryKind.membership
@@ -309,9 +303,9 @@ def _members(recovered_groups: dict[int, _RecoveredGroup]) -> list[Member]:
     return [member for membership in known for member in membership.members]
 
 
-def _sole_voter(recovered_groups: dict[int, _RecoveredGroup], node: int) -> bytes:
+def _sole_voter(by_group: dict[int, _RecoveredGroup], node: int) -> bytes:
     """Encode a membership of this node alone, with its last known addresses."""
-    matches = [member for member in _members(recovered_groups) if member.id == node]
+    matches = [member for member in _members(by_group) if member.id == node]
     addresses = (matches[-1].peer, matches[-1].bolt, matches[-1].http) if matches else ("", "", "")
     return _core.encode_sole_voter(node, *addresses)
 

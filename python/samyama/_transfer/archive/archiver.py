@@ -97,7 +97,7 @@ class Archiver:
         #: When each periodic task last ran, and when each current problem was last logged.
         self._done_at: dict[object, float] = {"list": time.monotonic()}
         self.problems: dict[str, tuple[str, float]] = {}
-        self._status_of_store: dict[Database, Progress] = {}
+        self._stored_status: dict[Database, Progress] = {}
 
     def _look_up_members(self) -> list[Member]:
         members = list_members(self._client)
@@ -140,7 +140,7 @@ class Archiver:
         """The ``STATUS`` entries of the existing databases."""
         return {
             database: progress
-            for database, progress in self._status_of_store.items()
+            for database, progress in self._stored_status.items()
             if database in self._listed
         }
 
@@ -151,27 +151,27 @@ class Archiver:
             for database in self._listed
         )
 
-    def _attempt(self, what: str, work: Callable[[], T]) -> T | None:
+    def _attempt(self, task: str, work: Callable[[], T]) -> T | None:
         """Run ``work``. Log a failure when it starts, periodically, and on recovery."""
         try:
             result = work()
         except (OSError, SamyamaError) as error:
             if isinstance(error, AuthError) and error.code != codes.AUTHENTICATION_RATE_LIMIT:
                 self._login_error = error
-            self._record_problem(what, str(error) or type(error).__name__)
+            self._record_problem(task, str(error) or type(error).__name__)
             return None
-        if self.problems.pop(what, None) is not None:
-            log.info("%s: recovered", what)
+        if self.problems.pop(task, None) is not None:
+            log.info("%s: recovered", task)
         return result
 
-    def _record_problem(self, what: str, reason: str) -> None:
-        if what not in self.problems or time.monotonic() > self.problems[what][1] + REPEAT_EVERY_S:
-            self.problems[what] = (reason, time.monotonic())
-            log.warning("%s: %s", what, reason)
+    def _record_problem(self, task: str, reason: str) -> None:
+        if task not in self.problems or time.monotonic() > self.problems[task][1] + REPEAT_EVERY_S:
+            self.problems[task] = (reason, time.monotonic())
+            log.warning("%s: %s", task, reason)
 
-    def _is_due(self, what: object, every_s: float) -> bool:
-        if is_due := time.monotonic() >= self._done_at.get(what, -every_s) + every_s:
-            self._done_at[what] = time.monotonic()
+    def _is_due(self, task: object, every_s: float) -> bool:
+        if is_due := time.monotonic() >= self._done_at.get(task, -every_s) + every_s:
+            self._done_at[task] = time.monotonic()
         return is_due
 
     def _round(self, pool: ThreadPoolExecutor) -> None:
@@ -247,12 +247,12 @@ class Archiver:
             self._members = self._attempt("the members", self._lookup.result) or self._members
             self._lookup = None
             current = {f"node {member.id}" for member in self._members}
-            for what in [
+            for task in [
                 subject
                 for subject in self.problems
                 if subject.startswith("node ") and subject not in current
             ]:
-                del self.problems[what]
+                del self.problems[task]
         if self._catalog is not None and self._catalog[1].done():
             if listed := self._attempt("the databases", self._catalog[1].result):
                 self._listed_at, self._listed = self._catalog[0], listed
@@ -373,7 +373,7 @@ class Archiver:
             or not self._is_complete()
         ):
             layout.write_status(self._store, status)
-            self._written, self._status_of_store = written, status
+            self._written, self._stored_status = written, status
 
     def _expire(self, before_us: int) -> None:
         if layout.check_marker(self._store) != self._id:

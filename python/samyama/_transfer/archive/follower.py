@@ -7,6 +7,7 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
+from samyama._core import HistoryRun
 from samyama._transfer.archive.layout import (
     Progress,
     RunFile,
@@ -16,7 +17,6 @@ from samyama._transfer.archive.layout import (
 )
 from samyama._transfer.archive.sources import Source, fetch_run
 from samyama._transfer.archive.store import Store
-from samyama._transfer.backup.cluster.graphs import HistoryRun
 from samyama.errors import Rejected
 
 __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]

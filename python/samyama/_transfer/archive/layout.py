@@ -89,7 +89,7 @@ class SnapshotFile(NamedTuple):
     time_us: int
     #: See :func:`short_fingerprint`.
     check: int
-    #: The copy of a stopped database may end with entries that are never committed, so the runs may not match it.
+    #: The snapshot of a stopped database may end with entries that are never committed, so the runs may not match it.
     is_stopped: bool
     size_bytes: int
 

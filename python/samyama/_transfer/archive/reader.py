@@ -108,14 +108,14 @@ class Archive:
             state = replay.state_at(until)
         except (Rejected, CorruptBackup):
             # The runs cannot show that a database did not change while it was stopped. `system` can.
-            copies = [
+            snapshots = [
                 snapshot
                 for snapshot in replay.timeline.snapshots
                 if snapshot.is_stopped and snapshot.time_us == stopped_us
             ]
-            if (copy := next(filter(None, map(replay.load, copies)), None)) is None:
+            if (loaded := next(filter(None, map(replay.load, snapshots)), None)) is None:
                 raise
-            state = copy
+            state = loaded
         self.notes += [f"Corrupt, but not needed: {problem}" for problem in replay.corrupt.values()]
         create_private(path := graph_path(directory, database.name), may_exist=True).close()
         state.graph.write(path)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
+from samyama._core import HistoryRun, LoadedGraph
 from samyama._transfer.archive.layout import (
     EPOCH,
     SYSTEM,
@@ -19,7 +20,6 @@ from samyama._transfer.archive.layout import (
     list_timelines,
 )
 from samyama._transfer.archive.store import Store
-from samyama._transfer.backup.cluster.graphs import HistoryRun, LoadedGraph, load_graph
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
@@ -115,8 +115,8 @@ class Replay:
             for snapshot in snapshots
             if snapshot.is_stopped and (state is None or snapshot.number > state.number)
         ]
-        if (copy := next(filter(None, map(self.load, stopped)), None)) is not None:
-            state = copy
+        if (loaded := next(filter(None, map(self.load, stopped)), None)) is not None:
+            state = loaded
             if self._is_continued(state) and self.advance(state, until):
                 return state
         if state is None:
@@ -235,7 +235,7 @@ class Replay:
                 self._record_corruption(name, "it is missing")
                 return None
             try:
-                graph = load_graph(Path(directory, "graph"))
+                graph = LoadedGraph.read(Path(directory, "graph"))
             except OSError as error:
                 self._record_corruption(name, str(error))
                 return None
@@ -260,20 +260,20 @@ class Replay:
                 (number for number in run.without_effects if number > state.number),
                 default=file.last + 1,
             )
-            if possible := [position for position in included if position[0] < too_large]:
+            if replayable := [position for position in included if position[0] < too_large]:
                 self._report(
-                    f"{self._database.name}: transaction {possible[-1][0]:,} of {self.last():,}"
+                    f"{self._database.name}: transaction {replayable[-1][0]:,} of {self.last():,}"
                 )
                 try:
                     state.graph, state.time_us = (
-                        state.graph.after(run, possible[-1][0]),
-                        possible[-1][1],
+                        state.graph.after(run, replayable[-1][0]),
+                        replayable[-1][1],
                     )
                 except OSError as error:
                     self._record_corruption(file.name(self._database), str(error))
                     continue
-            if len(possible) < len(later):
-                return len(possible) == len(included)
+            if len(replayable) < len(later):
+                return len(replayable) == len(included)
         return True
 
     def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:

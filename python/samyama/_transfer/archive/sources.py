@@ -8,8 +8,8 @@ from typing import NamedTuple
 import msgspec
 
 from samyama._client.admin import Member
+from samyama._core import HistoryRun
 from samyama._transfer.archive.layout import Database
-from samyama._transfer.backup.cluster.graphs import HistoryRun
 from samyama.errors import Unavailable, Unreachable
 
 __all__ = ["Report", "Source", "request_report", "fetch_run"]
@@ -75,10 +75,10 @@ def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[Hi
     problems = []
     for member in (source.member for source in sources):
         try:
-            with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as copy:
-                if copy is None:
+            with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as stream:
+                if stream is None:
                     raise Unavailable(f"{member.http} no longer retains them")
-                content = b"".join(copy.chunks)
+                content = b"".join(stream.chunks)
             return HistoryRun(content), content
         except Unavailable as error:
             problems.append(str(error))

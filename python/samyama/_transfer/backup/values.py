@@ -16,7 +16,12 @@ from samyama import types
 
 __all__ = ["decode", "encode"]
 
-_MAKE: dict[str, Any] = {
+_SCALARS: dict[str, Any] = {
+    "float": float,
+    "bytes": lambda text: base64.b64decode(text, validate=True),
+    "uuid": UUID,
+}
+_CONSTRUCTORS: dict[str, Any] = {
     "date": types.make_date,
     "local_time": types.make_local_time,
     "time": types.make_time,
@@ -62,18 +67,10 @@ def decode(value: Any) -> Any:
             if len(value) != 1:
                 raise ValueError(f"invalid property value {value}")
             ((tag, parts),) = value.items()
-            return _special(tag.removeprefix("$"), parts)
+            if (tag := tag.removeprefix("$")) in _SCALARS:
+                return _SCALARS[tag](parts)
+            if tag not in _CONSTRUCTORS:
+                raise ValueError(f"unknown property type `{tag}`")
+            return _CONSTRUCTORS[tag](*parts)
         case _:
             return value
-
-
-def _special(tag: str, parts: Any) -> Any:
-    if tag == "float":
-        return float(parts)
-    if tag == "bytes":
-        return base64.b64decode(parts, validate=True)
-    if tag == "uuid":
-        return UUID(parts)
-    if tag not in _MAKE:
-        raise ValueError(f"unknown property type `{tag}`")
-    return _MAKE[tag](*parts)

@@ -171,13 +171,13 @@ def read_csv(
     read_options = pyarrow.csv.ReadOptions(
         use_threads=False, block_size=BLOCK_BYTES, skip_rows=skipped, column_names=names
     )
-    parsing = pyarrow.csv.ParseOptions(
+    parse_options = pyarrow.csv.ParseOptions(
         delimiter=dialect.delimiter,
         quote_char=dialect.quote,
         newlines_in_values=dialect.multiline_fields,
         invalid_row_handler=on_ragged_row,
     )
-    converting = pyarrow.csv.ConvertOptions(
+    convert_options = pyarrow.csv.ConvertOptions(
         column_types=dict.fromkeys(names, pa.binary()),
         null_values=[""],
         strings_can_be_null=True,
@@ -189,13 +189,13 @@ def read_csv(
         reparse_options = pyarrow.csv.ReadOptions(
             use_threads=False, block_size=2 * BLOCK_BYTES, column_names=names
         )
-        return pyarrow.csv.read_csv(text, reparse_options, parsing, converting)
+        return pyarrow.csv.read_csv(text, reparse_options, parse_options, convert_options)
 
     # pyarrow treats an empty field at the end of a file as quoted if the previous field is quoted.
     needs_newline = ending == (dialect.quote + dialect.delimiter).encode()
     with (
         _copy_with_newline(path) if needs_newline else nullcontext(path) as readable,
-        pyarrow.csv.open_csv(readable, read_options, parsing, converting) as reader,
+        pyarrow.csv.open_csv(readable, read_options, parse_options, convert_options) as reader,
     ):
         if not dialect.short_rows:
             yield from reader

@@ -105,8 +105,8 @@ def _plan_roles(
 def _try_role(roles: RolePlan, role: str, trial: Endpoint) -> Finding | None:
     try:
         # The trial has all built-in roles, which the target may lack.
-        dropping = f"DROP ROLE {quoted_name(role)} IF EXISTS"
-        trial.write([dropping, *roles.statements(role)], in_system=True)
+        drop_role = f"DROP ROLE {quoted_name(role)} IF EXISTS"
+        trial.write([drop_role, *roles.statements(role)], in_system=True)
     except ClientError as error:
         advice = "Change it in the source, or migrate without roles (--skip-roles)"
         return problem(f"role {quoted_name(role)}", f"{error.message} {advice}")

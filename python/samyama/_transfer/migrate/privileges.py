@@ -72,11 +72,11 @@ def parse_commands(names: list[str], commands: list[str]) -> Roles:
     unsupported = []
     for command in commands:
         try:
-            held = list(_parse_command(_IMMUTABLE.sub(r"\1 ", command)))
+            parsed = list(_parse_command(_IMMUTABLE.sub(r"\1 ", command)))
         except (CypherError, ValueError):
             unsupported.append(command)
             continue
-        for role, privilege in held:
+        for role, privilege in parsed:
             privileges[role].add(privilege)
     return Roles(dict(privileges), unsupported, any(map(_IMMUTABLE.match, commands)))
 

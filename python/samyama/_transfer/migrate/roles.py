@@ -98,14 +98,16 @@ def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RoleP
     public_before, public_after = before.get(PUBLIC, set()), after.get(PUBLIC, set())
     plan.findings += _check_public(set(filter(scope.is_certain, public_before)), public_after)
     for role in sorted(before):
-        name, held = prefix + role, before[role] | public_before
+        name, effective = prefix + role, before[role] | public_before
         subject = f"role {quoted_name(name)}"
         if name not in after:
-            translated = {privilege: scope.translated(privilege) for privilege in held}
+            translated = {privilege: scope.translated(privilege) for privilege in effective}
             plan.roles[name] = _commands(filter(None, translated.values()))
-            lost = {privilege for privilege in held if translated[privilege] is None} - public_after
+            lost = {
+                privilege for privilege in effective if translated[privilege] is None
+            } - public_after
         elif _can_substitute(
-            role, name, set(filter(scope.is_certain, held)), after[name] | public_after
+            role, name, set(filter(scope.is_certain, effective)), after[name] | public_after
         ):
             lost = before[role] - after[name] - public_after
         else:

@@ -270,7 +270,9 @@ class BoltConnection:
             ConnectionLost: The connection broke or timed out.
         """
         self.send((RESET,))
-        self._expect_reset()
+        while (message := self.receive()).tag != SUCCESS:
+            assert message.tag in (IGNORED, FAILURE, RECORD), f"{message} in response to RESET"
+        self._pending = 0
 
     # ---------------------------------------------------------------------------------------------- messages
 
@@ -327,12 +329,6 @@ class BoltConnection:
                 with suppress(ConnectionLost):
                     self.reset()
                 raise BoltFailure(metadata)
-
-    def _expect_reset(self) -> None:
-        """Read up to the response to RESET, which is the first SUCCESS after any number of IGNORED and FAILURE."""
-        while (message := self.receive()).tag != SUCCESS:
-            assert message.tag in (IGNORED, FAILURE, RECORD), f"{message} in response to RESET"
-        self._pending = 0
 
     def receive(self) -> Structure:
         """Return the next message; NOOPs are skipped.

@@ -200,10 +200,7 @@ class Nemesis:
         for node in self._cluster:
             if node.paused:
                 node.resume()
-            if not node.alive:
-                node.start()
-        for node in self._cluster:
-            node.wait_ready(timeout_s)
+        self._cluster.start(timeout_s)
         self._cluster.wait_converged(timeout_s)
         panics = self._cluster.panics()
         assert not panics, f"a node panicked: {panics}"

@@ -78,6 +78,10 @@ class _ProcessFault(Fault):
         self.name = f"{self.verb} {choice.__name__.removeprefix('pick_')}"
         self.preserves_quorum = choice is not pick_all
 
+    def end(self) -> None:
+        for node in self.nodes:
+            node.start()
+
 
 class Kill(_ProcessFault):
     """Kills processes with ``kill -9``, and restarts them at the end.
@@ -102,10 +106,6 @@ class Kill(_ProcessFault):
         for node in self.nodes:
             node.kill()
         self._codes = [node.exit_code for node in self.nodes]
-
-    def end(self) -> None:
-        for node in self.nodes:
-            node.start()
 
     def evidence(self) -> str:
         fresh = all(
@@ -135,10 +135,6 @@ class Stop(_ProcessFault):
     def begin(self, cluster: Cluster, random: random.Random) -> None:
         self.nodes = self._choice(cluster, random)
         self._codes = [node.stop() for node in self.nodes]
-
-    def end(self) -> None:
-        for node in self.nodes:
-            node.start()
 
     def evidence(self) -> str:
         return f"stopped gracefully: {self._codes}" if self.nodes and not any(self._codes) else ""

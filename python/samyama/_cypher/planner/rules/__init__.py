@@ -129,7 +129,7 @@ def rewrite(operator: Any, context: Context) -> Any:
     kind = type(operator)
     if kind is p.Argument:
         return operator
-    changes: dict[str, Any] | None = None
+    changes: dict[str, Any] = {}
     for name in _CHILDREN[kind]:
         child = getattr(operator, name)
         if name == "inputs":
@@ -137,7 +137,6 @@ def rewrite(operator: Any, context: Context) -> Any:
         else:
             new = rewrite(child, context)
         if new is not child:
-            changes = changes or {}
             changes[name] = new
     if changes:
         operator = msgspec.structs.replace(operator, **changes)

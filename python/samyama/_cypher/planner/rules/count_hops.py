@@ -23,7 +23,6 @@ from typing import Any
 import msgspec
 
 from samyama._cypher import plan as p
-from samyama._cypher.catalog import Catalog
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.slots import is_volatile, slots_read
 
@@ -42,23 +41,17 @@ def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
     hop = aggregation.input
     if not isinstance(hop, p.Expand) or not _is_only_counted(hop, aggregation.keys, counted):
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
-    if _fan_out(hop, context.catalog) < FAN_OUT_MIN:
+    if context.catalog.count_relationships(hop.types) / max(1, context.catalog.nodes) < FAN_OUT_MIN:
         return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
     # The end node's slot is now unused, so it holds the degree.
-    number = p.Slot(hop.to)
+    degree = p.Slot(hop.to)
     walk = p.Subplan("count", msgspec.structs.replace(hop, input=p.Argument()))
     source: p.Operator = p.Projection(input=hop.input, slots=[hop.to], expressions=[walk])
-    source = p.Filter(input=source, predicate=p.Comparison([number, p.Literal(0)], [">"]))
+    source = p.Filter(input=source, predicate=p.Comparison([degree, p.Literal(0)], [">"]))
     sums = [
-        p.Aggregate(a.slot, "sum", [number]) if a.function == "count_star" else a for a in counted
+        p.Aggregate(a.slot, "sum", [degree]) if a.function == "count_star" else a for a in counted
     ]
     return msgspec.structs.replace(aggregation, input=source, aggregates=sums)
-
-
-def _fan_out(hop: p.Expand, catalog: Catalog) -> float:
-    """Returns the average degree according to the count store."""
-    total = sum(catalog.types.get(name, 0) for name in hop.types)
-    return (total if hop.types else catalog.relationships) / max(1, catalog.nodes)
 
 
 def _never_null(aggregate: p.Aggregate, source: p.Operator) -> p.Aggregate:

@@ -79,7 +79,7 @@ def apply(clauses: list[ast.Clause]) -> list[ast.Clause]:
                 result[-1] = replace(
                     last,
                     paths=last.paths + clause.paths,
-                    where=_all([*conjuncts(last.where), *conjuncts(clause.where)]),
+                    where=_conjunction([*conjuncts(last.where), *conjuncts(clause.where)]),
                 )
                 continue
             if isinstance(clause, ast.Projection) and clause.where:
@@ -89,7 +89,7 @@ def apply(clauses: list[ast.Clause]) -> list[ast.Clause]:
     return result
 
 
-def _all(conditions: list[ast.Expr]) -> ast.Expr | None:
+def _conjunction(conditions: list[ast.Expr]) -> ast.Expr | None:
     return joined("AND", conditions) if conditions else None
 
 
@@ -184,4 +184,7 @@ def _push_down(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]
             early.append(before)
         else:
             late.append(condition)
-    return [replace(match, where=_all(early)), replace(projection, where=_all(late))]
+    return [
+        replace(match, where=_conjunction(early)),
+        replace(projection, where=_conjunction(late)),
+    ]

@@ -11,9 +11,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from msgspec.structs import replace
-
 from samyama._cypher import plan as p
+from samyama._cypher.planner.trees import rebuild
 
 __all__ = ["apply"]
 
@@ -27,7 +26,4 @@ def apply(source: p.Operator) -> p.Operator:
         operator = operator.input
     if not (isinstance(operator, p.Argument) and above and isinstance(above[-1], p.Apply)):
         return source
-    result = apply(above.pop().right)
-    for operator in reversed(above):
-        result = replace(operator, input=result)
-    return result
+    return rebuild(above[:-1], apply(above[-1].right))

@@ -112,11 +112,11 @@ def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Ke
     found = []
     for predicate in predicates:
         match predicate.expression:
-            case p.Comparison(operands=[one, other], operators=["="]):
-                if _depends_only_on(one, left) and _depends_only_on(other, part.slots):
-                    found.append(Key(predicate, one, other))
-                elif _depends_only_on(other, left) and _depends_only_on(one, part.slots):
-                    found.append(Key(predicate, other, one))
+            case p.Comparison(operands=[lhs, rhs], operators=["="]):
+                if _depends_only_on(lhs, left) and _depends_only_on(rhs, part.slots):
+                    found.append(Key(predicate, lhs, rhs))
+                elif _depends_only_on(rhs, left) and _depends_only_on(lhs, part.slots):
+                    found.append(Key(predicate, rhs, lhs))
     return found
 
 
@@ -141,8 +141,12 @@ def probe_side_accesses(
     # With several equalities, the other order may have a seek or a join of its own.
     if len(joins) != 1:
         return accesses
-    build_slots, probing = sorted(joins[0], key=lambda slots: bool(slots & bound))
-    if build_slots & bound or not probing & bound or parts_in(build_slots) & parts_in(probing):
+    build_slots, probe_slots = sorted(joins[0], key=lambda slots: bool(slots & bound))
+    if (
+        build_slots & bound
+        or not probe_slots & bound
+        or parts_in(build_slots) & parts_in(probe_slots)
+    ):
         return accesses
     return [
         access
@@ -234,9 +238,11 @@ def _split_cost(
     return total + BUILD_COST * sum(side_rows)
 
 
-def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) -> bool:
+def can_compare(relationships: Sequence[Relationship], others: Sequence[Relationship]) -> bool:
     """Returns whether a filter after the join can check that no relationship was used on both sides."""
-    return not any(rel.length and may_be_same(rel, other) for rel in ours for other in others)
+    return not any(
+        rel.length and may_be_same(rel, other) for rel in relationships for other in others
+    )
 
 
 def is_independent(predicate: Predicate, part: Part) -> bool:

@@ -63,11 +63,11 @@ def _ids(
     id_calls = [p.Function(name, [p.Slot(slot)]) for name in _NAMES]
     for predicate in predicates:
         match predicate.expression:
-            case p.Comparison(operands=[one, other], operators=["="]) if (
-                one in id_calls or other in id_calls
+            case p.Comparison(operands=[lhs, rhs], operators=["="]) if (
+                lhs in id_calls or rhs in id_calls
             ):
-                value, is_single = other if one in id_calls else one, True
-            case p.Binary(operator="in", left=one, right=value) if one in id_calls:
+                value, is_single = rhs if lhs in id_calls else lhs, True
+            case p.Binary(operator="in", left=lhs, right=value) if lhs in id_calls:
                 is_single = False
             case _:
                 continue

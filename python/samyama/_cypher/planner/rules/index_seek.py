@@ -19,7 +19,7 @@ The rule does not apply
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from functools import partial
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
@@ -56,9 +56,6 @@ LOOKUP_KINDS = {
     "ends_with": "fragment",
 }
 
-#: Takes the values to search for, and returns the function that adds the seek to an input operator.
-_Make = Callable[..., Callable[[p.Operator], p.Operator]]
-
 
 def node_seeks(
     context: Context,
@@ -74,16 +71,10 @@ def node_seeks(
     ``label`` is the predicate that requires the label, and ``name`` is the label.
     """
 
-    def seek_factory(index: IndexInfo) -> _Make:
-        def make(equal: list[p.Expression], **more: Any) -> Callable[[p.Operator], p.Operator]:
-            return lambda source: p.NodeIndexSeek(
-                input=source, slot=slot, label=name, keys=index.keys, equal=equal, **more
-            )
-
-        return make
+    operator = partial(p.NodeIndexSeek, slot=slot, label=name)
 
     found = [
-        _access(context, {slot}, slot, index, [label], predicates, bound, seek_factory(index))
+        _access(context, {slot}, slot, index, [label], predicates, bound, operator)
         for index in _indexes(context.catalog, "node", name, hint)
     ]
     return _candidate_seeks(found, hint)
@@ -99,25 +90,18 @@ def relationship_seeks(
     """Returns the seeks for a relationship of one type. They bind the relationship and its two nodes."""
     (name,) = relationship.types
 
-    def seek_factory(index: IndexInfo) -> _Make:
-        def make(equal: list[p.Expression], **more: Any) -> Callable[[p.Operator], p.Operator]:
-            return lambda source: p.RelationshipIndexSeek(
-                input=source,
-                relationship=relationship.slot,
-                start=relationship.left,
-                end=relationship.right,
-                type=name,
-                direction=relationship.direction,
-                keys=index.keys,
-                equal=equal,
-                **more,
-            )
-
-        return make
+    operator = partial(
+        p.RelationshipIndexSeek,
+        relationship=relationship.slot,
+        start=relationship.left,
+        end=relationship.right,
+        type=name,
+        direction=relationship.direction,
+    )
 
     slot, binds = relationship.slot, {relationship.slot, relationship.left, relationship.right}
     found = [
-        _access(context, binds, slot, index, [], predicates, bound, seek_factory(index))
+        _access(context, binds, slot, index, [], predicates, bound, operator)
         for index in _indexes(context.catalog, "relationship", name, hint)
     ]
     seeks = _candidate_seeks(found, hint)
@@ -155,7 +139,7 @@ def _access(
     labels: list[Predicate],
     predicates: Sequence[Predicate],
     bound: set[int],
-    make: _Make,
+    seek: Callable[..., p.Operator],
 ) -> Access | None:
     """Returns the seek in one index, or None if the predicates do not match it."""
     tests = [
@@ -163,6 +147,7 @@ def _access(
         for q in predicates
         if q.needs - {slot} <= bound and (test := property_test(q.expression, slot))
     ]
+    seek = partial(seek, keys=index.keys)
     equal: list[p.Expression] = []
     lists: dict[int, p.Expression] = {}
     covers, rows = [*labels], max(1.0, float(index.entries))
@@ -183,7 +168,7 @@ def _access(
                 rows_per_key * list_length(value), max(rows_per_key, rows * RANGE_SELECTIVITY)
             )
             if len(index.keys) == 1:
-                return Access(binds, rows_per_key, covers, False, make([], in_list=value))
+                return Access(binds, rows_per_key, covers, False, partial(seek, in_list=value))
             lists[element := context.new_slot()] = value
             value = p.Slot(element)
         equal.append(value)
@@ -194,7 +179,7 @@ def _access(
             0.5 if is_single else rows_per_key,
             covers,
             is_single,
-            _for_each(lists, make(equal)),
+            _for_each(lists, partial(seek, equal=equal)),
         )
     # An index with several keys contains only entities that have all of them, so there must be
     # a predicate for each key.
@@ -209,7 +194,7 @@ def _access(
         (rows_per_key if equal else rows) * selectivity,
         covers + covered,
         False,
-        _for_each(lists, make(equal, **fields)),
+        _for_each(lists, partial(seek, equal=equal, **fields)),
     )
 
 
@@ -264,9 +249,9 @@ def property_test(expression: p.Expression, slot: int) -> tuple[str, str, p.Expr
     def key_of(side: p.Expression) -> str | None:
         match side:
             case (
-                p.Property(entity=p.Slot(slot=own), key=key)
-                | p.Index(container=p.Slot(slot=own), index=p.Literal(value=str(key)))
-            ) if own == slot:
+                p.Property(entity=p.Slot(slot=entity), key=key)
+                | p.Index(container=p.Slot(slot=entity), index=p.Literal(value=str(key)))
+            ) if entity == slot:
                 return key
         return None
 

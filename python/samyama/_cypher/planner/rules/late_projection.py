@@ -23,6 +23,7 @@ import msgspec
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.slots import is_volatile, slots_read
+from samyama._cypher.planner.trees import rebuild
 
 __all__ = ["apply"]
 
@@ -33,20 +34,17 @@ _CHEAP = (p.Slot, p.Literal, p.Parameter, p.AutoParameter)
 def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
     above: list[Any] = []
-    at: Any = operator
-    while isinstance(at, p.Limit | p.Skip | p.Projection):
-        above.append(at)
-        at = at.input
-    split = _split_projection(at) if isinstance(at, p.Sort) else None
+    node: Any = operator
+    while isinstance(node, p.Limit | p.Skip | p.Projection):
+        above.append(node)
+        node = node.input
+    split = _split_projection(node) if isinstance(node, p.Sort) else None
     if split is None:
         return None
     below, late = split
     while above and isinstance(above[-1], p.Skip):
         below = msgspec.structs.replace(above.pop(), input=below)
-    result: p.Operator = msgspec.structs.replace(late, input=below)
-    for parent in reversed(above):
-        result = msgspec.structs.replace(parent, input=result)
-    return result
+    return rebuild([*above, late], below)
 
 
 def _split_projection(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:

@@ -22,6 +22,7 @@ import msgspec
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.slots import is_volatile, slots_read, slots_written
+from samyama._cypher.planner.trees import rebuild
 
 __all__ = ["apply"]
 
@@ -66,21 +67,18 @@ def _push_down(sort: p.Sort) -> p.Operator | None:
         return None
     keys = sort.keys
     above: list[p.Projection] = []
-    at = sort.input
-    while isinstance(at, p.Projection):
-        definitions = dict(zip(at.slots, at.expressions, strict=True))
+    node = sort.input
+    while isinstance(node, p.Projection):
+        definitions = dict(zip(node.slots, node.expressions, strict=True))
         keys = [_substitute_slots(key, definitions) for key in keys]
-        above.append(at)
-        at = at.input
-    if not isinstance(at, p.OptionalApply) or not _cannot_fail(at.right):
+        above.append(node)
+        node = node.input
+    if not isinstance(node, p.OptionalApply) or not _cannot_fail(node.right):
         return None
-    if slots_read(keys) & (set(at.slots) | slots_written(at.right)) or is_volatile(keys):
+    if slots_read(keys) & (set(node.slots) | slots_written(node.right)) or is_volatile(keys):
         return None
-    limited = p.Sort(input=at.input, keys=keys, descending=sort.descending, limit=sort.limit)
-    below: p.Operator = msgspec.structs.replace(at, input=limited)
-    for projection in reversed(above):
-        below = msgspec.structs.replace(projection, input=below)
-    return msgspec.structs.replace(sort, input=below)
+    limited = p.Sort(input=node.input, keys=keys, descending=sort.descending, limit=sort.limit)
+    return rebuild([sort, *above, node], limited)
 
 
 def _substitute_slots(key: p.Expression, projected: dict[int, p.Expression]) -> p.Expression:

@@ -135,7 +135,7 @@ def _parts(
 
 
 def _bounds(
-    comparison: p.Comparison, relationships: int, paths: set[int], own: set[int]
+    comparison: p.Comparison, relationships: int, paths: set[int], local_slots: set[int]
 ) -> list[p.Expression]:
     """Returns the upper limits that a comparison sets for the length of the path."""
 
@@ -158,6 +158,6 @@ def _bounds(
     for left, right, operator in pairs:
         if operator in _MIRRORED and is_length(right):
             left, right, operator = right, left, _MIRRORED[operator]  # type: ignore[assignment]
-        if operator in ("<", "<=", "=") and is_length(left) and not slots_of(right) & own:
+        if operator in ("<", "<=", "=") and is_length(left) and not slots_of(right) & local_slots:
             found.append(right)
     return found

@@ -64,16 +64,16 @@ def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
     """
     part_of: dict[int, int] = {}
 
-    def first(node: int) -> int:
-        while (above := part_of.setdefault(node, node)) != node:
-            part_of[node] = part_of[above]
-            node = above
+    def find(node: int) -> int:
+        while (parent := part_of.setdefault(node, node)) != node:
+            part_of[node] = part_of[parent]
+            node = parent
         return node
 
     for relationship in pending:
         if not {relationship.left, relationship.right} & bound:
-            part_of[first(relationship.left)] = first(relationship.right)
-    return {node: first(node) for node in list(part_of)}
+            part_of[find(relationship.left)] = find(relationship.right)
+    return {node: find(node) for node in list(part_of)}
 
 
 def estimate_from(
@@ -81,14 +81,16 @@ def estimate_from(
 ) -> tuple[float, float]:
     """Returns the estimated total rows over all steps from this start point, and the final row count."""
     bound = bound | access.binds
-    left = [relationship for relationship in pending if relationship is not access.relationship]
+    remaining = [
+        relationship for relationship in pending if relationship is not access.relationship
+    ]
     total = rows = max(access.cost, 0.0)
     if access.relationship is not None:
         # Fetching a relationship with its two nodes costs more than fetching a node.
         total *= 2
     rows *= estimates.residual_selectivity(access)
-    while (step := expand_direction.cheapest(left, bound, estimates)) is not None:
-        left.remove(step)
+    while (step := expand_direction.cheapest(remaining, bound, estimates)) is not None:
+        remaining.remove(step)
         if not {step.left, step.right} <= bound:
             start, end, _ = expand_direction.orient(step, bound)
             rows *= estimates.fan_out(step, start)

@@ -17,6 +17,7 @@ import msgspec
 
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.trees import rebuild
 
 __all__ = ["apply"]
 
@@ -25,17 +26,13 @@ def apply(limit: p.Limit, _: Context) -> p.Operator | None:
     """Returns the new operator for a limit, or None if the rule does not apply."""
     count = limit.count
     above: list[p.Skip | p.Projection] = []
-    at = limit.input
-    while isinstance(at, p.Skip | p.Projection):
-        if isinstance(at, p.Skip):
-            count = p.Binary("add", count, at.count)
-        above.append(at)
-        at = at.input
-    if not isinstance(at, p.Sort) or at.limit is not None:
+    operator = limit.input
+    while isinstance(operator, p.Skip | p.Projection):
+        if isinstance(operator, p.Skip):
+            count = p.Binary("add", count, operator.count)
+        above.append(operator)
+        operator = operator.input
+    if not isinstance(operator, p.Sort) or operator.limit is not None:
         return None
-    below: p.Operator = msgspec.structs.replace(at, limit=count)
-    if not above:
-        return below
-    for operator in reversed(above):
-        below = msgspec.structs.replace(operator, input=below)
-    return msgspec.structs.replace(limit, input=below)
+    sort = msgspec.structs.replace(operator, limit=count)
+    return rebuild([limit, *above], sort) if above else sort

@@ -91,9 +91,9 @@ def _schema(
         )
         row.user_description = entry["createStatement"] or entry["name"]
         if "state" in entry:
-            counted = statistics.get(entry["name"], {"entries": 0, "distinct": 0})
-            row.population_progress, row.size = entry["populationPercent"], counted["entries"]
-            row.values_selectivity = counted["distinct"] / row.size if row.size else 1.0
+            counts = statistics.get(entry["name"], {"entries": 0, "distinct": 0})
+            row.population_progress, row.size = entry["populationPercent"], counts["entries"]
+            row.values_selectivity = counts["distinct"] / row.size if row.size else 1.0
         yield row
 
 
@@ -143,18 +143,18 @@ def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator
         _PAIR_BYTES * sum(len(index["labels"]) * len(index["keys"]) for index in indexes)
     )
     indexed = {
-        (own_label, own_key)
+        (index_label, index_key)
         for index in indexes
-        for own_label in index["labels"]
-        for own_key in index["keys"]
-        if index["entityType"] == "NODE" and label in ("", own_label) and key in ("", own_key)
+        for index_label in index["labels"]
+        for index_key in index["keys"]
+        if index["entityType"] == "NODE" and label in ("", index_label) and key in ("", index_key)
     }
     query = (
         "MATCH (n:$($label)) WITH n[$key] AS value WHERE value IS NOT NULL RETURN value, count(*)"
     )
-    for own_label, own_key in sorted(indexed):
-        for row in context.run(query, label=own_label, key=own_key):
-            yield ValueCount(own_label, own_key, *row.values())
+    for index_label, index_key in sorted(indexed):
+        for row in context.run(query, label=index_label, key=index_key):
+            yield ValueCount(index_label, index_key, *row.values())
 
 
 class Values(Row):
@@ -164,8 +164,8 @@ class Values(Row):
 @procedure("apoc.schema.properties.distinct")
 def distinct(context: Context, label: str, key: str) -> Iterator[Values]:
     """The distinct values of an indexed node property."""
-    counted: Any = distinct_count.function(context, label, key)
-    yield Values([row.value for row in counted])
+    counts: Any = distinct_count.function(context, label, key)
+    yield Values([row.value for row in counts])
 
 
 class AssertRow(Row):

@@ -70,7 +70,7 @@ class _SchemaSample:
         self.counts, size = Counts.read(context), read_options(config, _Sampling).sample
         self.rows: list[MetaData] = []
         self.degrees: dict[tuple[str, str], tuple[int, int]] = {}
-        of_types: dict[tuple[str, str], MetaData] = {}
+        type_rows: dict[tuple[str, str], MetaData] = {}
         for label in self.counts.labels:
             sample = self.counts.sample_of(label, size)
             self._add_connections(context, label, sample)
@@ -80,8 +80,8 @@ class _SchemaSample:
             for owner, key, kind in map(
                 dict.values, context.run(_RELATIONSHIP_PROPERTIES, **sample)
             ):
-                of_types.setdefault((owner, key), self._property("relationship", owner, key, kind))
-        self.rows += of_types.values()
+                type_rows.setdefault((owner, key), self._property("relationship", owner, key, kind))
+        self.rows += type_rows.values()
 
     def _add_connections(self, context: Context, label: str, sample: dict[str, Any]) -> None:
         ends = {row["type"]: row["labels"] for row in context.run(_ENDS, **sample)}
@@ -129,14 +129,14 @@ class MetaSchema(Row):
 @procedure("apoc.meta.schema")
 def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
     """The schema from apoc.meta.data, as one map."""
-    survey = _SchemaSample(context, config)
+    sample = _SchemaSample(context, config)
     nodes: dict[str, Any] = {
         label: {"type": "node", "count": count, "labels": [], "properties": {}, "relationships": {}}
-        for label, count in survey.counts.labels.items()
+        for label, count in sample.counts.labels.items()
     }
     types: dict[str, Any] = {
         name: {"type": "relationship", "count": count, "properties": {}}
-        for name, count in survey.counts.types.items()
+        for name, count in sample.counts.types.items()
     }
     incoming: dict[tuple[str, str], list[str]] = defaultdict(list)
 
@@ -148,7 +148,7 @@ def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
             "properties": types[kind]["properties"],
         }
 
-    for row in survey.rows:
+    for row in sample.rows:
         details = {"type": row.type, "indexed": row.index, "existence": row.existence}
         if row.type != "RELATIONSHIP" and row.element_type == "node":
             nodes[row.label]["properties"][row.property] = details | {"unique": row.unique}
@@ -157,14 +157,14 @@ def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
             types[row.label]["properties"][row.property] = details | {"array": row.array}
         elif row.element_type == "node":
             # APOC swaps the incoming and outgoing counts.
-            count = survey.degrees[row.label, row.property][1]
+            count = sample.degrees[row.label, row.property][1]
             nodes[row.label]["relationships"][row.property] = connection(
                 "out", row.property, count, row.other
             )
             for end in row.other:
                 incoming[end, row.property].append(row.label)
     for (end, kind), starts in incoming.items():
-        count = survey.degrees[starts[0], kind][0]
+        count = sample.degrees[starts[0], kind][0]
         nodes[end]["relationships"].setdefault(kind, connection("in", kind, count, starts))
     yield MetaSchema(
         nodes

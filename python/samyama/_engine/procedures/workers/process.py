@@ -90,11 +90,11 @@ def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
     """Returns what the modules declare, and the hash of their sources."""
     by_name: dict[str, UserCode] = {}
     digests = []
-    for number, written in enumerate(modules):
-        module = _import(written, number)
+    for number, name_or_path in enumerate(modules):
+        module = _import(name_or_path, number)
         found = [code for code in vars(module).values() if isinstance(code, UserCode)]
         if not found:
-            raise ProcedureError(f"{written} has no samyama.procedure and no samyama.function")
+            raise ProcedureError(f"{name_or_path} has no samyama.procedure and no samyama.function")
         for code in found:
             check_declaration(code)
             if by_name.setdefault(code.declaration.name, code) is not code:
@@ -106,15 +106,18 @@ def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
     return by_name, hashlib.sha256(b"".join(sorted(digests))).hexdigest()
 
 
-def _import(written: str, number: int) -> ModuleType:
+def _import(name_or_path: str, number: int) -> ModuleType:
     """Imports a module by its name, or from a path that ends in ``.py``."""
-    if not written.endswith(".py"):
-        return importlib.import_module(written)
+    if not name_or_path.endswith(".py"):
+        return importlib.import_module(name_or_path)
     # The name must not shadow an installed module.
-    name = f"{Path(written).stem}#{number}"
+    name = f"{Path(name_or_path).stem}#{number}"
     module = sys.modules[name] = ModuleType(name)
-    module.__file__ = written
-    exec(compile(Path(written).read_bytes(), written, "exec", dont_inherit=True), vars(module))
+    module.__file__ = name_or_path
+    exec(
+        compile(Path(name_or_path).read_bytes(), name_or_path, "exec", dont_inherit=True),
+        vars(module),
+    )
     return module
 
 

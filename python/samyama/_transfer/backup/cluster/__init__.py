@@ -1,6 +1,5 @@
 """Backups of a whole cluster: a directory with a snapshot of each database, and one of ``system``.
 
-- ``graphs`` lets the engine check, load and replay single files.
 - ``directory`` writes, reads and verifies such a directory (``docs/format/cluster_backup.md``).
 - ``catalog`` reads the databases, aliases, users and privileges from a snapshot of ``system``.
 - ``download`` gets the snapshot of one database from the members of a cluster.

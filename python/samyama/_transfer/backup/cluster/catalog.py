@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 
 from samyama._base.database_names import DEFAULT_DATABASE
+from samyama._core import LoadedGraph
 from samyama._engine.admin.cluster import DatabaseNode
-from samyama._transfer.backup.cluster.graphs import load_graph
 
 __all__ = ["Catalog"]
 
@@ -30,7 +30,7 @@ class Catalog:
     @classmethod
     def read(cls, file: Path) -> Catalog:
         """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is corrupt."""
-        nodes = load_graph(file).system_nodes
+        nodes = LoadedGraph.read(file).system_nodes
         databases = msgspec.convert(nodes("Database"), list[DatabaseNode])
         return cls(
             {

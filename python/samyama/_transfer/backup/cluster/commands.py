@@ -50,8 +50,8 @@ def _role_privileges(privileges: Iterable[dict[str, Any]]) -> set[tuple[str, str
     return {(privilege_command(privilege), privilege["roles"][0]) for privilege in privileges}
 
 
-def _grants(held: set[tuple[str, str]]) -> list[str]:
-    return [f"{command} TO {quoted_name(role)}" for command, role in sorted(held)]
+def _grants(privileges: set[tuple[str, str]]) -> list[str]:
+    return [f"{command} TO {quoted_name(role)}" for command, role in sorted(privileges)]
 
 
 def _built_in() -> list[dict[str, Any]]:
@@ -87,8 +87,10 @@ def access_revocations() -> list[Command]:
     return _revocations(_built_in_access())
 
 
-def _revocations(held: set[tuple[str, str]]) -> list[Command]:
-    return [(f"REVOKE {command} FROM {quoted_name(role)}", {}) for command, role in sorted(held)]
+def _revocations(privileges: set[tuple[str, str]]) -> list[Command]:
+    return [
+        (f"REVOKE {command} FROM {quoted_name(role)}", {}) for command, role in sorted(privileges)
+    ]
 
 
 def denials(
@@ -181,11 +183,11 @@ def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
         yield "CREATE ROLE $role", {"role": role}
     for name, user in saved.users.items():
         yield from _user(user, current.users.get(name))
-    held, desired = _role_privileges(current.privileges), _desired_privileges(saved, current)
+    privileges, desired = _role_privileges(current.privileges), _desired_privileges(saved, current)
     # A DENY to a role of the first user is only safe once the other administrators have their privileges.
-    for grant in sorted(_grants(desired - held), key=lambda grant: grant.startswith("DENY")):
+    for grant in sorted(_grants(desired - privileges), key=lambda grant: grant.startswith("DENY")):
         yield grant, {}
-    yield from _revocations(held - desired)
+    yield from _revocations(privileges - desired)
     for name in current.users.keys() & saved.users.keys():
         for role in set(current.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}

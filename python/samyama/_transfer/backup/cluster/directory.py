@@ -13,11 +13,11 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, sync_directory
+from samyama._core import LoadedGraph
 from samyama._ops.cluster.seeding import GraphSeed
 from samyama._ops.inspect import Corruption
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
-from samyama._transfer.backup.cluster.graphs import load_graph
 from samyama._transfer.errors import CorruptBackup
 from samyama._transfer.pipeline import Progress
 
@@ -177,7 +177,7 @@ class BackupDirectory:
                 if name == SYSTEM_DATABASE:
                     _ = self.catalog
                 else:
-                    load_graph(self.seed(name).path)
+                    LoadedGraph.read(self.seed(name).path)
             except CorruptBackup as corruption:
                 problems.append(str(corruption))
             except OSError as error:

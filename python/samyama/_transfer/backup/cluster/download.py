@@ -11,8 +11,8 @@ from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private
 from samyama._client.admin import Member, ReplicaStream
 from samyama._client.retry import RetryPolicy
+from samyama._core import LoadedGraph
 from samyama._transfer.backup.cluster.catalog import Catalog
-from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, Unavailable
 
@@ -104,10 +104,12 @@ class Download:
                 self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
         try:
             if replica.last_entry is None:
-                check_checksums(self.path)
+                LoadedGraph.check(self.path)
             else:
                 self.progress(f"{self.database}: replaying its log")
-                self.earlier_fingerprint = replay_in_place(self.path, self.earlier)
+                graph, fingerprint = LoadedGraph.replay(self.path, self.earlier)
+                graph.write(self.path)
+                self.earlier_fingerprint = fingerprint
         except OSError as error:
             raise Unavailable(f"{member.http}: its replica cannot be used: {error}") from None
 

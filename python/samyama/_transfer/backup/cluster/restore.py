@@ -161,11 +161,7 @@ class Restore:
         commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
         commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
         commands += catalog_commands(saved, current)
-        with (
-            self._client.session(database=SYSTEM_DATABASE) as session,
-            session.begin_transaction() as transaction,
-        ):
-            _run(transaction, commands, expected_privileges(saved, current))
+        with self._transaction(commands, expected_privileges(saved, current)) as transaction:
             transaction.rollback()
 
     def _check_default_is_empty(self) -> None:
@@ -251,12 +247,25 @@ class Restore:
             name, seed.fingerprint, lambda text: self._progress(f"{name}: {text}")
         )
 
-    def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
+    @contextmanager
+    def _transaction(
+        self, commands: Iterable[Command], privileges: set[str] | None
+    ) -> Iterator[Transaction]:
+        """Run commands. If ``privileges`` are given, raise Rejected unless the cluster then has exactly these."""
         with (
             self._client.session(database=SYSTEM_DATABASE) as session,
             session.begin_transaction() as transaction,
         ):
-            _run(transaction, commands, privileges)
+            for statement, parameters in commands:
+                transaction.run(statement, parameters).consume()
+            if privileges is not None:
+                shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
+                if different := privileges ^ set(shown):
+                    raise Rejected(f"this privilege cannot be restored: {min(different)}")
+            yield transaction
+
+    def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
+        with self._transaction(commands, privileges) as transaction:
             self._has_changed = True
             transaction.commit()
 
@@ -278,18 +287,6 @@ def _topology(database: DatabaseNode) -> str:
     """Return the clause of CREATE DATABASE, which is empty if all members host the database."""
     primaries, secondaries = database.primaries_count, database.secondaries_count
     return "" if primaries is None else f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
-
-
-def _run(
-    transaction: Transaction, commands: Iterable[Command], privileges: set[str] | None
-) -> None:
-    """Run commands. If ``privileges`` are given, raise Rejected unless the cluster then has exactly these."""
-    for statement, parameters in commands:
-        transaction.run(statement, parameters).consume()
-    if privileges is not None:
-        shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
-        if different := privileges ^ set(shown):
-            raise Rejected(f"this privilege cannot be restored: {min(different)}")
 
 
 def _not_new_error(reason: str) -> Rejected:
