@@ -36,9 +36,9 @@ def test_data_is_plain_python(db: samyama.Database) -> None:
 
 def test_single_can_be_strict_and_never_drops_rows_silently(db: samyama.Database) -> None:
     assert db.execute("MATCH (n) RETURN n").single() is None
-    with pytest.raises(ResultError, match="there is none"):
+    with pytest.raises(ResultError, match="got none"):
         db.execute("MATCH (n) RETURN n").single(strict=True)
-    with pytest.raises(ResultError, match="there is more"):
+    with pytest.raises(ResultError, match="got more"):
         db.execute("UNWIND [1, 2] AS x RETURN x").single()
 
 
