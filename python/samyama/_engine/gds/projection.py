@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
+from samyama._core import PROJECTION_NAMES_MAX
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.procedures import ProcedureError
@@ -24,7 +25,7 @@ __all__ = [
 #: The label or type that ``*`` has in a projection.
 ALL = "__ALL__"
 #: A projection has at most this many labels, types, and properties of each kind.
-NAMES_MAX = 1_000
+NAMES_MAX = PROJECTION_NAMES_MAX
 
 T = TypeVar("T")
 
