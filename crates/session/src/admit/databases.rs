@@ -65,8 +65,11 @@ pub fn closed(name: &str) -> Failure {
 
 /// Corrects the message of a failure that blames the cluster, although the database was closed.
 pub fn explain_if_closed(node_context: &NodeContext, database: &Database, failure: Failure) -> Failure {
-    let is_closed = failure.code == codes::UNAVAILABLE && !node_context.is_open(database);
-    if is_closed { Failure { message: closed(&database.name).message, ..failure } } else { failure }
+    match node_context.database(&database.name) {
+        DatabaseLookup::Open(current) if current.group == database.group => failure,
+        _ if failure.is_transient() => Failure { message: closed(&database.name).message, ..failure },
+        _ => failure,
+    }
 }
 
 /// A session's handle to a database.
