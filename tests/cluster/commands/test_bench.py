@@ -20,6 +20,7 @@ from benchmarks.release.suite import _evaluate
 from click.testing import CliRunner
 
 import samyama
+from samyama._cli import main
 from samyama._cli.bench import run
 from samyama._ops.load_generator import Load, Random, Sequence, TextBytes, run_load
 from samyama.testing import Cluster
@@ -85,7 +86,7 @@ def test_a_plan_is_found_only_after_its_query_was_run() -> None:
         actual = db._node.plan_hit_ns(query, {"a": 1}, 10)
         assert actual is not None
         assert actual > 0
-        assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "another type is another plan"
+        assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "each type has its own plan"
         with samyama.open() as other:
             assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a separate cache"
 
@@ -112,8 +113,8 @@ def test_partitioned_results_match_the_full_result_and_scaling_is_computed(
 
 
 def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
-    unreachable = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
-    assert CliRunner().invoke(run, ["RETURN 1", *unreachable]).exit_code == 2
+    unreachable = ["--address", "127.0.0.1:1", "--duration-s", "0.1"]
+    assert CliRunner().invoke(main, ["bench", "run", "RETURN 1", *unreachable]).exit_code == 3
     result = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
     assert "NAME=VALUE" in result.output
     floor = sync_floor(tmp_path, 0.05)
