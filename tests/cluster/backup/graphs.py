@@ -58,14 +58,18 @@ def canonical_graph(db: Any) -> dict[str, Any]:
             "MATCH (s)-[r]->(e) RETURN labels(s), properties(s), type(r), properties(r), labels(e), properties(e)"
         )
     ]
-    rules = [
+    schema = [
         *db.execute("SHOW CONSTRAINTS YIELD createStatement RETURN createStatement").value(),
         *db.execute(
             "SHOW INDEXES YIELD createStatement, type, owningConstraint"
             " WHERE type <> 'LOOKUP' AND owningConstraint IS NULL RETURN createStatement"
         ).value(),
     ]
-    return {"nodes": sorted(nodes), "relationships": sorted(relationships), "rules": sorted(rules)}
+    return {
+        "nodes": sorted(nodes),
+        "relationships": sorted(relationships),
+        "schema": sorted(schema),
+    }
 
 
 def canonical_graph_of(path: Any) -> dict[str, Any]:

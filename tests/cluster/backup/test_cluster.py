@@ -61,7 +61,7 @@ GRANT ROLE TO, editor TO ada
 ALTER DATABASE `old.books` SET ACCESS READ ONLY WAIT
 STOP DATABASE `old.books` WAIT
 """
-LISTS = (
+LISTINGS = (
     "SHOW USERS",
     "SHOW ROLES WITH USERS",
     "SHOW PRIVILEGES",
@@ -119,7 +119,7 @@ def backup(source: Cluster, tmp_path_factory: pytest.TempPathFactory) -> SimpleN
     path, node = tmp_path_factory.mktemp("backups") / "monday", source.node(1)
     result = run("backup", source.followers()[0].bolt_uri, "--to", path)
     assert result.returncode == 0, result.stderr
-    lists = [run_query(node, query) for query in LISTS]
+    lists = [run_query(node, query) for query in LISTINGS]
     return SimpleNamespace(
         path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), output=result.stdout
     )
@@ -139,7 +139,7 @@ def test_restore_into_a_cluster_of_another_size_is_complete(backup: SimpleNamesp
         assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in result.stdout
         node.kill()
         cluster.start()
-        assert [run_query(node, query) for query in LISTS] == backup.lists
+        assert [run_query(node, query) for query in LISTINGS] == backup.lists
         assert run_query(node, GRAPH, "neo4j") == backup.graph
         with pytest.raises(BoltFailure, match="Unauthorized"):
             BoltConnection(node.bolt, auth=login_token("neo4j", FIRST_PASSWORD))
@@ -195,7 +195,7 @@ def test_a_restore_resumes_after_an_interruption_and_replaces_nothing(
                 "a token could read what is denied later"
             )
         Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
-        assert [run_query(node, query) for query in LISTS] == backup.lists
+        assert [run_query(node, query) for query in LISTINGS] == backup.lists
 
 
 def test_a_database_restored_under_a_new_name_keeps_its_denials(
@@ -259,8 +259,8 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
 
     def last_entry(node: Node) -> Any:
         [group] = [entry.group for entry in second.status().listed if entry.name == "late"]
-        with Admin(node.http).open_replica("late", group, 120) as copy:
-            return copy and copy.last_entry
+        with Admin(node.http).open_replica("late", group, 120) as replica:
+            return replica and replica.last_entry
 
     saved = create_backup(samyama.connect(first.bolt_uri), tmp_path / "b", ["late"], print, 120)
     assert last_entry(first) < last_entry(second), "the first member contacted is not lagging"
@@ -297,10 +297,10 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
         .nodes
         > 0
     )
-    with Admin(host.http).open_replica("large", listed.group, 120) as copy:
-        assert copy is not None
+    with Admin(host.http).open_replica("large", listed.group, 120) as replica:
+        assert replica is not None
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
-        (tmp_path / "part").write_bytes(b"".join(copy.chunks))
+        (tmp_path / "part").write_bytes(b"".join(replica.chunks))
     with pytest.raises(OSError, match="snapshot"):
         LoadedGraph.check(tmp_path / "part")
     with pytest.raises((Rejected, samyama.SamyamaError)):

@@ -28,11 +28,11 @@ class Numbers:
         for node in nodes:
             with BoltConnection(node.bolt) as connection:
                 rows = connection.run("MATCH (n:N) RETURN n.i", mode="r").rows
-            result = [row[0] for row in rows]
-            assert len(result) == len(set(result)), f"node {node.id} duplicated a write"
-            assert self.acknowledged <= set(result), (
-                f"node {node.id} lost {self.acknowledged - set(result)}"
+            stored = [row[0] for row in rows]
+            assert len(stored) == len(set(stored)), f"node {node.id} duplicated a write"
+            assert self.acknowledged <= set(stored), (
+                f"node {node.id} lost {self.acknowledged - set(stored)}"
             )
-            assert set(result) <= self.acknowledged | self.unknown, (
+            assert set(stored) <= self.acknowledged | self.unknown, (
                 f"node {node.id} has a phantom write"
             )

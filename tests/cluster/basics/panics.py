@@ -152,7 +152,7 @@ def _long_read(harness: PanicCluster, node: Node) -> str:
     return harness.run(node, "UNWIND range(1, 1000000) AS x RETURN sum(x)")
 
 
-def _page(_: PanicCluster, node: Node) -> str:
+def _get_status(_: PanicCluster, node: Node) -> str:
     code, _text = Admin(node.http).get("/status")
     return f"HTTP {code}"
 
@@ -189,7 +189,7 @@ CASES = (
     PanicCase("plan", "reading a plan", False, _uncached_query, outcome=UNKNOWN_ERROR),
     PanicCase("session", "a session", False, _read, outcome=UNKNOWN_ERROR),
     PanicCase("connection", "a connection", False, _read, outcome="a closed connection"),
-    PanicCase("http", "an HTTP request", False, _page, outcome="HTTP 500"),
+    PanicCase("http", "an HTTP request", False, _get_status, outcome="HTTP 500"),
     PanicCase("forward", "forwarding to the leader", False, _write, True, COMMIT_FAILED),
     PanicCase("peer_response", "serving another member", False, _wait, True),
     PanicCase("peer_connection", "a connection to another member", False, _wait),

@@ -55,8 +55,8 @@ def test_an_isolated_leader_acknowledges_nothing_and_recovers() -> None:
         with cluster.driver(leader) as direct:
             direct.execute_query("CREATE (:K {v: 0})")
             cluster.isolate(leader.id)
-            majority = cluster.wait_for_leader(other_than=leader.id)
-            with cluster.driver(majority) as majority_client:
+            new_leader = cluster.wait_for_leader(other_than=leader.id)
+            with cluster.driver(new_leader) as majority_client:
                 majority_client.execute_query("MATCH (k:K) SET k.v = 1")
             with direct.session() as session, pytest.raises(neo4j.exceptions.Neo4jError):
                 session.run(neo4j.Query("MATCH (k:K) SET k.v = 2", timeout=3)).consume()

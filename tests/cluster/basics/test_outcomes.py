@@ -34,7 +34,7 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture(autouse=True)
 def healthy_cluster(cluster: Cluster) -> Iterator[None]:
-    """Every test begins with three running nodes and an empty graph, and ends with three equal ones."""
+    """Every test begins with three running nodes and an empty graph, and ends with them converged."""
     cluster.start()
     with cluster.driver() as driver:
         driver.execute_query("MATCH (n) DETACH DELETE n")

@@ -93,8 +93,8 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
             )
             connection.run("MATCH (n:Filler {i: 1}) SET n.i = -1")
             connection.run("MATCH (n:Filler {i: 2}) DELETE n")
-            left = connection.run("MATCH (n) RETURN count(n)").value
-        assert left == nodes - nodes // 10_000
+            remaining = connection.run("MATCH (n) RETURN count(n)").value
+        assert remaining == nodes - nodes // 10_000
         assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] > 0
 
         # In a smaller container it does not start, and reports the required memory.
@@ -113,7 +113,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGr
             node.start()
         assert "step" in startup_status(node)
         node.wait_ready()
-        assert run(node, "MATCH (n) RETURN count(n)") == str(left)
+        assert run(node, "MATCH (n) RETURN count(n)") == str(remaining)
 
 
 def test_deleting_every_second_node_frees_capacity() -> None:
@@ -264,12 +264,12 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
             assert run(leader, f"{GROW} RETURN count(*)", text="x" * 1_000) == "10000"
         cluster.wait_converged()
         follower.pause()
-        lagging = leader.status().last_log_index
+        paused_index = leader.status().last_log_index
 
         def is_purged() -> bool:
             run(leader, "CREATE (:Later) RETURN 1")
             # Entries in flight reach the follower when it resumes.
-            return leader.status().purged_index > lagging + 50
+            return leader.status().purged_index > paused_index + 50
 
         wait_until("the leader to purge what the follower lacks", is_purged, 120, interval_s=0)
         process = Path(f"/proc/{follower.pid}")
@@ -284,7 +284,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
                     assert (
                         connection.run("MATCH (n:Filler) RETURN count(n)", **stale).value == 80_000
                     )
-                return follower.status().applied_index > lagging + 50
+                return follower.status().applied_index > paused_index + 50
 
             wait_until("the snapshot to be installed", is_installed, 120, interval_s=0.01)
         peak_bytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10

@@ -224,7 +224,7 @@ def _wait_for_catch_up(cluster: Cluster) -> None:
         applied = [status.applied_index for status in statuses.values()]
         return len(applied) == len(cluster.nodes) and max(applied) - min(applied) < 1_000
 
-    wait_until("all nodes to follow", caught_up)
+    wait_until("all nodes to catch up", caught_up)
 
 
 def _measure_round(writes: list[Write], outage: Outage, next_outage: float) -> Round:

@@ -161,8 +161,8 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
         with BoltConnection(node.bolt) as connection:
             for db, kind, query, first, last in reads:
                 called_ns = time.monotonic_ns()
-                limits = {"from": first, "to": last}
-                rows = run_with_retries(connection, query, limits, mode="r", db=db).rows
+                bounds = {"from": first, "to": last}
+                rows = run_with_retries(connection, query, bounds, mode="r", db=db).rows
                 returned_ns = time.monotonic_ns()
                 keys = {spec.locate(key, first): key for key in range(first, last + 1)}
                 records += [

@@ -85,8 +85,8 @@ def _latency_ms(write: Write) -> float:
     return (write.returned_ns - write.called_ns) / 1e6
 
 
-def _quantile(ordered: list[float], part: float) -> float:
-    return ordered[min(len(ordered) - 1, int(part * len(ordered)))]
+def _quantile(ordered: list[float], fraction: float) -> float:
+    return ordered[min(len(ordered) - 1, int(fraction * len(ordered)))]
 
 
 def _term(cluster: Cluster) -> int:
@@ -185,11 +185,11 @@ def stalled_clients(
 def main(nodes: int, path: Path | None) -> None:
     """Run CPU-bound queries and stalled clients, and print write latencies and election counts."""
     console = Console()
-    evidence = []
+    impacts = []
     for name, make in (("slow queries", slow_queries), ("unread results", stalled_clients)):
         with Cluster(nodes) as cluster:
-            evidence.append(measure(cluster, name, make(cluster)))
-        result = evidence[-1]
+            impacts.append(measure(cluster, name, make(cluster)))
+        result = impacts[-1]
         console.print(
             f"{result.name}: small writes p50 {result.quiet_p50_ms:.1f} -> {result.p50_ms:.1f} ms, "
             f"p99 {result.quiet_p99_ms:.1f} -> {result.p99_ms:.1f} ms, worst {result.worst_ms:.0f} ms "
@@ -198,7 +198,7 @@ def main(nodes: int, path: Path | None) -> None:
             highlight=False,
         )
     if path is not None:
-        write_report(path, evidence)
+        write_report(path, impacts)
 
 
 if __name__ == "__main__":

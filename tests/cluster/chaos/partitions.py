@@ -175,13 +175,13 @@ def _gap_ms(acknowledged: list[Write], begin_ns: int, end_ns: int) -> float:
 
 def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
     """Check that all nodes hold the same serials, and that these match the clients' outcomes."""
-    result: dict[int, list[int]] = {}
+    by_node: dict[int, list[int]] = {}
     for node in cluster:
         with BoltConnection(node.bolt, timeout_s=60.0) as connection:
             rows = connection.run("MATCH (w:W) RETURN w.serial", mode="r").rows
-            result[node.id] = sorted(row[0] for row in rows)
-    first = next(iter(result.values()))
-    assert all(serials == first for serials in result.values()), "the nodes hold different serials"
+            by_node[node.id] = sorted(row[0] for row in rows)
+    first = next(iter(by_node.values()))
+    assert all(serials == first for serials in by_node.values()), "the nodes hold different serials"
 
     def serials_with(status: str) -> list[int]:
         return [write.serial for write in writes if write.outcome == status]

@@ -17,7 +17,7 @@ PLAN = [
     ("partitions", 5, 1, 1),
     ("links", 3, 0, 4),
 ]
-#: On a slow machine, clients write too little during one history for a snapshot to be due.
+#: On a slow machine, clients write too little during one history to trigger a snapshot.
 HISTORIES_MAX = 5
 
 

@@ -64,7 +64,7 @@ INJECTED: dict[str, tuple[str, Callable[[], list[RegisterOperation]]]] = {
 
 @pytest.mark.parametrize("name", INJECTED)
 def test_an_injected_violation_is_detected(name: str) -> None:
-    words, inject = INJECTED[name]
+    message, inject = INJECTED[name]
     violations = find_violations(valid_history() + inject())
     assert len(violations) == 1
-    assert words in violations[0]
+    assert message in violations[0]

@@ -116,7 +116,7 @@ def test_without_a_quorum_no_write_is_acknowledged_and_all_nodes_recover() -> No
             cluster.partition([1], [2], [3])
             partition_ns = time.monotonic_ns()
             for node in cluster:
-                assert rejected(node), f"isolated node {node.id} served a linearizable read"
+                assert rejects_reads(node), f"isolated node {node.id} served a linearizable read"
             heal_ns = time.monotonic_ns()
             cluster.heal()
             writers.wait_for("acknowledged", more=300)
@@ -151,7 +151,7 @@ def failure_of(client: BoltConnection) -> str:
     return ""
 
 
-def rejected(node: Node) -> bool:
+def rejects_reads(node: Node) -> bool:
     with BoltConnection(node.bolt, timeout_s=20.0) as connection:
         try:
             connection.run("MATCH (w:W) RETURN count(w)", mode="r")
@@ -193,9 +193,9 @@ def test_a_resumed_leader_does_not_serve_stale_reads(level: str) -> None:
         assert not cluster.panics()
 
 
-def _level_of(connection: BoltConnection, expected: str) -> Any:
+def _level_of(connection: BoltConnection, requested: str) -> Any:
     """Return the level that a read actually gets. A leader without a lease contacts a quorum."""
-    reply = connection.run("RETURN 1", mode="r", tx_metadata={"samyama.read": expected})
+    reply = connection.run("RETURN 1", mode="r", tx_metadata={"samyama.read": requested})
     return reply.record["_samyama_level"]
 
 

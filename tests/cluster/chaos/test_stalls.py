@@ -45,7 +45,7 @@ def test_a_host_stall_does_not_count_toward_the_election_timeout() -> None:
         assert terms(cluster) == before
 
 
-def test_a_write_larger_than_the_socket_buffers_leaves_a_frozen_leader() -> None:
+def test_a_write_larger_than_the_socket_buffers_fails_over_from_a_frozen_leader() -> None:
     query, size = "CREATE (n {size: size($text)}) RETURN n.size", 12 << 20
     with Cluster(3) as cluster:
         leader = cluster.leader()

@@ -194,7 +194,7 @@ def test_a_key_that_may_have_expired_is_not_resent(
 
 
 @pytest.mark.parametrize(("scheme", "silence_max_s"), [("neo4j", float("inf")), ("bolt", 0.5)])
-def test_the_client_leaves_a_frozen_server(
+def test_the_client_abandons_a_frozen_server(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, scheme: str, silence_max_s: float
 ) -> None:
     """With routing, the election of another leader ends the wait, not a timeout."""

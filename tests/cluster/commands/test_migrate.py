@@ -239,13 +239,13 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
         "MATCH (n) WHERE n.name =~ '(?<=a)b' RETURN n",
         "RETURN apoc.text.replace($text, 'a(?=b)', '')",
     ]
-    right = [
+    valid = [
         "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'SET n.k = apoc.coll.sum(n.l)', {})",
         "CALL apoc.when(true, 'RETURN x =~ \"a+\"', '', {x: 'a'})",
         "CALL apoc.export.json.query('RETURN 1', null, {stream: true})",
         "RETURN apoc.text.replace('(', '\\\\(', '(')",
     ]
-    (script := tmp_path / "app.cypher").write_text(";\n".join(invalid + right))
+    (script := tmp_path / "app.cypher").write_text(";\n".join(invalid + valid))
     result = CliRunner().invoke(main, ["migrate", "check", str(script), "--json"])
     locations = [Path(finding["subject"]).name for finding in json.loads(result.stdout)["findings"]]
     assert locations == [f"app.cypher:{line + 1}" for line in range(len(invalid))], result.output

@@ -51,7 +51,7 @@ def queries(console: Console) -> Iterator[str]:
     yield "table"
     console.run("MATCH (p:Person) WHERE p.born < 1800 RETURN p.name, q.born")
     page.get_by_role("alert").wait_for()
-    yield "mistake"
+    yield "error"
     console.run(PROFILE)
     page.get_by_role("region", name="Plan").wait_for()
     yield "plan"

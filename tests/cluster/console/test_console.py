@@ -21,7 +21,7 @@ pytestmark = pytest.mark.cluster
 
 
 @pytest.fixture(scope="module", autouse=True)
-def _needs() -> None:
+def _require_console() -> None:
     if CHROMIUM is None:
         pytest.skip("Chromium is not installed")
     if not (BUILT / "index.html").exists():
@@ -250,9 +250,9 @@ def test_the_cluster_page_terminates_a_transaction_on_any_node(
     ):
         transaction = session.begin_transaction()
         transaction.run("RETURN 'forgotten'").consume()
-        end = page.get_by_role("listitem").filter(has_text="forgotten").get_by_role("button")
-        end.click()
-        expect(end).to_have_count(0)
+        terminate = page.get_by_role("listitem").filter(has_text="forgotten").get_by_role("button")
+        terminate.click()
+        expect(terminate).to_have_count(0)
         with pytest.raises(Neo4jError, match=r"(?i)terminated"):
             transaction.run("RETURN 1").consume()
 
@@ -273,9 +273,9 @@ def test_the_cluster_page_shows_a_failover(cluster: Cluster, console: Console) -
 
     def shown_leader() -> Node | None:
         """Ask the cluster each time, because a busy machine can cause further elections."""
-        now = cluster.leader()
-        card = page.get_by_label(f"Node {now.id}", exact=True)
-        return now if "leads neo4j" in (card.text_content() or "") else None
+        current = cluster.leader()
+        card = page.get_by_label(f"Node {current.id}", exact=True)
+        return current if "leads neo4j" in (card.text_content() or "") else None
 
     leader = wait_until("the page to show the leader", shown_leader, 60)
     leader.kill()

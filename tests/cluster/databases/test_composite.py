@@ -79,8 +79,8 @@ def test_four_databases_are_queried_as_one(update: bool) -> None:
                 return [block]
             return [block, Block("result", run(driver, block))]
 
-        now = markdown.with_results(SCENARIO, ["result"], attempt)
-        markdown.compare(SCENARIO, now, update)
+        rendered = markdown.with_results(SCENARIO, ["result"], attempt)
+        markdown.compare(SCENARIO, rendered, update)
         assert cluster.panics() == []
 
 

@@ -31,11 +31,13 @@ def wait_until_spread(cluster: Cluster, names: list[str], maximum: int) -> dict[
     """Wait until each database has a leader, and no node leads more than ``maximum``."""
 
     def spread() -> dict[str, int] | None:
-        result = cluster.database_leaders()
+        leaders = cluster.database_leaders()
         # The oldest database has no preferred leader.
-        result.pop("neo4j", None)
-        is_spread = set(result) == set(names) and max(Counter(result.values()).values()) <= maximum
-        return result if is_spread else None
+        leaders.pop("neo4j", None)
+        is_spread = (
+            set(leaders) == set(names) and max(Counter(leaders.values()).values()) <= maximum
+        )
+        return leaders if is_spread else None
 
     return wait_until("the leaders to be spread over the nodes", spread, 120)
 
@@ -48,10 +50,10 @@ def write(driver: neo4j.Driver, name: str, i: int) -> None:
 
 def sales(driver: neo4j.Driver, name: str) -> list[tuple[str, int]]:
     """Return the shop and the number of each sale in a database."""
-    result = driver.execute_query(
+    records = driver.execute_query(
         "MATCH (s:Sale) RETURN s.shop, s.i ORDER BY s.i", database_=name
     ).records
-    return [(record[0], record[1]) for record in result]
+    return [(record[0], record[1]) for record in records]
 
 
 def data(node: Node) -> Path:

@@ -71,8 +71,8 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
     result = samyama_command(*arguments)
     assert result.returncode == 0, result.stderr
     for node in three_nodes:
-        [copy] = [replica for replica in node.status().databases if replica.name == "social"]
-        assert (copy.relationships, copy.fingerprint) == (
+        [imported] = [replica for replica in node.status().databases if replica.name == "social"]
+        assert (imported.relationships, imported.fingerprint) == (
             20_000,
             json.loads(result.stdout)["fingerprint"],
         )

@@ -15,8 +15,8 @@ def rebalance(
     requests: list[PlacementRequest], members: dict[int, bool], new: set[int]
 ) -> list[PlacementRequest]:
     return [
-        replace(request, current=now)
-        for request, now in zip(requests, place(requests, members, new), strict=True)
+        replace(request, current=placement)
+        for request, placement in zip(requests, place(requests, members, new), strict=True)
     ]
 
 
@@ -41,12 +41,15 @@ def test_only_the_replicas_of_a_leaving_member_move_and_only_a_new_member_gets_o
             assert replicas(before.current) - replicas(smaller.current) == replicas(
                 before.current
             ) & {leaving}
-            for now in (larger.current, smaller.current):
-                assert (len(now.primaries), len(replicas(now)) - len(now.primaries)) == (
+            for placement in (larger.current, smaller.current):
+                assert (
+                    len(placement.primaries),
+                    len(replicas(placement)) - len(placement.primaries),
+                ) == (
                     before.primaries,
                     before.secondaries,
                 )
-                assert now.leader in (None, *now.primaries)
+                assert placement.leader in (None, *placement.primaries)
 
 
 def test_a_new_voter_gets_its_share_of_replicas_and_leaders() -> None:

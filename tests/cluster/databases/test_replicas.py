@@ -156,7 +156,7 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     cluster: Cluster,
 ) -> None:
     assert crc32c(ORIGINAL.encode()) == crc32c(CORRUPTED.encode())
-    for name in ("differs", "damaged", "sound", "stopped"):
+    for name in ("differs", "damaged", "healthy", "stopped"):
         run(cluster, f"CREATE DATABASE {name} WAIT")
     run(cluster, "STOP DATABASE stopped WAIT")
     run(cluster, f"CREATE (:Note {{text: '{ORIGINAL}'}})", "differs")
@@ -193,7 +193,7 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     def ready(query: str = "") -> tuple[int, str]:
         return Admin(victim.http).get(f"/health/ready{query}", TIMEOUT_S)
 
-    wait_until("its other databases", lambda: ready("?database=sound")[0] == 200, TIMEOUT_S)
+    wait_until("its other databases", lambda: ready("?database=healthy")[0] == 200, TIMEOUT_S)
     wait_until(
         "not ready",
         lambda: "database damaged: the local replica is quar" in ready("?database=*")[1],
@@ -211,7 +211,7 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     assert run_cli(cluster, "can-stop", "1").exit_code == 1
     assert run(cluster, "MATCH (n) RETURN n.text", "differs") == [[ORIGINAL]]
 
-    assert run_cli(cluster, "rebuild", "sound", "2").exit_code == 4
+    assert run_cli(cluster, "rebuild", "healthy", "2").exit_code == 4
     for name in ("differs", "damaged"):
         assert run_cli(cluster, "rebuild", name, "2", "--timeout-s", str(TIMEOUT_S)).exit_code == 0
     wait_healthy(cluster)

@@ -134,27 +134,29 @@ class PageRunner:
 
     def _sh(self, block: Block) -> None:
         for line in block.text.replace("\\\n", " ").splitlines():
-            words = shlex.split(line, comments=True)
+            arguments = shlex.split(line, comments=True)
             # Ignore shell syntax such as pipes and redirections.
-            end = next((i for i, word in enumerate(words) if word in ("|", ">", "<", "&&")), None)
-            words = words[:end]
-            while words and ("=" in words[0] or words[0] == "sudo"):
-                words = words[1:]
-            if words[:1] == ["samyama"]:
+            end = next(
+                (i for i, word in enumerate(arguments) if word in ("|", ">", "<", "&&")), None
+            )
+            arguments = arguments[:end]
+            while arguments and ("=" in arguments[0] or arguments[0] == "sudo"):
+                arguments = arguments[1:]
+            if arguments[:1] == ["samyama"]:
                 try:
-                    check_usage(words[1:])
+                    check_usage(arguments[1:])
                 except click.ClickException as error:
                     pytest.fail(f"{self.location(block.line)}: {line}: {error.format_message()}")
 
 
-def check_usage(words: list[str]) -> None:
+def check_usage(arguments: list[str]) -> None:
     """Raises: click.ClickException: there is no such command, option or argument."""
     command: click.Command = main
     context: click.Context | None = None
     name = "samyama"
     while True:
         try:
-            context = command.make_context(name, list(words), parent=context)
+            context = command.make_context(name, list(arguments), parent=context)
         except click.exceptions.Exit:
             return  # --help and --version exit here.
         except click.BadParameter as error:
@@ -166,9 +168,9 @@ def check_usage(words: list[str]) -> None:
         rest = [*context._protected_args, *context.args]
         if not rest:
             return
-        result, inner, words = command.resolve_command(context, rest)
+        subcommand, inner, arguments = command.resolve_command(context, rest)
         assert inner is not None, "an unknown command is a usage error"
-        name, command = str(result), inner
+        name, command = str(subcommand), inner
 
 
 def environment() -> dict[str, str]:
@@ -188,16 +190,16 @@ def runner(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
         shutil.copytree(page.path.parent, tmp_path, ignore=output, dirs_exist_ok=True)
     addresses: dict[str, str] = {}
     if page.needs is None:
-        result = PageRunner(page, tmp_path, addresses)
-        yield result
-        result.close()
+        page_runner = PageRunner(page, tmp_path, addresses)
+        yield page_runner
+        page_runner.close()
         return
     with Cluster(3 if page.needs == "cluster" else 1) as cluster:
         for node, (bolt, http) in zip(cluster, PORTS, strict=False):
             addresses |= {f"127.0.0.1:{bolt}": node.bolt, f"127.0.0.1:{http}": node.http}
-        result = PageRunner(page, tmp_path, addresses)
-        yield result
-        result.close()
+        page_runner = PageRunner(page, tmp_path, addresses)
+        yield page_runner
+        page_runner.close()
 
 
 @pytest.mark.parametrize(
@@ -216,9 +218,13 @@ def test_page_examples_work(page: Page, runner: PageRunner) -> None:
 
 
 def test_an_invalid_documented_command_is_detected() -> None:
-    for words in (["clutser", "status"], ["cluster", "status", "--jsn"], ["config", "show", "x"]):
+    for arguments in (
+        ["clutser", "status"],
+        ["cluster", "status", "--jsn"],
+        ["config", "show", "x"],
+    ):
         with pytest.raises(click.ClickException):
-            check_usage(words)
+            check_usage(arguments)
     check_usage(["cluster", "status", "--json", "127.0.0.1:7474"])
 
 
@@ -237,7 +243,7 @@ def test_the_examples_in_recipes_are_lines_of_the_files_that_they_name() -> None
         for before, text in re.findall(r"(.*?)```text\n(.*?)```", step, re.DOTALL)
     ]
     assert len(examples) > 20
-    old = []
+    stale = []
     for paths, text in examples:
         assert paths, f"the recipe names no file with {text.strip()}"
         code = "".join(
@@ -246,9 +252,9 @@ def test_the_examples_in_recipes_are_lines_of_the_files_that_they_name() -> None
             if not (ROOT / path).is_dir()
         )
         lines = [line.strip() for line in text.splitlines()]
-        old += [
+        stale += [
             f"{line} is not in {paths}" for line in lines if normalize(line).rstrip(",") not in code
         ]
-    assert not old, "docs/contributing.md shows lines that the code does not have:\n" + "\n".join(
-        old
+    assert not stale, "docs/contributing.md shows lines that the code does not have:\n" + "\n".join(
+        stale
     )

@@ -37,8 +37,8 @@ MODULES = [
 
 def _examples() -> list[doctest.DocTest]:
     finder = doctest.DocTestFinder(exclude_empty=True)
-    result = [test for name in MODULES for test in finder.find(importlib.import_module(name))]
-    return [test for test in result if test.examples]
+    tests = [test for name in MODULES for test in finder.find(importlib.import_module(name))]
+    return [test for test in tests if test.examples]
 
 
 def _names_for(example: doctest.DocTest) -> dict[str, Any]:
@@ -63,18 +63,18 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture
 def names(example: doctest.DocTest, request: pytest.FixtureRequest) -> Iterator[dict[str, Any]]:
-    result = _names_for(example)
+    namespace = _names_for(example)
     source = "".join(step.source for step in example.examples)
     with ExitStack() as stack:
         if re.search(r"\bdb\.", source) and " as db" not in source:
-            result["db"] = stack.enter_context(samyama.open())
+            namespace["db"] = stack.enter_context(samyama.open())
         if example.name.startswith(NEEDS_CLUSTER) and re.search(r"\bcluster\b", source):
-            result["cluster"] = cluster = request.getfixturevalue("cluster")
+            namespace["cluster"] = cluster = request.getfixturevalue("cluster")
             # In reverse order: the next example gets a healthy cluster.
             stack.callback(cluster.wait_converged)
             stack.callback(cluster.start)
             stack.callback(cluster.heal)
-        yield result
+        yield namespace
 
 
 @pytest.mark.parametrize("example", _examples(), ids=lambda test: test.name)

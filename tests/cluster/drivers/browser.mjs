@@ -1,4 +1,4 @@
-// Runs a web application in a real browser: node browser.mjs WHAT HOST:PORT
+// Runs a web application in a real browser: node browser.mjs PROGRAM HOST:PORT
 //
 // Prints what its page writes to the console. The page signals completion with `finish(failures)`.
 
@@ -19,7 +19,7 @@ const FINISH = 'globalThis.finish = failures => { globalThis.failures = failures
 const MODULES = {
   'node:assert/strict': `
     const text = value => JSON.stringify(value)
-    const check = (holds, ...about) => { if (!holds) throw new Error('not so: ' + about.map(text).join(', ')) }
+    const check = (condition, ...details) => { if (!condition) throw new Error('assertion failed: ' + details.map(text).join(', ')) }
     export default Object.assign((value, why) => check(value, why), {
       ok: (value, why) => check(value, why),
       equal: (a, b) => check(Object.is(a, b), a, b),
@@ -44,8 +44,8 @@ const PAGES = {
     <script type="module">
       ${FINISH}
       globalThis.process = { argv: ['', '', '${address}'], cwd: () => '', exit: finish }
-      const described = await (await fetch('/packages/neo4j-driver/package.json')).json()
-      globalThis.installed = { 'neo4j-driver': neo4j, 'neo4j-driver/package.json': described }
+      const manifest = await (await fetch('/packages/neo4j-driver/package.json')).json()
+      globalThis.installed = { 'neo4j-driver': neo4j, 'neo4j-driver/package.json': manifest }
       await import('/scripts/ordinary_use.mjs').catch(error => { console.log(error.stack); finish(1) })
     </script>`,
   // Draws two nodes and a relationship.

@@ -81,7 +81,7 @@ class Session:
         create = "UNWIND range(0, $last) AS k CREATE (n:N {k: k, square: 1.0 * k * k}) RETURN id(n) AS id"
         self.ids = self.gds.run_cypher(create, {"last": len(CLUB) - 1})["id"].tolist()
         self.gds.run_cypher(
-            "UNWIND $all AS one MATCH (a {k: one[0]}), (b {k: one[1]}) CREATE (a)-[:R {w: 1.0 * one[2]}]->(b)",
+            "UNWIND $all AS edge MATCH (a {k: edge[0]}), (b {k: edge[1]}) CREATE (a)-[:R {w: 1.0 * edge[2]}]->(b)",
             {"all": list(CLUB.edges(data="weight"))},
         )
         project = self.gds.graph.project if IS_VERSION_1 else self.gds.graph.project.native

@@ -8,7 +8,7 @@ import { neo4j, raised, run } from './checks.mjs'
 
 const [address, password, directory] = process.argv.slice(2)
 const ADMINISTRATOR = neo4j.auth.basic('neo4j', password)
-const WHO = 'SHOW CURRENT USER YIELD user RETURN user'
+const CURRENT_USER = 'SHOW CURRENT USER YIELD user RETURN user'
 const FIRST = 'the first password'
 const SECOND = 'the second password'
 const UNAUTHORIZED = 'Neo.ClientError.Security.Unauthorized'
@@ -24,12 +24,12 @@ async function withDriver (auth, work, { scheme = 'neo4j', host = address, ...se
   }
 }
 
-async function who (driver, settings) {
-  const { records } = await driver.executeQuery(WHO, {}, settings)
+async function currentUser (driver, settings) {
+  const { records } = await driver.executeQuery(CURRENT_USER, {}, settings)
   return records[0].get('user')
 }
 
-const loginAs = (auth, settings) => withDriver(auth, driver => who(driver), settings)
+const loginAs = (auth, settings) => withDriver(auth, driver => currentUser(driver), settings)
 
 /** Returns the name of a new user, whose password is FIRST. */
 async function newUser (change = 'NOT REQUIRED') {
@@ -75,10 +75,10 @@ checks.verify_authentication = async () => {
   const name = await newUser()
   await withDriver(ADMINISTRATOR, async driver => {
     // The wrong one first: this driver accepts any password on a connection unused since a successful login.
-    for (const [tried, isRight] of [['wrong', false], [FIRST, true]]) {
-      assert.equal(await driver.verifyAuthentication({ auth: neo4j.auth.basic(name, tried) }), isRight)
+    for (const [tried, isValid] of [['wrong', false], [FIRST, true]]) {
+      assert.equal(await driver.verifyAuthentication({ auth: neo4j.auth.basic(name, tried) }), isValid)
     }
-    assert.equal(await who(driver), 'neo4j')
+    assert.equal(await currentUser(driver), 'neo4j')
   })
 }
 
@@ -99,23 +99,23 @@ checks.one_connection_serves_several_users = async () => {
   await withDriver(ADMINISTRATOR, async driver => {
     assert.equal(await driver.supportsSessionAuth(), true)
     for (const name of [...others, ...others]) {
-      assert.equal(await who(driver, { auth: neo4j.auth.basic(name, FIRST) }), name)
-      assert.equal(await who(driver), 'neo4j')
+      assert.equal(await currentUser(driver, { auth: neo4j.auth.basic(name, FIRST) }), name)
+      assert.equal(await currentUser(driver), 'neo4j')
     }
-    const error = await raised(() => who(driver, { auth: neo4j.auth.basic(others[0], 'wrong') }))
+    const error = await raised(() => currentUser(driver, { auth: neo4j.auth.basic(others[0], 'wrong') }))
     assert.equal(error.code, UNAUTHORIZED)
-    assert.equal(await who(driver), 'neo4j')
+    assert.equal(await currentUser(driver), 'neo4j')
   }, { maxConnectionPoolSize: 1 })
 }
 
 checks.administrators_can_impersonate = async () => {
   const name = await newUser()
   await withDriver(ADMINISTRATOR, async driver => {
-    assert.equal(await who(driver, { impersonatedUser: name }), name)
-    assert.equal(await who(driver), 'neo4j')
+    assert.equal(await currentUser(driver, { impersonatedUser: name }), name)
+    assert.equal(await currentUser(driver), 'neo4j')
   })
   await withDriver(neo4j.auth.basic(name, FIRST), async driver => {
-    const error = await raised(() => who(driver, { impersonatedUser: 'neo4j' }))
+    const error = await raised(() => currentUser(driver, { impersonatedUser: 'neo4j' }))
     assert.equal(error.code, 'Neo.ClientError.Security.Forbidden')
   })
 }
@@ -129,17 +129,17 @@ checks.a_changed_password_triggers_reauthentication = async () => {
     return neo4j.auth.basic(name, known)
   }
   await withDriver(neo4j.authTokenManagers.basic({ tokenProvider }), async driver => {
-    assert.equal(await who(driver), name)
+    assert.equal(await currentUser(driver), name)
     const change = `ALTER USER ${name} SET PASSWORD '${SECOND}' CHANGE NOT REQUIRED`
     // The administrator uses the only connection, so the user has to log in again after that.
     // Through the bookmark of the change, the second query waits until this member of a cluster knows it.
-    for (const query of [change, WHO]) {
+    for (const query of [change, CURRENT_USER]) {
       await driver.executeQuery(query, {}, { auth: ADMINISTRATOR, database: 'system' })
     }
     known = SECOND
     // The driver asks for the new password after this error, but does not run the query again by itself.
-    await raised(() => who(driver))
-    assert.equal(await who(driver), name)
+    await raised(() => currentUser(driver))
+    assert.equal(await currentUser(driver), name)
   }, { scheme: 'bolt', maxConnectionPoolSize: 1 })
   assert.deepEqual(supplied, [FIRST, SECOND])
 }

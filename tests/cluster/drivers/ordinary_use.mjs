@@ -14,7 +14,7 @@ const SLOW =
   'UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c) AS n'
 const int = neo4j.int
 
-async function one (driver, query, parameters) {
+async function scalar (driver, query, parameters) {
   const { records } = await driver.executeQuery(query, parameters)
   assert.equal(records.length, 1)
   return records[0].get(0)
@@ -28,7 +28,7 @@ checks.connectivity_and_server_info = async driver => {
   assert.match(String(info.protocolVersion?.toString?.() ?? info.protocolVersion), /^6\.[01]$/)
   const direct = neo4j.driver(`bolt://${address}`)
   await direct.verifyConnectivity()
-  assert.equal((await one(direct, 'RETURN 1')).toNumber(), 1)
+  assert.equal((await scalar(direct, 'RETURN 1')).toNumber(), 1)
   await direct.close()
 }
 
@@ -42,10 +42,10 @@ checks.databases_by_name = async driver => {
 checks.concurrent_queries = async driver => {
   const name = label()
   const values = await Promise.all(
-    [...Array(100).keys()].map(i => one(driver, `CREATE (n:${name} {i: $i}) RETURN n.i`, { i: int(i) }))
+    [...Array(100).keys()].map(i => scalar(driver, `CREATE (n:${name} {i: $i}) RETURN n.i`, { i: int(i) }))
   )
   assert.deepEqual(values.map(v => v.toNumber()), [...Array(100).keys()])
-  assert.equal((await one(driver, `MATCH (n:${name}) RETURN count(n)`)).toNumber(), 100)
+  assert.equal((await scalar(driver, `MATCH (n:${name}) RETURN count(n)`)).toNumber(), 100)
 }
 
 // --- transactions
@@ -168,7 +168,7 @@ checks.many_rows_with_a_small_fetch_size = async driver => {
 checks.a_large_value = async driver => {
   for (const size of [65534, 65535, 65536, 3000000]) {
     const text = 'ä' + 'x'.repeat(size)
-    assert.equal(await one(driver, 'RETURN $text', { text }), text)
+    assert.equal(await scalar(driver, 'RETURN $text', { text }), text)
   }
 }
 
@@ -179,7 +179,7 @@ checks.partially_consumed_results = async driver => {
     break
   }
   await session.close()
-  assert.equal((await one(driver, 'RETURN 1')).toNumber(), 1)
+  assert.equal((await scalar(driver, 'RETURN 1')).toNumber(), 1)
 }
 
 checks.a_stream_by_subscription = async driver => {
@@ -290,20 +290,20 @@ const text = value => (value === null ? 'null' : `${value.constructor.name} ${va
 
 checks.scalars_round_trip = async driver => {
   for (const value of SCALARS) {
-    assert.equal(text(await one(driver, 'RETURN $value', { value })), text(value))
+    assert.equal(text(await scalar(driver, 'RETURN $value', { value })), text(value))
     if (value === null) continue
     const name = label()
     await driver.executeQuery(`CREATE (:${name} {v: $value})`, { value })
-    assert.equal(text(await one(driver, `MATCH (n:${name}) RETURN n.v`)), text(value))
+    assert.equal(text(await scalar(driver, `MATCH (n:${name}) RETURN n.v`)), text(value))
   }
-  assert.ok(Number.isNaN(await one(driver, 'RETURN $value', { value: NaN })))
+  assert.ok(Number.isNaN(await scalar(driver, 'RETURN $value', { value: NaN })))
 }
 
 checks.bytes_lists_and_maps_round_trip = async driver => {
   const bytes = new Int8Array([0, 1, -1, 127, -128])
-  assert.deepEqual([...new Int8Array(await one(driver, 'RETURN $value', { value: bytes }))], [...bytes])
+  assert.deepEqual([...new Int8Array(await scalar(driver, 'RETURN $value', { value: bytes }))], [...bytes])
   for (const value of [[], ['a', null, 1.5, [true]], {}, { a: { b: ['x', { c: null }] } }]) {
-    assert.deepEqual(await one(driver, 'RETURN $value', { value }), value)
+    assert.deepEqual(await scalar(driver, 'RETURN $value', { value }), value)
   }
 }
 
@@ -321,7 +321,7 @@ checks.nodes_relationships_and_paths = async driver => {
   assert.equal(p.length, 2)
   assert.deepEqual(p.segments.map(s => s.relationship.type), ['KNOWS', 'LIKES'])
   assert.equal(p.segments[1].relationship.endNodeElementId, b.elementId)
-  const repeated = await one(driver, 'MATCH (n) WHERE elementId(n) = $id RETURN n.i', { id: a.elementId })
+  const repeated = await scalar(driver, 'MATCH (n) WHERE elementId(n) = $id RETURN n.i', { id: a.elementId })
   assert.equal(repeated.toNumber(), 1)
 }
 

@@ -541,7 +541,7 @@ def impersonation_is_rejected_explicitly(driver: Driver, _: str) -> None:
 
 
 def round_trip(driver: Driver, value: Any) -> Any:
-    """Send a value as a parameter and return it. If it is storable, also write it and read it back."""
+    """Send a value as a parameter and return it."""
     return driver.execute_query("RETURN $value AS value", value=value).records[0]["value"]
 
 
@@ -649,7 +649,7 @@ def nodes_relationships_and_paths(driver: Driver, _: str) -> None:
     assert [rel.type for rel in p.relationships] == ["KNOWS", "LIKES"]
     end = p.relationships[1].end_node
     assert end is not None
-    assert end.element_id == b.element_id, "it was walked against its direction"
+    assert end.element_id == b.element_id, "it was traversed backwards"
     echoed = driver.execute_query(
         "MATCH (n) WHERE elementId(n) = $id RETURN n.i AS i", id=a.element_id
     )

@@ -59,8 +59,8 @@ class Shell:
             timeout=START_TIMEOUT_S,
             check=False,
         )
-        notes = [line for line in result.stderr.splitlines() if "JAVA_TOOL_OPTIONS" not in line]
-        return result.returncode, result.stdout + "\n".join(notes)
+        errors = [line for line in result.stderr.splitlines() if "JAVA_TOOL_OPTIONS" not in line]
+        return result.returncode, result.stdout + "\n".join(errors)
 
 
 @pytest.fixture(scope="module")

@@ -119,12 +119,12 @@ class Comparison(ExitStack):
         for path in paths:
             if self._cluster is None:
                 self._cluster = self.enter_context(Cluster(3, settings=_CLUSTER_SETTINGS))
-            actual = self._first_difference(self._cluster, script, path, outcomes, content)
-            if actual or script.administers:
+            difference = self._first_difference(self._cluster, script, path, outcomes, content)
+            if difference or script.administers:
                 self.close()
                 self._cluster = None
-            if actual:
-                yield Difference(script.name, path, *actual)
+            if difference:
+                yield Difference(script.name, path, *difference)
 
     def _connect(self, node: Node, path: AccessPath) -> BoltConnection | QueryConnection:
         if path.is_http:

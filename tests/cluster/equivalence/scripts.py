@@ -27,7 +27,7 @@ class Statement:
         text: The statement. If there are ``subqueries``, it is what follows them.
         parameters: Cypher expressions by name.
         subqueries: The bodies of leading ``CALL (*) { }`` clauses. A composite database sends each to its part.
-        is_for_subject: False if it goes to the default database, which the script otherwise leaves alone.
+        uses_test_database: False if it goes to the default database, which the script otherwise leaves alone.
     """
 
     text: str

@@ -79,7 +79,7 @@ class Source:
         assert self.archiver(**policy).run(threading.Event(), 60)
 
     def fingerprint(self, until: Until) -> str:
-        shutil.rmtree(directory := self.directory / "moment", ignore_errors=True)
+        shutil.rmtree(directory := self.directory / "restored", ignore_errors=True)
         directory.mkdir()
         return (
             Archive(self.store, lambda _: None)

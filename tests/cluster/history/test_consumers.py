@@ -46,7 +46,7 @@ def test_graphql_delivers_subscriptions(cluster: Cluster) -> None:
 
 
 class Consumer:
-    """Builds a copy from a topic. :class:`Mirror` fails for a change that is missing or duplicated."""
+    """Builds a mirror from a topic. :class:`Mirror` fails for a change that is missing or duplicated."""
 
     def __init__(self, kafka: Kafka) -> None:
         import confluent_kafka
@@ -113,7 +113,7 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
         run(*command, "--once")
         graph = entities(record.values() for record in driver.execute_query(GRAPH).records)
         wait_until(
-            "the copy to equal the graph",
+            "the mirror to equal the graph",
             lambda: consumer.drain() and consumer.mirror.entities == graph,
             300,
         )

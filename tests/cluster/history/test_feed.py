@@ -118,7 +118,7 @@ def test_events_match_the_neo4j_format(db: samyama.Database) -> None:
 
 
 @pytest.mark.parametrize("mode", ["FULL", "DIFF"])
-def test_a_copy_from_the_feed_equals_the_source(
+def test_a_mirror_from_the_feed_equals_the_source(
     db: samyama.Database, mode: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed_module, "BATCH_CHANGES_MAX", 3)

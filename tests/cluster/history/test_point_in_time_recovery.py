@@ -79,8 +79,8 @@ def complete_us(location: str) -> dict[str, int]:
     """Return the time until which the archive has each database."""
     with suppress(OSError):
         return {
-            status.name: watermark.complete_us
-            for status, watermark in read_status(open_store(location)).items()
+            database.name: watermark.complete_us
+            for database, watermark in read_status(open_store(location)).items()
         }
     return {}
 

@@ -73,12 +73,12 @@ def test_every_historical_state_is_readable_after_a_snapshot_and_a_restart(tmp_p
             read_as_of(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0]
             < states[0][0]
         )
-        words = "CALL db.index.fulltext.queryNodes('texts', 'fox') YIELD node RETURN node.name"
+        fulltext = "CALL db.index.fulltext.queryNodes('texts', 'fox') YIELD node RETURN node.name"
         nearest = (
             "CALL db.index.vector.queryNodes('vectors', 1, [1.0, 0.1]) YIELD node RETURN node.name"
         )
         assert (
-            read_as_of(db, states[3][0], words)
+            read_as_of(db, states[3][0], fulltext)
             == read_as_of(db, states[3][0], nearest)
             == [["Ada"]]
         )

@@ -46,12 +46,12 @@ def _count_until(deadline: float) -> Iterator[int]:
         yield number
 
 
-def _send_short(node: Node, client: int, deadline: float, waited_ms: list[float]) -> None:
+def _send_short(node: Node, client: int, deadline: float, latencies_ms: list[float]) -> None:
     with BoltConnection(node.bolt) as connection:
         for number in _count_until(deadline):
             begin = time.monotonic()
             connection.run(short_query(client, number))
-            waited_ms.append((time.monotonic() - begin) * 1e3)
+            latencies_ms.append((time.monotonic() - begin) * 1e3)
             time.sleep(0.25)
 
 
@@ -78,10 +78,10 @@ def measure(
     """Return the sorted latencies of the short queries in milliseconds, and the outcomes of the huge ones."""
     first = time.monotonic_ns() % 10**12
     deadline = time.monotonic() + seconds
-    waited_ms: list[float] = []
+    latencies_ms: list[float] = []
     outcomes: Queue[str | None] = get_context("spawn").Queue()
     threads = [
-        threading.Thread(target=_send_short, args=(node, first + client, deadline, waited_ms))
+        threading.Thread(target=_send_short, args=(node, first + client, deadline, latencies_ms))
         for client in range(clients)
     ]
     if under_load:
@@ -93,7 +93,7 @@ def measure(
         thread.start()
     for thread in threads:
         thread.join()
-    return sorted(waited_ms), list(iter(outcomes.get, None)) if under_load else []
+    return sorted(latencies_ms), list(iter(outcomes.get, None)) if under_load else []
 
 
 @click.command()
@@ -105,15 +105,15 @@ def main(seconds: float, clients: int) -> None:
     with Cluster(1) as cluster:
         (node,) = cluster
         for under_load in (False, True):
-            waited_ms, outcomes = measure(node, seconds, clients, under_load=under_load)
-            p50, p99 = (waited_ms[int(part * len(waited_ms))] for part in (0.5, 0.99))
+            latencies_ms, outcomes = measure(node, seconds, clients, under_load=under_load)
+            p50, p99 = (latencies_ms[int(part * len(latencies_ms))] for part in (0.5, 0.99))
             console.print(
-                f"{'with' if under_load else 'without'} huge queries: {len(waited_ms)} short queries, "
-                f"p50 {p50:.1f} ms, p99 {p99:.1f} ms, worst {waited_ms[-1]:.0f} ms",
+                f"{'with' if under_load else 'without'} huge queries: {len(latencies_ms)} short queries, "
+                f"p50 {p50:.1f} ms, p99 {p99:.1f} ms, worst {latencies_ms[-1]:.0f} ms",
                 highlight=False,
             )
             for outcome in outcomes:
-                console.print(f"  a huge query was {outcome}", highlight=False)
+                console.print(f"  huge query: {outcome}", highlight=False)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """Queries that would exhaust a node. Each must hit a limit, time out or be cancelled, and the node must survive.
 
-``ends`` is the expected outcome: ``memory`` (the per-query limit), ``time`` (the transaction timeout), ``either``
+``outcome`` is the expected outcome: ``memory`` (the per-query limit), ``time`` (the transaction timeout), ``either``
 of those, ``succeeds`` (it only looks hostile), ``rejected`` (a statement error), ``any`` of these, or
 ``bad argument`` (an ArgumentError).
 """
@@ -47,13 +47,13 @@ GRAPH = (
 class HostileQuery:
     name: str
     text: str
-    ends: str
+    outcome: str
     parameters: dict[str, Any] = field(default_factory=dict)
 
     @property
     def timeout_s(self) -> float:
         """The timeout that the client sends with the query."""
-        must_finish = self.ends in ("succeeds", "memory", "bad argument", "failed call")
+        must_finish = self.outcome in ("succeeds", "memory", "bad argument", "failed call")
         return LONG_TIMEOUT_S if must_finish else SHORT_TIMEOUT_S
 
 
@@ -99,13 +99,13 @@ HOSTILE = (
         {"s": f"[{'[[[[1]]]],' * 200_000}1]"},
     ),
     HostileQuery(
-        "a long pattern for dates",
+        "a long date pattern",
         "RETURN apoc.date.format(0, 'ms', $s) AS s",
         "bad argument",
         {"s": "d " * 5_000},
     ),
     HostileQuery(
-        "a long name of an index",
+        "a long index name",
         "CREATE INDEX $s FOR (n:N) ON (n.i)",
         "bad argument",
         {"s": "d" * 20_000},
@@ -327,16 +327,16 @@ HOSTILE = (
 
 def check_outcome(query: HostileQuery, code: str | None) -> str | None:
     """Describe an unexpected outcome, or return None. ``code`` is the error code, or None on success."""
-    if query.ends == "any":
+    if query.outcome == "any":
         return (
             None if code is None or code.startswith("Neo.ClientError.") else f"{query.name}: {code}"
         )
-    if query.ends == "succeeds":
+    if query.outcome == "succeeds":
         return None if code is None else f"{query.name}: {code}, expected success"
     if code is None:
         return f"{query.name}: succeeded unexpectedly"
-    if query.ends == "rejected":
+    if query.outcome == "rejected":
         # A slow compilation may be aborted before it finds the error.
         is_expected = code.startswith("Neo.ClientError.Statement.") or code in _CODES["time"]
         return None if is_expected else f"{query.name}: {code} is not a statement error"
-    return None if code in _CODES[query.ends] else f"{query.name}: {code}"
+    return None if code in _CODES[query.outcome] else f"{query.name}: {code}"

@@ -28,7 +28,7 @@ from samyama.testing import Cluster
 RESIDENT_MIB_MAX = 1_024
 DEADLINE_S = 30.0
 #: Queries to cancel, chosen from those that only a timeout would stop.
-CANCELLED = [query for query in HOSTILE if query.ends == "time"][::4]
+CANCELLED = [query for query in HOSTILE if query.outcome == "time"][::4]
 
 
 def test_embedded_database_survives_every_hostile_query() -> None:
@@ -42,11 +42,11 @@ def test_embedded_database_survives_every_hostile_query() -> None:
     assert child.returncode == 0, (
         f"died of {reports[-1] if reports else '?'}: {child.stderr[-2000:]}"
     )
-    actual = [line for line in reports if "name" in line]
-    assert [line["name"] for line in actual] == [query.name for query in HOSTILE]
-    assert [line["problem"] for line in actual if line["problem"]] == []
-    assert [line["name"] for line in actual if not line["unchanged"]] == []
-    greedy = [line for line in actual if line["resident_mib"] > RESIDENT_MIB_MAX]
+    results = [line for line in reports if "name" in line]
+    assert [line["name"] for line in results] == [query.name for query in HOSTILE]
+    assert [line["problem"] for line in results if line["problem"]] == []
+    assert [line["name"] for line in results if not line["unchanged"]] == []
+    greedy = [line for line in results if line["resident_mib"] > RESIDENT_MIB_MAX]
     assert greedy == []
 
 
@@ -125,9 +125,9 @@ def test_a_node_survives_every_hostile_query_over_bolt(cluster: Cluster) -> None
                 code = None
             except neo4j.exceptions.Neo4jError as error:
                 code = error.code
-            actual = check_outcome(query, code)
-            if actual is not None:
-                problems.append(actual)
+            problem = check_outcome(query, code)
+            if problem is not None:
+                problems.append(problem)
             assert session.run(counts).data() == before, query.name
     assert problems == []
     assert cluster.panics() == []

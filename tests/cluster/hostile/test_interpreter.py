@@ -133,14 +133,16 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
     node: Node,
 ) -> None:
     def busy_workers() -> list[psutil.Process]:
-        result = [worker for worker in psutil.Process(node.pid).children() if worker not in earlier]
-        # Until it calls exec, a child blocks the thread that spawned it.
-        result = [
-            worker for worker in result if "samyama._engine.workers.compiler" in worker.cmdline()
+        children = [
+            worker for worker in psutil.Process(node.pid).children() if worker not in earlier
         ]
-        for worker in result:
+        # Until it calls exec, a child blocks the thread that spawned it.
+        children = [
+            worker for worker in children if "samyama._engine.workers.compiler" in worker.cmdline()
+        ]
+        for worker in children:
             worker.suspend()
-        return result if len(result) >= 2 else []
+        return children if len(children) >= 2 else []
 
     for worker in (earlier := psutil.Process(node.pid).children()):
         worker.kill()
@@ -173,10 +175,10 @@ def test_a_worker_compiles_like_the_server_within_its_memory(
     assert pool.compile((query,), 1 << 28, lambda: False) == compile(query)
     with pytest.raises(CypherError) as expected:
         compile("RETURN\n nobody")
-    with pytest.raises(Exception, match="nobody") as workers:
+    with pytest.raises(Exception, match="nobody") as actual:
         pool.compile(("RETURN\n nobody",), 1 << 28, lambda: False)
-    assert vars(workers.value) == {
-        name: getattr(expected.value, name) for name in vars(workers.value)
+    assert vars(actual.value) == {
+        name: getattr(expected.value, name) for name in vars(actual.value)
     }
     assert psutil.pid_exists(started[-1])
     monkeypatch.setattr("samyama._engine.workers.compiler.IDLE_TIMEOUT_S", 0)

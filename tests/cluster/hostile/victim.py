@@ -55,25 +55,25 @@ def _attempt(database: samyama.Database, query: HostileQuery) -> dict[str, objec
 
 
 def main() -> None:
-    expected = sys.argv[1:]
+    selected = sys.argv[1:]
     with samyama.open(settings=SETTINGS) as database:
         for statement in GRAPH:
             _execute(database, statement).consume()
         before = state(database)
         process = psutil.Process()
         for query in HOSTILE:
-            if expected and query.name not in expected:
+            if selected and query.name not in selected:
                 continue
             print(json.dumps({"begins": query.name}), flush=True)
             started = time.monotonic()
-            actual = _attempt(database, query)
-            actual |= {
+            report = _attempt(database, query)
+            report |= {
                 "name": query.name,
                 "seconds": round(time.monotonic() - started, 2),
                 "unchanged": state(database) == before,
                 "resident_mib": process.memory_info().rss >> 20,
             }
-            print(json.dumps(actual), flush=True)
+            print(json.dumps(report), flush=True)
 
 
 if __name__ == "__main__":

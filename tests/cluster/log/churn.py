@@ -102,8 +102,10 @@ def main(entities: int, nodes: int, parts: int) -> None:
             name: str, measure: Callable[[Node], float], repetitions: int = REPETITIONS
         ) -> None:
             rounds = [[*map(measure, both)] for _ in range(repetitions)]
-            new_time, old_time = map(min, zip(*rounds, strict=True))
-            click.echo(f"| {name} | {new_time:.1f} | {old_time:.1f} | {old_time / new_time:.2f} |")
+            new_value, old_value = map(min, zip(*rounds, strict=True))
+            click.echo(
+                f"| {name} | {new_value:.1f} | {old_value:.1f} | {old_value / new_value:.2f} |"
+            )
 
         fill(both[0], nodes, 0, parts)
         fill(both[1], nodes, entities, parts)

@@ -188,12 +188,12 @@ def _interrupted_work(node: Node) -> tuple[str, int]:
     obsolete = (
         purged is not None and len(log.segments) > 1 and max(indexes, default=-1) <= purged.index
     )
-    if obsolete or _purge_is_due(node, -1 if purged is None else purged.index):
+    if obsolete or _is_purge_pending(node, -1 if purged is None else purged.index):
         return "a purge", torn_bytes
     return "writes", torn_bytes
 
 
-def _purge_is_due(node: Node, purged: int) -> bool:
+def _is_purge_pending(node: Node, purged: int) -> bool:
     """Return whether the log still has entries that a finished snapshot made obsolete."""
     names = _names(node.directory / "data/groups/1/snapshots")
     newest = max((int(name.split("-")[1], 16) for name in names), default=0)
@@ -203,16 +203,16 @@ def _purge_is_due(node: Node, purged: int) -> bool:
 def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
     """Compare the clients' outcomes, the node and the offline reader, with writers stopped."""
     with BoltConnection(node.bolt) as connection:
-        result = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
+        stored = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
     by_outcome: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "rejected": []}
     for write in writes:
         by_outcome[write.outcome].append(write.serial)
-    report.serials = check_serials(result, **by_outcome)
+    report.serials = check_serials(stored, **by_outcome)
     assert report.serials.passed, f"guarantees violated: {report.serials}"
     status = node.status()
-    assert status.nodes == len(result), f"{status.nodes} counted, {len(result)} found"
-    read = replay(node.directory / "data", status.applied_index)
-    fingerprint = f"{read.graph.fingerprint:032x}"
+    assert status.nodes == len(stored), f"{status.nodes} counted, {len(stored)} found"
+    replayed = replay(node.directory / "data", status.applied_index)
+    fingerprint = f"{replayed.graph.fingerprint:032x}"
     assert fingerprint == status.fingerprint, (
         f"at index {status.applied_index} the node has {status.fingerprint}, its directory replays to {fingerprint}"
     )

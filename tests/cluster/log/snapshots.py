@@ -106,8 +106,8 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
         acknowledged = [write for write in writes if write.outcome == "acknowledged"]
         assert len(acknowledged) == len(writes), "a write failed without a fault"
         with BoltConnection(node.bolt, timeout_s=60) as connection:
-            result = connection.run("MATCH (w:W) RETURN count(w)").value
-        assert result == len(acknowledged), f"{len(acknowledged)} acknowledged, {result} there"
+            stored = connection.run("MATCH (w:W) RETURN count(w)").value
+        assert stored == len(acknowledged), f"{len(acknowledged)} acknowledged, {stored} stored"
         newest = snapshot_files(node.directory / "data/groups/1/snapshots")[0]
         with open_snapshot(newest) as snapshot:
             snapshot.scan()
@@ -116,7 +116,7 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
     during, between = _split(writes, built)
     duration_s = (writes[-1].returned_ns - writes[0].called_ns) / 1e9
     return SnapshotReport(
-        status.nodes - result,
+        status.nodes - stored,
         status.relationships,
         load_s,
         [round(end - start, 2) for start, end in built],
@@ -159,7 +159,7 @@ def _write(node: Node, seconds: float) -> tuple[list[Write], list[tuple[float, f
     with Worker("tests.cluster.chaos.writers", msgspec.to_builtins(specification)) as worker:
         worker.wait_for("acknowledged", more=100)
         until, since = time.monotonic() + seconds, None
-        # On a slow machine the first snapshot is due later than that.
+        # On a slow machine the first snapshot starts later than that.
         while (now := time.monotonic()) < until or since is not None or not built:
             is_building = _is_building(node)
             if is_building and since is None:

@@ -72,8 +72,8 @@ def test_a_leader_whose_disk_dies_is_replaced_and_nothing_is_lost() -> None:
         disk = FailingDisk(leader)
         cluster.start()
         # It should lead again, or the wrong node has the failing disk.
-        while (now := cluster.leader()) is not leader:
-            now.restart()
+        while (current := cluster.leader()) is not leader:
+            current.restart()
             cluster.wait_for_leader()
         with BoltConnection(leader.bolt, timeout_s=20) as connection:
             acknowledged = {i for i in range(30) if write(connection, i)}

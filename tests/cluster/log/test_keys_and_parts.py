@@ -24,7 +24,7 @@ TEXT = "x" * 10_000
 KEY = "samyama.idempotency_key"
 
 
-def replay_log(log: Log, position: int) -> Replay:
+def replay_log(log: Log, last_index: int) -> Replay:
     """Replay a log that was purged but still has all its segments."""
     result = Replay(Graph(), None)
     # The last entry at an index overwrites earlier ones.
@@ -33,7 +33,7 @@ def replay_log(log: Log, position: int) -> Replay:
         for record in log.records
         if record.group == 1 and isinstance(record.value, Entry)
     }
-    for index in sorted(index for index in entries if index <= position):
+    for index in sorted(index for index in entries if index <= last_index):
         result.apply(entries[index], log.directory)
     return result
 

@@ -129,8 +129,8 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
             cluster.write_config(node)
             node.start()
             node.wait_ready()
-            now = cluster.wait_converged()[1]
-            assert now.fingerprint == before.fingerprint
-            assert now.databases[0].fingerprint == before.databases[0].fingerprint
+            after = cluster.wait_converged()[1]
+            assert after.fingerprint == before.fingerprint
+            assert after.databases[0].fingerprint == before.databases[0].fingerprint
             node.stop()
         assert "already" in CliRunner().invoke(command, ["move", data, "--to", "files"]).output

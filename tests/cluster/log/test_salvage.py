@@ -50,7 +50,7 @@ def fill(cluster: Cluster) -> Path:
                 parameters = {"i": i, "text": f"<{name} {i}>" + "x" * 1_000}
                 connection.run("CREATE (:N {i: $i, text: $text})", parameters, db=name)
                 if i in (49, 99):
-                    # A snapshot is due every 45 entries, and is written in the background.
+                    # A snapshot is triggered every 45 entries, and is written in the background.
                     wait_until(
                         "a snapshot",
                         lambda i=i: (

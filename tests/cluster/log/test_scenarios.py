@@ -27,9 +27,9 @@ from samyama._cli.root import main
 SCENARIOS = Path(__file__).with_name("scenarios")
 
 
-def corrupt(directory: Path, words: list[str]) -> None:
+def corrupt(directory: Path, tokens: list[str]) -> None:
     """Apply one corruption directive."""
-    verb, file, numbers = words[0], directory / words[1], words[2:]
+    verb, file, numbers = tokens[0], directory / tokens[1], tokens[2:]
     data = bytearray(file.read_bytes())
     match verb:
         case "flip":
@@ -50,9 +50,9 @@ def corrupt(directory: Path, words: list[str]) -> None:
     file.write_bytes(data)
 
 
-def command_output(directory: Path, words: list[str]) -> Iterator[str]:
+def command_output(directory: Path, tokens: list[str]) -> Iterator[str]:
     """Return a command's output lines, without the directory name."""
-    arguments = [str(directory / word) if word == "data" else word for word in words]
+    arguments = [str(directory / word) if word == "data" else word for word in tokens]
     arguments = [re.sub(r"^data(?=/)", str(directory / "data"), word) for word in arguments]
     result = CliRunner().invoke(main, arguments)
     for line in result.output.replace(f"{directory}/", "").splitlines():
@@ -68,11 +68,11 @@ def run_block(block: str, directory: Path) -> str:
         if not line.startswith("$ "):
             continue
         lines.append(line)
-        words = shlex.split(line[2:])
-        if words[0] == "samyama":
-            lines.extend(command_output(directory, words[1:]))
+        tokens = shlex.split(line[2:])
+        if tokens[0] == "samyama":
+            lines.extend(command_output(directory, tokens[1:]))
         else:
-            corrupt(directory, words)
+            corrupt(directory, tokens)
     return "".join(f"{line}\n" for line in lines)
 
 

@@ -128,12 +128,12 @@ def _compact_logs(cluster: Cluster) -> None:
 
 
 def _watch_streaming(
-    cluster: Cluster, id: int, result: Future[CompletedProcess[str]]
+    cluster: Cluster, id: int, command: Future[CompletedProcess[str]]
 ) -> tuple[set[int], float]:
     """Watch the leader until the command finishes. Returns: the snapshot sizes and the streaming time."""
     sizes: set[int] = set()
     seen: list[float] = []
-    while not result.done():
+    while not command.done():
         for status in cluster.statuses().values():
             for member in status.members:
                 if member.id == id and member.snapshot_bytes is not None:
@@ -146,9 +146,9 @@ def _watch_streaming(
 def _check_writes(bolt: str, writes: list[Write]) -> None:
     query = "CALL { MATCH (w:W) RETURN w.serial AS serial } RETURN collect(serial) AS serials"
     with BoltConnection(bolt, timeout_s=60) as connection:
-        result = connection.run(query).value
-    assert len(result) == len(set(result)), "a write was duplicated"
-    missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(result)
+        stored = connection.run(query).value
+    assert len(stored) == len(set(stored)), "a write was duplicated"
+    missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(stored)
     assert not missing, f"lost acknowledged writes: {sorted(missing)[:20]}"
 
 

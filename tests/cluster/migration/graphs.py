@@ -102,7 +102,7 @@ def contents(session: Session) -> list[str]:
     printed = """
         UNWIND keys(e) AS key WITH *, e[key] AS value
         RETURN names, e.id, ends, key, value IS :: LIST<ANY>,
-          CASE WHEN value IS :: LIST<ANY> THEN [one IN value | [valueType(one), toString(one)]]
+          CASE WHEN value IS :: LIST<ANY> THEN [item IN value | [valueType(item), toString(item)]]
           ELSE [valueType(value), coalesce(toStringOrNull(value), value)] END"""
     rows = [row for query in queries for row in session.run(query + printed).values()]
     return sorted(repr([sorted(names), *rest]) for names, *rest in rows)

@@ -26,7 +26,7 @@ from samyama.testing import Cluster, Node
 pytestmark = pytest.mark.cluster
 
 #: Neo4j Community has no such constraints.
-RULES = {
+CONSTRAINTS = {
     "node_key": "(n:Named) REQUIRE n.id IS NODE KEY",
     "existence": "()-[r:HAS]-() REQUIRE r.id IS NOT NULL",
     "of_type": "(n:Other) REQUIRE n.embedding IS :: LIST<FLOAT NOT NULL>",
@@ -48,7 +48,9 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         with connect(node.bolt_uri, auth=("neo4j", PASSWORD)) as remote:
             graphs.fill(remote.session())
         administer(
-            node, *ROLES, *(f"CREATE CONSTRAINT {name} FOR {rule}" for name, rule in RULES.items())
+            node,
+            *ROLES,
+            *(f"CREATE CONSTRAINT {name} FOR {rule}" for name, rule in CONSTRAINTS.items()),
         )
         yield node
 
@@ -76,7 +78,7 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
     assert result.returncode == Exit.OK, result.stderr
     response = json.loads(result.stdout)
     assert response["equal"]
-    assert sorted(response["schema"]) == sorted(graphs.SCHEMA | RULES)
+    assert sorted(response["schema"]) == sorted(graphs.SCHEMA | CONSTRAINTS)
     with (
         connect(source.bolt_uri, auth=("neo4j", PASSWORD)) as before,
         connect(target.bolt_uri) as after,

@@ -95,13 +95,13 @@ class _Parser:
     def __init__(self, text: str) -> None:
         self.names: set[str] = set()
         self._tokens: list[tuple[str, str]] = []
-        timestamp = 0
-        while text[timestamp:].strip():
-            match = _TOKEN.match(text, timestamp)
-            assert match is not None, f"{text}: cannot read from `{text[timestamp:]}`"
+        offset = 0
+        while text[offset:].strip():
+            match = _TOKEN.match(text, offset)
+            assert match is not None, f"{text}: cannot read from `{text[offset:]}`"
             assert match.lastgroup is not None
             self._tokens.append((match.lastgroup, match[match.lastgroup]))
-            timestamp = match.end()
+            offset = match.end()
         self._position = 0
 
     def peek(self) -> str | None:
@@ -351,7 +351,7 @@ def _histogram_quantile(quantile: float, buckets: Vector) -> Vector:
     for labels, count in buckets.items():
         bound = float(dict(labels)["le"])
         groups[frozenset(pair for pair in labels if pair[0] != "le")].append((bound, count))
-    return {labels: _quantile(quantile, sorted(result)) for labels, result in groups.items()}
+    return {labels: _quantile(quantile, sorted(group)) for labels, group in groups.items()}
 
 
 def _quantile(quantile: float, buckets: Sequence[tuple[float, float]]) -> float:

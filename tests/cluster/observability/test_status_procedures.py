@@ -60,12 +60,12 @@ def test_every_member_reports_its_state_and_why_the_leader_changed() -> None:
         assert last["reason"] in ("leader process exited", "leader timed out")
         second.kill()
         # The last of three cannot be elected, and still reports its state.
-        (left,) = [node for node in cluster if node not in (first, second)]
+        (survivor,) = [node for node in cluster if node not in (first, second)]
         (*_, last) = wait_until(
             "leadership to be lost",
-            lambda: (rows := call(left, "elections"))[-1]["leader"] is None and rows,
+            lambda: (rows := call(survivor, "elections"))[-1]["leader"] is None and rows,
         )
-        assert call(left, "node")[0]["status"] == "running"
+        assert call(survivor, "node")[0]["status"] == "running"
 
 
 def led_by(node: Node) -> list[dict[str, Any]]:

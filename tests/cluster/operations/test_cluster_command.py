@@ -16,7 +16,7 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 
-def data(*arguments: str) -> Any:
+def json_output(*arguments: str) -> Any:
     return json.loads(cluster_command(*arguments, "--json").stdout)
 
 
@@ -33,14 +33,14 @@ def test_status_from_healthy_to_unavailable_and_back() -> None:
         assert max(map(len, healthy.stdout.splitlines())) <= 80
         assert healthy.stdout.count("follower") == 2
 
-        document = data("status", first.http)
+        document = json_output("status", first.http)
         assert document["healthy"] is True
         assert (document["leader"], document["findings"]) == (leader.id, [])
         assert [response["id"] for response in document["nodes"]] == [1, 2, 3]
 
         for address in (n.http for n in cluster):
             assert address in cluster_command("members", first.http).stdout
-        assert [m["id"] for m in data("members", first.http)["members"]] == [1, 2, 3]
+        assert [m["id"] for m in json_output("members", first.http)["members"]] == [1, 2, 3]
         assert cluster_command("wait", first.http).returncode == 0
 
         follower, other = cluster.followers()
@@ -52,7 +52,7 @@ def test_status_from_healthy_to_unavailable_and_back() -> None:
             in degraded.stdout.replace("\n", " ")
         )
         other.kill()
-        lost = data("status", leader.http)
+        lost = json_output("status", leader.http)
         assert lost["findings"][0]["severity"] == "critical"
         assert "a quorum needs 2" in lost["findings"][0]["text"]
         timed_out = cluster_command("wait", "--timeout-s", "0.3", leader.http)
@@ -83,11 +83,11 @@ def test_leadership_transfers_to_the_requested_node() -> None:
         assert cluster.leader() is cluster.leader(database="system") is target
         repeated = cluster_command("transfer-leader", str(target.id), address)
         assert repeated.stdout == both, "it already leads"
-        automatic = data("transfer-leader", address)
+        automatic = json_output("transfer-leader", address)
         assert automatic["leader"] != target.id
         assert cluster.leader().id == cluster.leader(database="system").id == automatic["leader"]
-        data("transfer-leader", "--database", "system", str(target.id), address)
-        assert data("status", address)["leader"] == automatic["leader"]
+        json_output("transfer-leader", "--database", "system", str(target.id), address)
+        assert json_output("status", address)["leader"] == automatic["leader"]
         assert cluster.leader(database="system") is target
         outsider = cluster_command("transfer-leader", "9", address)
         assert (outsider.returncode, "not a voting member" in outsider.stderr) == (4, True)
@@ -110,9 +110,9 @@ def test_the_commands_need_no_neo4j() -> None:
                 "shell", node.neo4j_uri, "--database", "system", "-c", f"{loss} DATABASE neo4j WAIT"
             )
             assert result.returncode == 0, result.stderr
-            status = data("status", node.http)
+            status = json_output("status", node.http)
             assert (status["database"], status["healthy"]) == ("system", True)
-        assert data("verify", node.http)["equal"] is True
+        assert json_output("verify", node.http)["equal"] is True
 
 
 def test_graphs_can_be_compared_during_writes() -> None:
@@ -128,9 +128,9 @@ def test_graphs_can_be_compared_during_writes() -> None:
         writer = threading.Thread(target=write)
         writer.start()
         try:
-            first = data("verify", cluster.nodes[0].http)["databases"]["neo4j"]
+            first = json_output("verify", cluster.nodes[0].http)["databases"]["neo4j"]
             before = written[0]
-            second = data("verify", cluster.nodes[1].http)["databases"]["neo4j"]
+            second = json_output("verify", cluster.nodes[1].http)["databases"]["neo4j"]
             assert written[0] > before
         finally:
             stop.set()

@@ -160,8 +160,8 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
     )
 
     def with_data(id: int, **other: Any) -> NodeStatus:
-        copy = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
-        return node(id, listed=[listed], databases=[copy])
+        replica = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
+        return node(id, listed=[listed], databases=[replica])
 
     assert messages(survey(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",

@@ -42,8 +42,8 @@ def test_membership_and_leader_changes_are_logged() -> None:
             (members,) = neo4j_lines(node, "members: ")
             assert len(lines(node, "members: ")) == 2, "terms of system are also logged once"
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
-            (runs,) = lines(node, "node started")
-            assert f"bolt={node.bolt}" in runs
+            (started_line,) = lines(node, "node started")
+            assert f"bolt={node.bolt}" in started_line
             # With these timeouts, the first election can take so long that a node logs a warning.
             starting, _, running = node.log_text().partition(
                 neo4j_lines(node, " is the leader in term ")[0]
@@ -65,7 +65,7 @@ def test_membership_and_leader_changes_are_logged() -> None:
         assert len(neo4j_lines(leader, "no leader: a quorum")) == warned + 1
 
 
-def test_a_thousand_rejections_log_one_line() -> None:
+def test_many_rejections_log_one_line() -> None:
     with (
         Cluster(1, settings={"limits": {"connections_max": 5}}) as cluster,
         ExitStack() as connections,

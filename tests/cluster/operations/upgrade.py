@@ -54,8 +54,8 @@ class Client(threading.Thread):
             try:
                 with self.driver.session() as session:
                     session.execute_write(_write, key)
-                    result = session.execute_read(_count, key)
-                assert result == 1, f"{key} was acknowledged and exists {result} times"
+                    count = session.execute_read(_count, key)
+                assert count == 1, f"{key} was acknowledged and exists {count} times"
                 self.acknowledged += 1
             except Exception as error:  # Whatever the driver does not retry is a finding.
                 self.failures.append(f"{type(error).__name__}: {error}")

@@ -130,8 +130,8 @@ def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path) -
 
 def objects(text: str) -> dict[tuple[str, str], Any]:
     """Return the Kubernetes objects by kind and name."""
-    result = [document for document in yaml.safe_load_all(text) if document]
-    return {(document["kind"], document["metadata"]["name"]): document for document in result}
+    documents = [document for document in yaml.safe_load_all(text) if document]
+    return {(document["kind"], document["metadata"]["name"]): document for document in documents}
 
 
 def test_the_rendered_chart_is_up_to_date() -> None:
@@ -161,7 +161,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     names = [f"samyama-{nodes['ordinals']['start'] + i}" for i in range(nodes["replicas"])]
     assert "--config=/etc/samyama/settings/$(POD_NAME).toml" in container["args"]
     assert set(configuration) == {f"{name}.toml" for name in names}
-    result = {
+    by_pod = {
         name: settings(configuration[f"{name}.toml"], directory, **image_variables())
         for name in names
     }
@@ -181,7 +181,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     mounted = [
         Path(mount["mountPath"]) for mount in container["volumeMounts"] if mount["name"] == "data"
     ]
-    for name, node in result.items():
+    for name, node in by_pod.items():
         host = f"{name}.{nodes['serviceName']}.samyama.svc.cluster.local"
         for kind, number in ports.items():
             assert port(getattr(node.listen, kind)) == number
@@ -201,7 +201,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
                 node.advertise.peer,
                 node.advertise.http,
             )
-    return result
+    return by_pod
 
 
 def test_kubernetes_starts_one_cluster(tmp_path: Path) -> None:

@@ -50,7 +50,7 @@ class Response:
 
     @property
     def error(self) -> tuple[int, str]:
-        """The status, and the last word of the code."""
+        """The status, and the last part of the code."""
         return self.status, self.json["errors"][0]["code"].rpartition(".")[2]
 
 

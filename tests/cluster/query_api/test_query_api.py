@@ -40,16 +40,16 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 
 def send_query(
-    node: Node, statement: str | None, user: str = "ada", path: str = QUERY, **keys: Any
+    node: Node, statement: str | None, user: str = "ada", path: str = QUERY, **fields: Any
 ) -> Response:
     return request(
-        node.http, path, {"statement": statement, **keys}, Authorization=basic_auth(user)
+        node.http, path, {"statement": statement, **fields}, Authorization=basic_auth(user)
     )
 
 
-def begin(node: Node, statement: str, **keys: Any) -> str:
+def begin(node: Node, statement: str, **fields: Any) -> str:
     """Return the path of a new transaction."""
-    return f"{QUERY}/tx/{send_query(node, statement, path=f'{QUERY}/tx', **keys).json['transaction']['id']}"
+    return f"{QUERY}/tx/{send_query(node, statement, path=f'{QUERY}/tx', **fields).json['transaction']['id']}"
 
 
 def running_transactions(node: Node, text: str) -> list[list[Any]]:
@@ -200,8 +200,8 @@ def test_probes_find_the_leader_and_a_transaction_outlives_it(cluster: Cluster) 
 def test_an_arrow_stream_is_never_silently_truncated(cluster: Cluster) -> None:
     node, many = cluster.followers()[0], "UNWIND range(150000, 0, -1) AS i"
 
-    def arrow(statement: str, path: str = QUERY, **keys: Any) -> Response:
-        body = {"statement": statement, **keys}
+    def arrow(statement: str, path: str = QUERY, **fields: Any) -> Response:
+        body = {"statement": statement, **fields}
         return request(node.http, path, body, Accept=ARROW, Authorization=basic_auth("ada"))
 
     late = f"{many} RETURN i, CASE WHEN i = 0 THEN 'last' END AS late"
@@ -210,11 +210,11 @@ def test_an_arrow_stream_is_never_silently_truncated(cluster: Cluster) -> None:
     assert response.table["i"].to_pylist() == list(range(150_000, -1, -1))
     assert response.table["late"].drop_null().to_pylist() == ["last"]
     assert arrow("UNWIND [] AS x RETURN x").table.column_names == ["x"]
-    for statement, word in [(late, "TypeError"), (f"{many} RETURN 1 / i", "ArithmeticError")]:
+    for statement, code in [(late, "TypeError"), (f"{many} RETURN 1 / i", "ArithmeticError")]:
         response = arrow(statement)
         with pytest.raises(ValueError, match="Expected to read"):
             _ = response.table
-        assert json.loads(response.body.rpartition(b"\n")[2])["errors"][0]["code"].endswith(word)
+        assert json.loads(response.body.rpartition(b"\n")[2])["errors"][0]["code"].endswith(code)
     assert arrow("UNWIND [1, 'a'] AS x RETURN x").error == (400, "TypeError")
     assert arrow(f"{ENDLESS} RETURN time()").error == (400, "TypeError")
     assert arrow("CREATE (n:FromArrow) RETURN n").error == (400, "AccessMode")

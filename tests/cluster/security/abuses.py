@@ -323,7 +323,7 @@ def under_abuse(node: Node, name: str, count: int) -> Iterator[None]:
             yield
         finally:
             abuser.stop_requested.set()
-    wait_until("the end of the abuse", lambda: node.metrics()["samyama_bolt_connections_open"] == 0)
+    wait_until("the abuse to end", lambda: node.metrics()["samyama_bolt_connections_open"] == 0)
 
 
 def _rates(node: Node, seconds: float) -> tuple[list[float], int]:

@@ -68,10 +68,12 @@ def log_id(term: int, node: int, index: int) -> bytes:
     return struct.pack("<BQQQ", 1, term, node, index)
 
 
-def vote(term: int, node: int, *, is_trial: bool = False, is_transfer: bool = True) -> bytes:
+def vote(term: int, node: int, *, is_pre_vote: bool = False, is_transfer: bool = True) -> bytes:
     """A vote request that claims the longest log."""
     last = log_id(min(term, 2**62), node, 2**62)
-    return struct.pack("<BQQB", 3 if is_trial else 2, term, node, 0) + last + bytes([is_transfer])
+    return (
+        struct.pack("<BQQB", 3 if is_pre_vote else 2, term, node, 0) + last + bytes([is_transfer])
+    )
 
 
 def append(term: int, node: int) -> bytes:
@@ -147,7 +149,7 @@ class PeerClient:
         self._read_response(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
-        """Send the hello of version 6, with a proof made with this secret, or without one. Raises: Rejected."""
+        """Send the current hello, with a proof of the secret if one is given. Raises: Rejected."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
         self.socket.sendall(seal(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)
@@ -219,11 +221,11 @@ def send_noise(target: Target, seconds: float, seed: int, *, use_tls: bool) -> i
     source, end, count = random.Random(seed), time.monotonic() + seconds, 0
     handshake = tls_client_hello()
     while count < NOISY_CONNECTIONS_MIN or time.monotonic() < end:
-        right = seal(PROTOCOL_WITH_PROOF, source.randbytes(32) + bytes(9))
-        right = handshake if use_tls else right[: source.choice((0, 8, 54, 55))]
+        prefix = seal(PROTOCOL_WITH_PROOF, source.randbytes(32) + bytes(9))
+        prefix = handshake if use_tls else prefix[: source.choice((0, 8, 54, 55))]
         # The node may close the connection at any time.
         with target.connect() as connection, contextlib.suppress(OSError):
-            send_all_and_wait(connection, right + source.randbytes(500))
+            send_all_and_wait(connection, prefix + source.randbytes(500))
         count += 1
     return count
 

@@ -286,7 +286,7 @@ tx.getMetaData | ()
 tx.setMetaData | ({{}})
 """
 
-#: The requests for changes pass the check of privileges, and then fail without an effect.
+#: The requests for changes pass the privilege check, and then fail without an effect.
 _ROUTES = """
 GET / | ...
 GET /console | ...

@@ -25,12 +25,12 @@ def node() -> Iterator[Node]:
             "DENY TRAVERSE ON GRAPH * NODES Secret TO denied",
         )
         create_user(node, "restricted", "publisher", "denied")
-        create_user(node, "looking", "reader")
+        create_user(node, "viewer", "reader")
         yield node
 
 
 def test_a_reader_takes_no_lock(node: Node) -> None:
-    with connect(node, "looking") as reader:
+    with connect(node, "viewer") as reader:
         reader.begin()
         reader.run("MATCH (n:Open) REMOVE n.absent")
         administer(node, "MATCH (n:Open) SET n.v = 1")

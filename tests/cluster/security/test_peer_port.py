@@ -93,7 +93,7 @@ def test_a_non_member_with_the_secret_has_no_effect(
     for node in cluster:
         requests = [
             vote(HIGHEST_TERM, 99),
-            vote(HIGHEST_TERM, 99, is_trial=True),
+            vote(HIGHEST_TERM, 99, is_pre_vote=True),
             vote(HIGHEST_TERM, 1),
             append(HIGHEST_TERM, 99),
             snapshot(HIGHEST_TERM, 99),

@@ -63,7 +63,7 @@ def prerequisites(row: Row) -> set[str]:
         result |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
     if not row.name.startswith("apoc.cypher."):
         result.add("EXECUTE PROCEDURE apoc.cypher.* ON DBMS")
-    return {f"GRANT {match}" for match in result}
+    return {f"GRANT {privilege}" for privilege in result}
 
 
 def is_possible(row: Row, path: str) -> bool:
@@ -109,7 +109,7 @@ class Matrix:
         result = wait_until(f"a leader of {name}", lambda: self.administer(query, name))
         return self.cluster.node(result[0][0])
 
-    def hold(self, privileges: set[str]) -> None:
+    def set_privileges(self, privileges: set[str]) -> None:
         for privilege in self.grants - privileges:
             self.administer(f"REVOKE {privilege} FROM tested")
         for privilege in privileges - self.grants:
@@ -122,7 +122,7 @@ class Matrix:
         named = {
             re.sub("mine|theirs", name_form.format(r"\g<0>"), privilege) for privilege in grants
         }
-        self.hold(prerequisites(row) | named)
+        self.set_privileges(prerequisites(row) | named)
         node = self.leader(row)
         if path == "through a follower":
             node = next(other for other in self.cluster if other is not node)

@@ -128,9 +128,9 @@ def test_a_change_is_charged_for_the_pages_that_it_copies(node: Node) -> None:
 
     def hold(count: int) -> None:
         with ExitStack() as stack:
-            for tail in range(count):
+            for offset in range(count):
                 (connection := stack.enter_context(connect(node, "writer"))).begin()
-                connection.run(query, {"id": first + tail})
+                connection.run(query, {"id": first + offset})
 
     hold(1)
     with pytest.raises(BoltFailure, match=r"MemoryPoolOutOfMemoryError.*`writer`"):
@@ -145,7 +145,9 @@ def test_pages_that_are_copied_repeatedly_count_once(node: Node) -> None:
 
 
 @pytest.mark.parametrize("graph", ["neo4j", "whole.part"])
-def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node, graph: str) -> None:
+def test_transactions_that_keep_too_many_old_snapshots_are_terminated(
+    node: Node, graph: str
+) -> None:
     administer(node, "UNWIND range(1, 10) AS i CREATE (:Rewritten {i: i, text: 0})")
     rewrite = "MATCH (n:Rewritten) SET n.text = $text + $number + n.i"
     with ExitStack() as stack:
@@ -160,7 +162,7 @@ def test_transactions_that_keep_too_many_old_states_are_terminated(node: Node, g
     administer(node, "MATCH (n:Rewritten) DELETE n")
 
 
-def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
+def test_one_old_snapshot_of_a_large_graph_does_not_stop_other_tenants() -> None:
     def rewrite_with_open_reader(reader: BoltConnection, version: int) -> None:
         reader.begin(mode="r")
         reader.run("MATCH (n) RETURN count(n)")
@@ -336,13 +338,13 @@ def test_labels_and_types_of_two_transactions_do_not_multiply_unchecked(
         "MATCH (n) WHERE id(n) = $id FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n))",
     ][::order]
     administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
-    with connect(node) as item, connect(node) as other:
-        parameters = {"id": item.run("CREATE (n) RETURN id(n)", db="trial").value}
-        item.begin(db="trial")
-        item.run(first, parameters)
+    with connect(node) as connection, connect(node) as other:
+        parameters = {"id": connection.run("CREATE (n) RETURN id(n)", db="trial").value}
+        connection.begin(db="trial")
+        connection.run(first, parameters)
         other.run(second, parameters, db="trial")
         with pytest.raises(BoltFailure, match="Outdated"):
-            item.commit()
+            connection.commit()
 
 
 def test_metadata_has_no_nodes(node: Node) -> None:

@@ -61,8 +61,10 @@ def ada() -> Iterator[Ada]:
 
 
 @pytest.mark.parametrize("is_explicit", [False, True])
-@pytest.mark.parametrize(("grant", "loss"), REVOCATIONS)
-def test_the_rows_of_an_idempotency_key(ada: Ada, grant: str, loss: str, is_explicit: bool) -> None:
+@pytest.mark.parametrize(("grant", "revocation"), REVOCATIONS)
+def test_the_rows_of_an_idempotency_key(
+    ada: Ada, grant: str, revocation: str, is_explicit: bool
+) -> None:
     def visit(suffix: str) -> list[Any]:
         text = f"MATCH (s:Secret) CREATE (:Visit) {suffix}"
         return ada.run(text, is_explicit=is_explicit, idempotency_key=suffix)
@@ -70,7 +72,7 @@ def test_the_rows_of_an_idempotency_key(ada: Ada, grant: str, loss: str, is_expl
     for change in (grant, "GRANT SHOW INDEX ON DATABASE * TO staff"):
         ada.db.execute(change)
         assert (visit("RETURN s.pin"), visit("FINISH")) == ([1234], [])
-    ada.db.execute(loss)
+    ada.db.execute(revocation)
     with pytest.raises(SamyamaError, match=r"was committed before.*privileges"):
         visit("RETURN s.pin")
     assert visit("FINISH") == []
@@ -87,9 +89,9 @@ def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -
         ada.run(text, idempotency_key="k")
 
 
-@pytest.mark.parametrize(("grant", "loss"), REVOCATIONS)
+@pytest.mark.parametrize(("grant", "revocation"), REVOCATIONS)
 def test_projections_and_historical_graphs_at_every_point_in_time(
-    ada: Ada, grant: str, loss: str
+    ada: Ada, grant: str, revocation: str
 ) -> None:
     projected = "CALL gds.graph.nodeProperty.stream('g', 'pin') YIELD propertyValue"
     stored = "MATCH (n) WHERE n.pin > 0 RETURN n.pin"
@@ -98,7 +100,7 @@ def test_projections_and_historical_graphs_at_every_point_in_time(
     [[first, last]] = ada.db.execute("CALL samyama.history.range() YIELD earliest, latest").values()
     ada.db.execute("CREATE ()")
     assert ada.run(projected, as_of=first) == ada.run(stored, as_of=last) == [1234]
-    ada.db.execute(loss)
+    ada.db.execute(revocation)
     for as_of in range(last + 1, first - 1, -1):
         assert ada.run(stored, as_of=as_of) == []
         with pytest.raises(SamyamaError, match="privileges have changed"):

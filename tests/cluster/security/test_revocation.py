@@ -157,7 +157,7 @@ def test_connections_are_closed_on_every_member(cluster: Cluster) -> None:
             )
         assert all(map(connections, cluster))
         remove(cluster, "suspend")
-        wait_until("the batches to stop", lambda: not any(map(connections, cluster)))
+        wait_until("the connections to close", lambda: not any(map(connections, cluster)))
 
 
 def test_a_transaction_survives_changes_that_revoke_nothing(cluster: Cluster) -> None:

@@ -87,9 +87,9 @@ def test_cli_commands_support_tls(files: CertificateFiles, monkeypatch: pytest.M
         assert bench.returncode == 0, bench.stderr
         status = samyama_command("cluster", "status", *ca_options, f"https://{node.http}")
         assert status.returncode == 0, status.stdout + status.stderr
-        outsider = samyama_command("cluster", "status", f"https://{node.http}")
-        assert outsider.returncode == 3
-        assert "certificate" in outsider.stderr
+        untrusted = samyama_command("cluster", "status", f"https://{node.http}")
+        assert untrusted.returncode == 3
+        assert "certificate" in untrusted.stderr
 
 
 def test_one_port_serves_tls_and_plaintext_when_tls_is_optional(files: CertificateFiles) -> None:

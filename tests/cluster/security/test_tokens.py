@@ -113,11 +113,11 @@ def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: 
 
 def test_the_user_of_a_token_finds_its_privileges_by_name(node: Node, provider: Provider) -> None:
     token = bearer(provider.token("ida", groups=["db admins"]))
-    client = run_query(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
-    assert run_query(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == client != []
+    privileges = run_query(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
+    assert run_query(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == privileges != []
 
 
-def test_a_suspended_user_is_rejected_also_on_an_open_connection(
+def test_a_suspended_user_is_rejected_even_on_an_open_connection(
     node: Node, provider: Provider
 ) -> None:
     run_query(node, "CREATE USER carl SET PASSWORD 'password'")
@@ -266,7 +266,7 @@ def test_new_keys_in_the_file_are_loaded(tmp_path: Path) -> None:
         assert not accepts(node, old)
 
 
-def test_keys_come_from_the_address_in_the_configuration(
+def test_keys_are_fetched_from_the_configured_url(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     provider, ca = Provider(), trustme.CA()

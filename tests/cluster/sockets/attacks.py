@@ -25,7 +25,7 @@ __all__ = [
 
 MAGIC = b"\x60\x60\xb0\x17"
 INVALID = "Neo.ClientError.Request.Invalid"
-REJECTED = "Neo.ClientError.Security.Unauthorized"
+UNAUTHORIZED = "Neo.ClientError.Security.Unauthorized"
 
 
 def message(tag: int, *fields: Any) -> bytes:
@@ -103,10 +103,12 @@ AFTER_HANDSHAKE: dict[str, Attack] = {
         HELLO + message(0x6A, {"scheme": "retina"}), "Neo.ClientError.Security.", None
     ),
     "LOGON with a number": Attack(HELLO + message(0x6A, 1), INVALID, True),
-    "LOGON whose scheme is a list": Attack(HELLO + message(0x6A, {"scheme": [1]}), REJECTED, True),
+    "LOGON whose scheme is a list": Attack(
+        HELLO + message(0x6A, {"scheme": [1]}), UNAUTHORIZED, True
+    ),
     "LOGON whose credentials are a map": Attack(
         HELLO + message(0x6A, {"scheme": "basic", "principal": "neo4j", "credentials": {"a": 1}}),
-        REJECTED,
+        UNAUTHORIZED,
         True,
     ),
     "a large message before login": Attack(

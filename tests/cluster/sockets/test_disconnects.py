@@ -126,7 +126,7 @@ def test_stalled_clients_do_not_affect_others(cluster: Cluster) -> None:
     """Stalled clients outnumber the long-read threads, and other clients can still read long results."""
     node, pull = cluster.leader(), (PULL, {"n": -1})
     with contextlib.ExitStack() as stack:
-        lazy = [
+        stalled = [
             stack.enter_context(start_reading(node.bolt, (RUN, STRINGS, {}, {}), pull, messages=2))
             for _ in range(18)
         ]
@@ -144,9 +144,9 @@ def test_stalled_clients_do_not_affect_others(cluster: Cluster) -> None:
             assert len(actual.rows) == 30_000
         # No rows were lost.
         for _ in range(3_000):
-            assert len(lazy[0].receive().fields[0]) == 3
+            assert len(stalled[0].receive().fields[0]) == 3
         with expect_cleanup(cluster):
-            for connection in lazy:
+            for connection in stalled:
                 connection.close()
 
 
@@ -187,11 +187,11 @@ def test_an_operator_can_terminate_transactions_in_any_state(cluster: Cluster, r
         half_read.summary([])
         stuck.send((RUN, PATHS, {}, {}), (PULL, {"n": -1}))
         busy.send((RUN, NO_ROWS, {}, {}), (PULL, {"n": -1}))
-        connections = wait_until(
+        transactions = wait_until(
             "all four", lambda: len(actual := running_transactions(node)) == 4 and actual
         )
         with BoltConnection(node.bolt) as operator, expect_cleanup(cluster):
-            ended = operator.run("TERMINATE TRANSACTIONS $ids", {"ids": list(connections)})
+            ended = operator.run("TERMINATE TRANSACTIONS $ids", {"ids": list(transactions)})
             assert [row[2] for row in ended.rows] == ["Transaction terminated."] * 4
         half_read.send((PULL, {"n": 1}))
         for request in (idle.commit, half_read.summary, lambda: [busy.summary(), busy.summary([])]):

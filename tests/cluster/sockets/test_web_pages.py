@@ -226,8 +226,8 @@ def test_a_stalled_page_uses_little_memory(node: Node) -> None:
 def test_a_disconnect_cancels_the_query_of_a_page(node: Node, method: str) -> None:
     def running() -> bool:
         with BoltConnection(node.bolt) as connection:
-            start = "SHOW TRANSACTIONS YIELD currentQuery AS q WHERE q STARTS WITH 'UNWIND' RETURN count(*)"
-            return bool(connection.run(start).value)
+            query = "SHOW TRANSACTIONS YIELD currentQuery AS q WHERE q STARTS WITH 'UNWIND' RETURN count(*)"
+            return bool(connection.run(query).value)
 
     with WebConnection(node.bolt) as page:
         page.send(*RUN_STRINGS)

@@ -67,7 +67,7 @@ def test_a_corrupt_or_hostile_export_is_rejected(tmp_path: Path) -> None:
     hostile.schema.append({"index": "MATCH (n) DELETE n"})
     short.files[0].rows += 1
     original = (tables / "manifest.json").read_bytes()
-    for name, corrupted, words in [
+    for name, corrupted, message in [
         ("manifest.json", original.replace(b'"x"', b'"y"'), "checksum"),
         ("manifest.json", original.replace(b'export":1', b'export":2'), "version"),
         ("manifest.json", manifest.encode(hostile), "not the definition"),
@@ -77,7 +77,7 @@ def test_a_corrupt_or_hostile_export_is_rejected(tmp_path: Path) -> None:
         (tables / name).write_bytes(corrupted)
         code, output = command("import", "--from", tables, *target)
         assert code == Exit.FAILED
-        assert words in output
+        assert message in output
         assert not (tmp_path / "copy").exists()
         (tables / "manifest.json").write_bytes(original)
 

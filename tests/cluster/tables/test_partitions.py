@@ -136,9 +136,9 @@ def test_a_retried_partition_is_written_once_or_rejected(cluster: Cluster, serve
 def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     cluster: Cluster, server: Server, tmp_path: Path
 ) -> None:
-    def command(*words: str, **variables: str) -> Any:
+    def command(*arguments: str, **variables: str) -> Any:
         with chdir(tmp_path):
-            return CliRunner().invoke(main, words, env=variables)
+            return CliRunner().invoke(main, arguments, env=variables)
 
     run(cluster, "CREATE INDEX names FOR (p:Person) ON p.name")
     assert command("export", cluster.uri, "--to", "tables").exit_code == 0

@@ -62,8 +62,8 @@ def run_pytest(directory: Path, text: str, ci: str = "") -> str:
 def test_a_node_that_is_not_idle_fails_the_test_and_shows_its_log(tmp_path: Path) -> None:
     output = run_pytest(tmp_path, NOT_IDLE)
     assert "3 passed, 3 errors" in output, output
-    for sign in ("node 1: a thread is busy", "node 1: a thread panicked", "Log of node 1"):
-        assert sign in output, output
+    for message in ("node 1: a thread is busy", "node 1: a thread panicked", "Log of node 1"):
+        assert message in output, output
 
 
 def test_a_skip_for_a_missing_program_is_listed_and_fails_in_ci(tmp_path: Path) -> None:

@@ -103,12 +103,12 @@ class _AppenderClient(threading.Thread):
 
     def _transaction(self, connection: BoltConnection) -> None:
         """Run a random transaction and record its observations."""
-        expected = [
+        planned = [
             (self.random.choice(("append", "read")), self.work.key(self.random))
             for _ in range(self.random.randint(1, OPERATIONS_MAX))
         ]
         rolls_back = self.random.random() < 0.05
-        reads_only = all(kind == "read" for kind, _ in expected)
+        reads_only = all(kind == "read" for kind, _ in planned)
         executed: list[tuple[str, int, Any]] = []
         start_ns = time.monotonic_ns()
         outcome: Outcome = "aborted"
@@ -117,7 +117,7 @@ class _AppenderClient(threading.Thread):
             if self.random.random() < 0.02:
                 connection.run(self.random.choice(SCHEMA_CHANGES), tx_timeout=TX_TIMEOUT_MS)
             connection.begin(tx_timeout=TX_TIMEOUT_MS, **({"mode": "r"} if reads_only else {}))
-            for kind, key in expected:
+            for kind, key in planned:
                 executed.append(self._operation(connection, kind, key))
             if rolls_back:
                 connection.rollback()
@@ -188,10 +188,10 @@ class Appenders:
             client.start()
 
     def progress(self) -> dict[str, Any]:
-        executed = [record for client in self.clients for record in list(client.records)]
+        records = [record for client in self.clients for record in list(client.records)]
         return {
-            "completed": len(executed),
-            "committed": sum(1 for record in executed if record.outcome == "committed"),
+            "completed": len(records),
+            "committed": sum(1 for record in records if record.outcome == "committed"),
         }
 
     def stop(self) -> Any:

@@ -144,7 +144,7 @@ def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
         database.execute(write).consume()
         after = [_rows(database.execute(read)) for read in reads]
         result = []
-        for transaction, read, old, now in zip(transactions, reads, before, after, strict=True):
+        for transaction, read, old, new in zip(transactions, reads, before, after, strict=True):
             try:
                 reread = _rows(transaction.run(read))
                 assert reread == old, f"{read!r} saw {old}, then {reread} after {write!r}"
@@ -153,10 +153,10 @@ def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
             except SamyamaError as error:
                 if error.code != "Neo.TransientError.Transaction.Outdated":
                     raise
-                result.append("x" if old != now else "~")
+                result.append("x" if old != new else "~")
                 continue
-            assert now == old, (
-                f"{read!r} saw {old}, which {write!r} changed to {now}, but was not aborted"
+            assert new == old, (
+                f"{read!r} saw {old}, which {write!r} changed to {new}, but was not aborted"
             )
             result.append(".")
         return result

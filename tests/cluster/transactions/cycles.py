@@ -117,14 +117,14 @@ def run_history(
 
 def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]]:
     """Every list, read on every node; they must be the same."""
-    result = []
+    by_node = []
     for node in cluster:
         with BoltConnection(node.bolt) as connection:
-            limits = {"first": spec.first, "last": spec.last}
-            rows = run_with_retries(connection, FINAL_READ[spec.shape], limits, mode="r").rows
-            result.append({int(key): list(values) for key, values in rows})
-    assert all(lists == result[0] for lists in result), "the nodes hold different lists"
-    return result[0]
+            bounds = {"first": spec.first, "last": spec.last}
+            rows = run_with_retries(connection, FINAL_READ[spec.shape], bounds, mode="r").rows
+            by_node.append({int(key): list(values) for key, values in rows})
+    assert all(lists == by_node[0] for lists in by_node), "the nodes hold different lists"
+    return by_node[0]
 
 
 @click.command()

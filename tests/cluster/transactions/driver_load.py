@@ -47,7 +47,7 @@ class Call(msgspec.Struct, frozen=True, array_like=True):
 class Outcome(msgspec.Struct, frozen=True):
     calls: list[Call]
     retries: int
-    #: Transaction functions that were run by the server, over all calls: calls + retries, counted another way.
+    #: The retries, counted by reason.
     failures: dict[str, int]
 
 

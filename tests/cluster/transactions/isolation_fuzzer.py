@@ -43,7 +43,7 @@ __all__ = ["Campaign", "IsolationFinding"]
 PROGRESS_S = 10.0
 READS, WRITES, GRAPHS, SKEWS, RACES = 14, 8, 5, 6, 6
 #: Counters that are not read outcomes.
-_NOTES = "("
+_INFO_PREFIX = "("
 
 
 @dataclass(frozen=True)
@@ -114,11 +114,11 @@ def _case_lines(case: StaleReadCase) -> Iterator[str]:
 
 
 def _skew_lines(case: Skew) -> Iterator[str]:
-    names = ("one", "other")
+    names = ("first", "second")
     yield from (f"    {name} = database.begin()" for name in names)
     for name, query in zip(names, case.reads, strict=True):
         yield f"    print({name}.run({query.text!r}).fetch_all())"
-    yield "    # If the second write waits, let `one` commit before it."
+    yield "    # If the second write waits, let `first` commit before it."
     for name, writes in zip(names, case.writes, strict=True):
         yield from (f"    {name}.run({text!r}).consume()" for text in writes)
     yield from (f"    {name}.commit()" for name in names)
@@ -126,10 +126,10 @@ def _skew_lines(case: Skew) -> Iterator[str]:
 
 def _race_lines(case: Race) -> Iterator[str]:
     yield "    # Alternate the statements; a blocked one resumes when the other transaction ends."
-    for name, writes in zip(("one", "other"), case.writes, strict=True):
+    for name, writes in zip(("first", "second"), case.writes, strict=True):
         yield f"    {name} = database.begin()"
         yield from (f"    {name}.run({text!r}).consume()" for text in writes)
-    yield from (f"    {name}.commit()" for name in ("one", "other"))
+    yield from (f"    {name}.commit()" for name in ("first", "second"))
 
 
 class Campaign:
@@ -143,7 +143,7 @@ class Campaign:
 
     @property
     def checks(self) -> int:
-        return sum(n for name, n in self.counts.items() if not name.startswith(_NOTES))
+        return sum(n for name, n in self.counts.items() if not name.startswith(_INFO_PREFIX))
 
     def round(self, number: int) -> None:
         choices = Choices(Seeded(self.seed * 1_000_003 + number))
@@ -224,9 +224,12 @@ class Campaign:
         changing = [position for position in range(len(writes)) if changes[position]]
         if not changing:
             return None
-        item, other = choices.pick(changing), choices.pick(changing)
-        first, second = choices.pick(sorted(changes[other])), choices.pick(sorted(changes[item]))
-        return Skew((reads[first], reads[second]), (writes[item], writes[other]))
+        first_write, second_write = choices.pick(changing), choices.pick(changing)
+        first, second = (
+            choices.pick(sorted(changes[second_write])),
+            choices.pick(sorted(changes[first_write])),
+        )
+        return Skew((reads[first], reads[second]), (writes[first_write], writes[second_write]))
 
     def _report(
         self,

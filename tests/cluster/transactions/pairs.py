@@ -27,7 +27,7 @@ __all__ = ["IsolationViolation", "IsolationHarness", "Race", "Skew", "StaleReadC
 OUTDATED = "Neo.TransientError.Transaction.Outdated"
 ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
 #: A statement that is still running after this long is blocked by the other transaction.
-TIMEOUT_S = 0.002
+BLOCKED_AFTER_S = 0.002
 
 
 class _Ids(dict[int, int]):
@@ -132,7 +132,7 @@ class IsolationHarness:
         """
         readers = [(i, case, self._begin(case.read)) for i, case in enumerate(cases)]
         self._write(cases[0].writes)
-        result = []
+        violations = []
         for i, case, reader in readers:
             if reader is None:
                 continue
@@ -146,8 +146,8 @@ class IsolationHarness:
             if is_changed and changed is not None:
                 changed.add(i)
             if violation is not None:
-                result.append((case, violation))
-        return result
+                violations.append((case, violation))
+        return violations
 
     def _begin(self, query: Query) -> _ReadingTransaction | None:
         """Return None if the read fails or exceeds a limit."""
@@ -179,7 +179,7 @@ class IsolationHarness:
         before, query = reader.before, case.read
         changed = _differ(query, before, after)
         rejected, reread = self._end(case, reader)
-        details = [f"# it read: {_format(before)}", f"# and would now: {_format(after)}"]
+        details = [f"# it read: {_format(before)}", f"# current result: {_format(after)}"]
         if reread is not None and _differ(query, before, reread):
             details.append(f"# and read again: {_format(reread)}")
             return IsolationViolation("non-repeatable read", details), changed
@@ -241,41 +241,41 @@ class IsolationHarness:
                 if reader is not None:
                     reader.transaction.rollback()
             return None
-        ends: list[str] = []
-        if self._step(first, case.writes[0], ends):
+        errors: list[str] = []
+        if self._step(first, case.writes[0], errors):
             # The other one may have to wait until this one has ended.
-            other = threading.Thread(target=self._step, args=(second, case.writes[1], ends))
+            other = threading.Thread(target=self._step, args=(second, case.writes[1], errors))
             other.start()
-            other.join(TIMEOUT_S)
-            self._commit(first, ends)
+            other.join(BLOCKED_AFTER_S)
+            self._commit(first, errors)
             other.join()
-            self._commit(second, ends)
+            self._commit(second, errors)
         for reader in (first, second):
             reader.transaction.rollback()
-        if not ends:
+        if not errors:
             details = [f"# each had read: {_format(first.before)} and {_format(second.before)}"]
             return IsolationViolation("write skew", details)
         # Another error, such as a constraint violation, also aborts the transaction and is inconclusive.
-        is_rejected = any(code.startswith("Neo.TransientError.") for code in ends)
+        is_rejected = any(code.startswith("Neo.TransientError.") for code in errors)
         self.counts["skew rejected" if is_rejected else "(skew: another error)"] += 1
         return None
 
-    def _step(self, reader: _ReadingTransaction, writes: Sequence[str], ends: list[str]) -> bool:
+    def _step(self, reader: _ReadingTransaction, writes: Sequence[str], errors: list[str]) -> bool:
         try:
             for statement in writes:
                 reader.transaction.run(statement).consume()
         except SamyamaError as error:
-            ends.append(error.code)
+            errors.append(error.code)
             return False
         return True
 
-    def _commit(self, reader: _ReadingTransaction, ends: list[str]) -> None:
+    def _commit(self, reader: _ReadingTransaction, errors: list[str]) -> None:
         if reader.transaction.closed():
             return
         try:
             reader.transaction.commit()
         except SamyamaError as error:
-            ends.append(error.code)
+            errors.append(error.code)
 
     # ------------------------------------------------------------------------------------------------------ races
 
@@ -341,7 +341,7 @@ class _Writer:
         if self._running is None:
             self._running = threading.Thread(target=self._next)
             self._running.start()
-        self._running.join(TIMEOUT_S)
+        self._running.join(BLOCKED_AFTER_S)
         if not self._running.is_alive():
             self._running = None
 

@@ -50,7 +50,7 @@ SCHEDULES = {
         a: commit
         auto: ...
     """,
-    "large write beside range locks": """
+    "large write with concurrent range locks": """
         a: MATCH (n:T) WHERE n.v < 0 WITH count(*) AS found CREATE ()
         b: MATCH (n:T) WHERE n.v > 5000 WITH count(*) AS found CREATE ()
         auto: UNWIND range(1, 5000) AS v CREATE (:T {v: v}) -> ends
@@ -117,7 +117,7 @@ SCHEDULES = {
         auto: terminate a
         a: ... -> !Terminated
     """,
-    "failed rebase beside a lock": """
+    "failed rebase while a lock is held": """
         auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.id IS UNIQUE
         a: @x SET x.v = 11
         b: @y SET y.v = 21

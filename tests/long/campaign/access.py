@@ -114,30 +114,32 @@ def keep_connections_open(
     generation, before = user.generation, run.model.privileges(user.roles)
     under_fault = run.has_fault or expects_fault
     with ExitStack() as stack:
-        connections = _hold(replace(run, has_fault=under_fault), stack, user, database)
+        connections = _open_connections(replace(run, has_fault=under_fault), stack, user, database)
         # `Run.recover` waits until the nodes are idle, so it must be able to close the connections.
         stack.callback(connections.clear)
         run.ongoing.append((0, stack.close))
         yield
         has_ended = user.generation != generation
         is_unchanged = not has_ended and run.model.privileges(user.roles) == before
-        for holder in connections:
-            subject = f"the open {'write' if holder.write else 'connection'} of {user.name} on node {holder.node.id}"
-            outcome = attempt(run, holder.node, holder.request)
+        for pending in connections:
+            subject = f"the open {'write' if pending.write else 'connection'} of {user.name} on node {pending.node.id}"
+            outcome = attempt(run, pending.node, pending.request)
             run.trace(f"{subject} is {outcome.status}")
-            is_confirmed = holder.node.id not in run.unconfirmed
-            is_forbidden = has_ended or (holder.write and not run.model.can_write(user, database))
-            if holder.write:
-                holder.write.record("rejected" if has_ended and is_confirmed else outcome.status)
+            is_confirmed = pending.node.id not in run.unconfirmed
+            is_forbidden = has_ended or (pending.write and not run.model.can_write(user, database))
+            if pending.write:
+                pending.write.record("rejected" if has_ended and is_confirmed else outcome.status)
             if is_forbidden and is_confirmed and outcome.status == "acknowledged":
                 raise Finding("not terminated", f"{subject} survived the change")
-            is_closed = not holder.write and outcome.error == "ConnectionLost"
+            is_closed = not pending.write and outcome.error == "ConnectionLost"
             is_locked_out = is_closed or ".Security." in outcome.error
             if is_locked_out and is_unchanged and not is_forbidden and not under_fault:
                 raise Finding("spurious termination", f"{subject}: {outcome.error}")
 
 
-def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_OpenConnection]:
+def _open_connections(
+    run: Run, stack: ExitStack, user: User, database: Database
+) -> list[_OpenConnection]:
     """There is only one write, because a second one might wait for the first."""
     connections: list[_OpenConnection] = []
     write = new_batch(run, database, draw_batch(run, database), ("", {"db": database.name}))

@@ -22,7 +22,7 @@ SCHEMA = (
 def check_all(run: Run) -> None:
     """End all faults, let the cluster settle, and compare it with the model. Raises: Finding."""
     run.recover()
-    _check_lists(run)
+    _check_catalog(run)
     _check_system(run)
     run.wait("leftover replicas", lambda: _leftovers(run))
     for database in run.model.started():
@@ -55,51 +55,51 @@ def _check_system(run: Run) -> None:
     """Every member is a voter of ``system``, and all its replicas are equal."""
 
     def find_problem() -> str | None:
-        result = {status.id: status.system for status in run.statuses()}
-        return _convergence_problem(Database("system"), result, len(result))
+        replicas = {status.id: status.system for status in run.statuses()}
+        return _convergence_problem(Database("system"), replicas, len(replicas))
 
     run.wait("database does not converge", find_problem)
 
 
 def _leftovers(run: Run) -> str | None:
     started = {database.name for database in run.model.started()} | {*run.model.composites}
-    result = [(s.id, replica.name) for s in run.statuses() for replica in s.databases]
-    left = [(id, name) for id, name in result if name not in started]
-    return f"stopped or dropped, and still open: {left}" if left else None
+    replicas = [(s.id, replica.name) for s in run.statuses() for replica in s.databases]
+    leftovers = [(id, name) for id, name in replicas if name not in started]
+    return f"stopped or dropped, and still open: {leftovers}" if leftovers else None
 
 
 def _wait_until_settled(run: Run, database: Database) -> list[Node]:
     """Wait for the expected number of replicas to converge and elect a leader. Return their nodes."""
-    result: dict[int, Any] = {}
+    replicas: dict[int, Any] = {}
 
     def find_problem() -> str | None:
-        nonlocal result
-        result = _replica_statuses(run, database)
-        return _convergence_problem(database, result, len(run.cluster.nodes))
+        nonlocal replicas
+        replicas = _replica_statuses(run, database)
+        return _convergence_problem(database, replicas, len(run.cluster.nodes))
 
     run.wait("database does not converge", find_problem)
-    return [run.cluster.node(id) for id in result]
+    return [run.cluster.node(id) for id in replicas]
 
 
-def _convergence_problem(database: Database, result: dict[int, Any], members: int) -> str | None:
+def _convergence_problem(database: Database, replicas: dict[int, Any], members: int) -> str | None:
     primaries, secondaries = database.topology or (members, 0)
-    roles = [replica.role for replica in result.values()]
+    roles = [replica.role for replica in replicas.values()]
     indexes = {
-        i for replica in result.values() for i in (replica.applied_index, replica.last_log_index)
+        i for replica in replicas.values() for i in (replica.applied_index, replica.last_log_index)
     }
     if (
-        len(result) != min(members, primaries + secondaries)
-        or len(result) - roles.count("learner") != min(members, primaries)
+        len(replicas) != min(members, primaries + secondaries)
+        or len(replicas) - roles.count("learner") != min(members, primaries)
         or roles.count("leader") != 1
         or len(indexes) != 1
     ):
         summary = {
             id: (c.role, f"term {c.term}", f"index {c.applied_index}", f"{c.nodes} nodes")
-            for id, c in result.items()
+            for id, c in replicas.items()
         }
         return f"{database.name} should have {primaries} primaries and {secondaries} secondaries, and has {summary}"
-    if len({replica.fingerprint for replica in result.values()}) != 1:
-        raise Finding("wrong content", f"{database.name} differs at the same index: {result}")
+    if len({replica.fingerprint for replica in replicas.values()}) != 1:
+        raise Finding("wrong content", f"{database.name} differs at the same index: {replicas}")
     return None
 
 
@@ -112,10 +112,10 @@ def _check_replica(run: Run, database: Database, node: Node) -> None:
     _compare(f"the schema of {database.name} on node {node.id}", names, {*database.schema})
 
 
-def _check_lists(run: Run) -> None:
+def _check_catalog(run: Run) -> None:
     model = run.model
     databases = {(db.name, db.is_stopped, db.is_read_only) for db in model.databases.values()}
-    lists = {
+    listings = {
         "SHOW DATABASES YIELD name, type, requestedStatus, access WHERE type = 'standard'"
         " RETURN name, requestedStatus = 'offline', access = 'read-only'": databases,
         "SHOW DATABASES YIELD name, type WHERE type = 'composite' RETURN name": {
@@ -140,14 +140,14 @@ def _check_lists(run: Run) -> None:
         },
     }
     for node in run.cluster:
-        for query, expected in lists.items():
+        for query, expected in listings.items():
             rows = _read_rows(run, query, [node], db="system")
             _compare(f"`{query}` on node {node.id}", {*map(tuple, rows)}, expected)
 
 
 def _compare(description: str, actual: set[Any], expected: set[Any]) -> None:
     if actual != expected:
-        details = f"{description} lacks {sorted(expected - actual)}, and has {sorted(actual - expected)} too"
+        details = f"{description} lacks {sorted(expected - actual)}, and has unexpected {sorted(actual - expected)}"
         raise Finding("wrong list", details)
 
 

@@ -25,7 +25,7 @@ UPDATES = (
     " FOREACH (n IN items | SET n += {version: n.version + 1})",
     "MATCH (n:Item {batch: $batch}) MERGE (n)-[:OF]->(n) ON MATCH SET n.version = n.version + 1 FINISH",
     "{ MATCH (n:Item {batch: $batch}) RETURN n NEXT WHEN n IS NULL THEN FINISH ELSE SET n.version = n.version + 1 }",
-    "CALL campaign.raise($batch)",
+    "CALL campaign.increment($batch)",
 )
 DELETE = "MATCH (n:Item {batch: $batch}) DETACH DELETE n"
 #: A large write takes up to this much, and a database gets no more large writes once it is as large.

@@ -71,20 +71,20 @@ class Database:
 
     def differences(self, rows: list[list[Any]]) -> Iterator[str]:
         """Yield a message for each batch whose state in the rows of ``CONTENT`` is not allowed."""
-        result: dict[int, list[Batch | None]] = defaultdict(list)
+        actual: dict[int, list[Batch | None]] = defaultdict(list)
         for number, nodes, characters, version, relationships in rows:
-            result[number].append(Batch(nodes, characters, version))
+            actual[number].append(Batch(nodes, characters, version))
             if relationships != nodes:
                 yield f"batch {number} has {nodes} nodes and {relationships} relationships"
         batches = self.batches.copy()
-        for number in sorted({*result, *batches}, key=str):
-            states, allowed = result.get(number, [None]), batches.get(number, {None})
+        for number in sorted({*actual, *batches}, key=str):
+            states, allowed = actual.get(number, [None]), batches.get(number, {None})
             if len(states) > 1 or states[0] not in allowed:
                 yield f"batch {number} is {_describe(states, 'and')}, and must be {_describe(allowed, 'or')}"
 
 
-def _describe(states: Any, joint: str) -> str:
-    return f" {joint} ".join(sorted(str(state or "absent") for state in states))
+def _describe(states: Any, conjunction: str) -> str:
+    return f" {conjunction} ".join(sorted(str(state or "absent") for state in states))
 
 
 @dataclass

@@ -29,7 +29,7 @@ TIMEOUT_S = 120.0
 SPARES = 3
 PROCEDURES = """
 [[procedure]]
-signature = "campaign.raise(batch :: INTEGER) :: VOID"
+signature = "campaign.increment(batch :: INTEGER) :: VOID"
 mode = "WRITE"
 body = "MATCH (n:Item {batch: batch}) SET n.version = n.version + 1"
 """

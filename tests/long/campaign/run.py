@@ -55,7 +55,7 @@ class Outcome:
     status: ErrorOutcome
     #: The action's return value, if it was acknowledged.
     value: Any = None
-    #: Otherwise the last word of the error code.
+    #: Otherwise the last part of the error code.
     error: str = ""
 
 
@@ -152,25 +152,25 @@ class Run:
         """Return the outcome that an error implies, or None to retry."""
         self.check_processes()
         status, code = classify_error(error)
-        word = code.rpartition(".")[2]
-        if word == expected or word in self.allowed_rejections():
-            return Outcome(status, error=word)
+        code_name = code.rpartition(".")[2]
+        if code_name == expected or code_name in self.allowed_rejections():
+            return Outcome(status, error=code_name)
         if under_fault:
-            return Outcome(status, error=word) if status == "unknown" else None
+            return Outcome(status, error=code_name) if status == "unknown" else None
         if isinstance(error, ConnectionLost) and "timed out" in str(error):
             raise Finding("no response", f"within {self.timeout_s:g} s: {error}")
-        is_interrupted = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(
+        is_interrupted = code_name == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(
             str(error)
         )
         if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_interrupted:
-            return Outcome(status, error=word) if status == "unknown" else None
-        if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
+            return Outcome(status, error=code_name) if status == "unknown" else None
+        if ".TransientError." in code or code_name in ("NotALeader", "AuthenticationRateLimit"):
             return None
-        raise Finding(f"unexpected {word}", str(error))
+        raise Finding(f"unexpected {code_name}", str(error))
 
     def allowed_rejections(self) -> set[str]:
-        """Return the last words of the error codes that the randomized limits allow."""
-        return {word for name in self.settings for word in REJECTIONS.get(name, ())}
+        """Return the last parts of the error codes that the randomized limits allow."""
+        return {code_name for name in self.settings for code_name in REJECTIONS.get(name, ())}
 
     def statement(
         self, query: str, parameters: dict[str, Any] | None = None, **extra: Any
@@ -209,10 +209,10 @@ class Run:
             raise Skip
         return outcome.value
 
-    def expect_failure(self, word: str, action: Callable[[Any], Any], **options: Any) -> None:
-        """Send something that must fail with the error whose code ends in ``word``."""
-        if self.send(action, expected=word, **options).status == "acknowledged":
-            raise Finding("no error", f"expected {word}, but the statement succeeded")
+    def expect_failure(self, code_name: str, action: Callable[[Any], Any], **options: Any) -> None:
+        """Send something that must fail with the error whose code ends in ``code_name``."""
+        if self.send(action, expected=code_name, **options).status == "acknowledged":
+            raise Finding("no error", f"expected {code_name}, but the statement succeeded")
 
     def administer(
         self,
@@ -253,10 +253,10 @@ class Run:
 
         A failure is also allowed if its message contains ``unless``.
         """
-        words = [*name.split(), *map(str, arguments)]
+        argv = [*name.split(), *map(str, arguments)]
         try:
             result = samyama_command(
-                *words,
+                *argv,
                 cwd=self.directory,
                 timeout_s=4 * self.timeout_s,
                 SAMYAMA_PASSWORD=ADMIN.password,
@@ -264,7 +264,7 @@ class Run:
             )
         except subprocess.TimeoutExpired as error:
             raise Finding("no response", str(error)) from None
-        output = f"samyama {' '.join(words)}: exit code {result.returncode}"
+        output = f"samyama {' '.join(argv)}: exit code {result.returncode}"
         output += f"\n{result.stdout[-1_500:]}{result.stderr[-1_500:]}" if result.returncode else ""
         self.trace(output)
         self.check_processes()
@@ -325,9 +325,9 @@ class Run:
 
     def end_step(self) -> None:
         """End the activities that have expired."""
-        due = [end for steps, end in self.ongoing if steps == 0]
+        expired = [end for steps, end in self.ongoing if steps == 0]
         self.ongoing = [(steps - 1, end) for steps, end in self.ongoing if steps > 0]
-        for end in due:
+        for end in expired:
             end()
         self.check_processes()
         if panics := self.cluster.panics():

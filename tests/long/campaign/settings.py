@@ -87,7 +87,7 @@ FILES = {
     "tls.ca_file": "ca.pem",
 }
 
-#: The last words of the error codes with which a node may reject any request if the setting was drawn.
+#: The last parts of the error codes with which a node may reject any request if the setting was drawn.
 REJECTIONS = {
     "limits.message_bytes_max": ("Invalid",),
     "limits.memory_bytes_max": ("MemoryPoolOutOfMemoryError", "OutOfMemoryError"),

@@ -27,8 +27,8 @@ def crash() -> int:
     os._exit(1)
 
 
-@procedure("campaign.raiseInPython", mode="WRITE")
-def raise_version(context: ProcedureContext, batch: int) -> None:
+@procedure("campaign.incrementInPython", mode="WRITE")
+def increment_version(context: ProcedureContext, batch: int) -> None:
     """Reads and writes in two queries, so a lost update would show."""
     rows = context.run(
         "MATCH (n:Item {batch: $batch}) RETURN max(n.version) AS version", batch=batch

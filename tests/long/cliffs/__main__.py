@@ -38,7 +38,7 @@ def _measure(
         runs.append((query_cpu_s(server) - before, outcome))
         if runs[-1][0] < ALLOWANCE_S or outcome.error:
             break
-    return min(runs, key=lambda server: server[0])
+    return min(runs, key=lambda sample: sample[0])
 
 
 def _compare_with_neo4j(

@@ -80,17 +80,17 @@ class _QuerySpec:
     conditions: tuple[str, ...] = ("",)
 
 
-def _variable_length(draw: Random, low: int, high: int | str) -> tuple[str, ...]:
-    before, after = draw.choice((("-", "->"), ("<-", "-"), ("-", "-")))
+def _variable_length(rng: Random, low: int, high: int | str) -> tuple[str, ...]:
+    before, after = rng.choice((("-", "->"), ("<-", "-"), ("-", "-")))
     step, count = f"{before}[:@T]{after}", f"{{{low},{high}}}"
     return f"{before}[:@T*{low}..{high}]{after}", step + count, f" ((c){step}(d)){count} "
 
 
-def _draw_spec(draw: Random, shape: Shape) -> _QuerySpec:
-    single, few = draw.choice(_ONE_NODE), draw.choice(_ONE_NODE + _FEW_NODES)
-    tail = draw.choice(_TAILS + _DISTINCT_TAILS + _WRITES)
+def _draw_spec(rng: Random, shape: Shape) -> _QuerySpec:
+    single, few = rng.choice(_ONE_NODE), rng.choice(_ONE_NODE + _FEW_NODES)
+    tail = rng.choice(_TAILS + _DISTINCT_TAILS + _WRITES)
     end_filter = (
-        draw.choice(("", "", draw.choice(_ONE_NODE + _MANY_NODES)))
+        rng.choice(("", "", rng.choice(_ONE_NODE + _MANY_NODES)))
         .replace("@", "b")
         .replace("#i", "#j")
     )
@@ -103,29 +103,29 @@ def _draw_spec(draw: Random, shape: Shape) -> _QuerySpec:
     match (
         "join"
         if shape.label == "Table"
-        else draw.choice(("step", "steps", "reach", "selector", "condition", "join"))
+        else rng.choice(("step", "steps", "reach", "selector", "condition", "join"))
     ):
         case "step":
-            arrow = draw.choice(("-[:@T]->", "<-[:@T]-", "-[:@T {w: #3}]-"))
+            arrow = rng.choice(("-[:@T]->", "<-[:@T]-", "-[:@T {w: #3}]-"))
             return _QuerySpec(
                 (f"@A{arrow}(b:@L)", f"@A MATCH (a){arrow}(b:@L)"),
-                draw.choice((few, *_MANY_NODES)),
+                rng.choice((few, *_MANY_NODES)),
                 tail,
                 (end_filter,),
             )
         case "steps":
             return _QuerySpec(
-                paths(_variable_length(draw, draw.randint(0, 2), shape.depth)),
+                paths(_variable_length(rng, rng.randint(0, 2), shape.depth)),
                 few,
                 tail,
                 (end_filter,),
             )
         case "reach":
-            tail = draw.choice((*_DISTINCT_TAILS, "WITH b, min(length(p)) AS v RETURN sum(v) AS x"))
+            tail = rng.choice((*_DISTINCT_TAILS, "WITH b, min(length(p)) AS v RETURN sum(v) AS x"))
             return _QuerySpec(
                 paths(
                     _variable_length(
-                        draw, draw.choice((0, 1, 1, 2)), draw.choice(("", 2 * shape.depth))
+                        rng, rng.choice((0, 1, 1, 2)), rng.choice(("", 2 * shape.depth))
                     )
                 ),
                 single,
@@ -134,55 +134,55 @@ def _draw_spec(draw: Random, shape: Shape) -> _QuerySpec:
             )
         case "selector":
             middles = _variable_length(
-                draw,
-                draw.randint(0, 2),
+                rng,
+                rng.randint(0, 2),
                 "" if " = " in end_filter and ".g" not in end_filter else shape.depth,
             )[1:]
-            return _QuerySpec(paths(middles, draw.choice(_SELECTORS)), single, tail, (end_filter,))
+            return _QuerySpec(paths(middles, rng.choice(_SELECTORS)), single, tail, (end_filter,))
         case "condition":
             return _QuerySpec(
-                paths(_variable_length(draw, 1, "")),
-                draw.choice((few, *_MANY_NODES)),
+                paths(_variable_length(rng, 1, "")),
+                rng.choice((few, *_MANY_NODES)),
                 tail,
-                draw.choice(_PATH_CONDITIONS),
+                rng.choice(_PATH_CONDITIONS),
             )
-    key = draw.choice(("id", "k", "at"))
+    key = rng.choice(("id", "k", "at"))
     return _QuerySpec(
         ("@A, (b:@L)", "(b:@L), @A", "@A MATCH (b:@L)"),
-        draw.choice((few, *_MANY_NODES)),
+        rng.choice((few, *_MANY_NODES)),
         tail,
         (f"b.{key} = a.at", f"a.at = b.{key}"),
     )
 
 
-def _render(draw: Random, spec: _QuerySpec) -> str:
-    pattern, start_filter = draw.choice(spec.patterns), spec.start_filter.replace("@", "a")
-    position, writes = draw.choice(("inline", "match", "with")), spec.tail in _WRITES
+def _render(rng: Random, spec: _QuerySpec) -> str:
+    pattern, start_filter = rng.choice(spec.patterns), spec.start_filter.replace("@", "a")
+    position, writes = rng.choice(("inline", "match", "with")), spec.tail in _WRITES
     conditions = " AND ".join(
-        filter(None, (start_filter * (position != "inline"), draw.choice(spec.conditions)))
+        filter(None, (start_filter * (position != "inline"), rng.choice(spec.conditions)))
     )
     text = "MATCH " + pattern.replace(
         "@A", f"(a:@L WHERE {start_filter})" if position == "inline" else "(a:@L)"
     )
     text += f"{' WITH *' * (position == 'with')} WHERE {conditions} " if conditions else " "
     if writes:
-        return draw.choice(("%s", "CALL () { %s }")) % (text + spec.tail)
+        return rng.choice(("%s", "CALL () { %s }")) % (text + spec.tail)
     forms = ["%s", "CALL () { %s } RETURN x", "%s UNION UNWIND [] AS x RETURN x"]
     if position != "with" and "MATCH" not in pattern:
         forms.append("OPTIONAL %s")
-    return draw.choice(forms) % (text + spec.tail)
+    return rng.choice(forms) % (text + spec.tail)
 
 
 def draw_family(seed: int, size: int = 3) -> list[Statement]:
     """Return up to ``size`` equivalent queries, for graphs of at least 200 nodes."""
-    draw = Random(seed)
-    shape = draw.choice([*SHAPES.values()])
-    spec, sampled = _draw_spec(draw, shape), {"i": draw.randrange(200), "j": draw.randrange(200)}
+    rng = Random(seed)
+    shape = rng.choice([*SHAPES.values()])
+    spec, sampled = _draw_spec(rng, shape), {"i": rng.randrange(200), "j": rng.randrange(200)}
     family = {}
     for _ in range(size):
-        text = _render(draw, spec).replace("@L", shape.label).replace("@T", shape.label.upper())
-        text = re.sub(r"#([ij])", lambda result: f"#{sampled[result[1]]}", text)
-        sign = draw.choice(("", "$n"))
+        text = _render(rng, spec).replace("@L", shape.label).replace("@T", shape.label.upper())
+        text = re.sub(r"#([ij])", lambda match: f"#{sampled[match[1]]}", text)
+        sign = rng.choice(("", "$n"))
         family[text.replace("#", sign)] = {
             f"n{number}": int(number) for number in re.findall(r"#(\d+)", text) if sign
         }

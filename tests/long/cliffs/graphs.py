@@ -56,8 +56,8 @@ def _grid(size: int) -> Iterator[tuple[int, int]]:
 
 def _social(size: int) -> Iterator[tuple[int, int]]:
     """Each node knows four others, of which those with high ids are popular."""
-    draw = Random(1)
-    return ((i, size - 1 - int(size * draw.random() ** 1.5)) for i in range(size) for _ in range(4))
+    rng = Random(1)
+    return ((i, size - 1 - int(size * rng.random() ** 1.5)) for i in range(size) for _ in range(4))
 
 
 SHAPES = {

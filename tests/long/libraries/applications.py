@@ -14,8 +14,12 @@ _DEFAULT_PORT = 7687
 
 
 def _graphql(application: Application) -> list[str]:
-    expected = (f"{application.package}@{application.version}", "graphql@16", "neo4j-driver@6.3.2")
-    directory = node_packages(f"{application.name}-{application.version}", *expected)
+    requirements = (
+        f"{application.package}@{application.version}",
+        "graphql@16",
+        "neo4j-driver@6.3.2",
+    )
+    directory = node_packages(f"{application.name}-{application.version}", *requirements)
     # Node looks for packages beside the script.
     return ["node", str(shutil.copy(SCRIPTS / "use_graphql.mjs", directory))]
 

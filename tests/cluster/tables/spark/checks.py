@@ -138,12 +138,12 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
     def kill_leader_during_read() -> None:
         remotes = {node.id: connect(node.bolt_uri) for node in cluster}
 
-        def is_due() -> bool:
+        def is_ready_to_kill() -> bool:
             busy = {id for id, remote in remotes.items() if remote.session().run(reading).values()}
             served.update(busy)
             return len(served) == 3 and leader.id in busy
 
-        wait_until("all members to serve partitions", is_due, 600)
+        wait_until("all members to serve partitions", is_ready_to_kill, 600)
         leader.kill()
         for remote in remotes.values():
             remote.close()
@@ -170,7 +170,7 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
     )
 
 
-def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
+def test_a_write_with_killed_tasks_and_a_killed_leader_duplicates_no_row(
     spark: Any, cluster: Cluster, tmp_path: Path
 ) -> None:
     uri, leader_pid = cluster.uri, cluster.leader().pid
@@ -264,12 +264,12 @@ def test_values_round_trip(spark: Any, cluster: Cluster) -> None:
 
 
 def test_invalid_options_are_rejected(spark: Any, cluster: Cluster) -> None:
-    for options, words in [
+    for options, message in [
         ({"labels": "A"}, "unsupported option `labels`"),
         ({"label": "A", "partitions": "many"}, "expected an integer"),
         ({"label": "A", "ca": "ca.pem"}, "neo4j\\+s"),
     ]:
-        with pytest.raises(Exception, match=words):
+        with pytest.raises(Exception, match=message):
             load(spark, cluster, **options)
     writing = spark.range(1).write.format("samyama").mode("overwrite")
     with pytest.raises(Exception, match="append"):

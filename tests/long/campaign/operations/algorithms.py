@@ -1,4 +1,4 @@
-"""Graph algorithms. Each call goes to another member, and the leader may change between two of them.
+"""Graph algorithms. Each call goes to a random member, and the leader may change between two of them.
 
 Each node of a batch has one relationship, to itself, so it is its own component.
 """
@@ -18,7 +18,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 #: A call whose response was lost may have created its projection, so each attempt uses a new one.
 PROJECT = """
     MATCH (n:Item {batch: $batch})-[:OF]->(m) WITH collect([n, m]) AS all WITH all, randomUUID() AS name
-    UNWIND all AS one WITH name, one[0] AS n, one[1] AS m, {next: one[0].version + 1} AS own
+    UNWIND all AS pair WITH name, pair[0] AS n, pair[1] AS m, {next: pair[0].version + 1} AS own
     RETURN gds.graph.project(name, n, m, {sourceNodeProperties: own, targetNodeProperties: own}).graphName"""
 DROP = "CALL gds.graph.drop($name) YIELD nodeCount"
 #: A new leader has no projection, and a call whose response was lost may have added its property.
@@ -40,7 +40,7 @@ def _call(run: Run, query: str, name: str, **extra: Any) -> Any:
         try:
             return statement(connection)
         except BoltFailure as failure:
-            if any(words in str(failure) for words in ALLOWED_FAILURES):
+            if any(message in str(failure) for message in ALLOWED_FAILURES):
                 run.trace(str(failure)[:200])
                 raise Skip from None
             raise
@@ -129,7 +129,7 @@ def rank_without_a_projection(run: Run) -> None:
 
 @operation()
 def project_a_database(run: Run) -> None:
-    """A projection has each certain batch with all its relationships."""
+    """A projection has each known batch with all its relationships."""
     database = run.pick(run.model.started())
     number, batch = run.pick(database.known_batches().items())
     query = """

@@ -31,8 +31,8 @@ def _pick_batch(run: Run) -> tuple[Database, int, Batch]:
     )
 
 
-def _export(run: Run, source: Database, form: str, query: str, keys: dict[str, Any]) -> str:
-    export = f"CALL apoc.export.{form}.query($query, null, $keys) YIELD data"
+def _export(run: Run, source: Database, format_name: str, query: str, keys: dict[str, Any]) -> str:
+    export = f"CALL apoc.export.{format_name}.query($query, null, $keys) YIELD data"
     rows = run.read(export, {"query": query, "keys": keys | {"stream": True}}, db=source.name)
     return "".join(data for [data] in rows)
 
@@ -45,17 +45,17 @@ def _import(run: Run, number: int, batch: Batch, query: str, **strings: str) -> 
 
 @operation(2)
 def export_and_import_a_graph(run: Run) -> None:
-    (source, old, batch), new, form = _pick_batch(run), run.model.number(), run.pick(IMPORTS)
-    if form == "json":
+    (source, old, batch), new, format_name = _pick_batch(run), run.model.number(), run.pick(IMPORTS)
+    if format_name == "json":
         export = f"""{BATCH} WITH collect(n) AS items, collect(r) AS loops
             CALL apoc.export.json.data(items, loops, null, {{stream: true}}) YIELD data RETURN data"""
         [[text]] = run.read(export, {"batch": old}, db=source.name)
     else:
         keys = {"params": {"batch": old}, "useTypes": True}
-        text = _export(run, source, form, f"{BATCH} RETURN n, r", keys)
+        text = _export(run, source, format_name, f"{BATCH} RETURN n, r", keys)
     # The number is the value of the property `batch`, and the end of the title.
     text = re.sub(rf'(batch(?:":|">)?){old}\b', rf"\g<1>{new}", text)
-    _import(run, new, batch, IMPORTS[form], data=text)
+    _import(run, new, batch, IMPORTS[format_name], data=text)
 
 
 @operation()

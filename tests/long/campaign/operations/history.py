@@ -44,8 +44,8 @@ class Checkpoint:
 @dataclass
 class State:
     checkpoints: list[Checkpoint] = field(default_factory=list)
-    #: For each database whose feed is read: the copy, the position, and the last transaction in the copy.
-    copies: dict[Database, tuple[Mirror, str, int]] = field(default_factory=dict)
+    #: For each database whose feed is read: the mirror, the position, and the last applied transaction.
+    mirrors: dict[Database, tuple[Mirror, str, int]] = field(default_factory=dict)
     archiver: ExitStack = field(default_factory=ExitStack)
     process: subprocess.Popen[bytes] | None = None
 
@@ -152,9 +152,11 @@ def record_a_checkpoint(run: Run) -> None:
         raise Skip
     (number, rows), fingerprint = outcome.value, None
     with suppress(SamyamaError):
-        copy = run.pick(run.cluster).status(database=database.name)
+        status = run.pick(run.cluster).status(database=database.name)
         fingerprint = (
-            copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
+            status.fingerprint
+            if status.transaction_number == number and not run.has_fault
+            else None
         )
     archived = next(
         (entry for entry, watermark in progress.items() if watermark.last <= number), None
@@ -310,9 +312,9 @@ class _AnyMember:
 
 
 def _follow(run: Run, database: Database) -> None:
-    """Take the changes so far, and compare the copy with the graph at its last transaction."""
-    copies = _state(run).copies
-    mirror, position, number = copies.pop(database, (Mirror(), "snapshot", -1))
+    """Apply the changes so far, and compare the mirror with the graph at its last transaction."""
+    mirrors = _state(run).mirrors
+    mirror, position, number = mirrors.pop(database, (Mirror(), "snapshot", -1))
     with ExitStack() as stack:
         try:
             retry_s = 1 if run.has_fault else run.timeout_s
@@ -325,25 +327,25 @@ def _follow(run: Run, database: Database) -> None:
             )
             for batch in feed.batches():
                 number = _apply(mirror, batch, number)
-                copies[database] = (mirror, feed.position, number)
+                mirrors[database] = (mirror, feed.position, number)
         except (SamyamaError, OSError) as error:
             run.trace(f"the feed of {database.name}: {error}")
-            word = getattr(error, "code", "").rpartition(".")[2]
-            if word in ("ScanFailure", "HistoryNotKept") and _may_be_evicted(run):
-                copies.pop(database, None)
-            elif word in ("ScanFailure", "InvalidIdentifier") or not (
-                run.has_fault or word in run.allowed_rejections()
+            code_name = getattr(error, "code", "").rpartition(".")[2]
+            if code_name in ("ScanFailure", "HistoryNotKept") and _may_be_evicted(run):
+                mirrors.pop(database, None)
+            elif code_name in ("ScanFailure", "InvalidIdentifier") or not (
+                run.has_fault or code_name in run.allowed_rejections()
             ):
-                raise Finding("feed failed", f"{database.name}: {word} {error}") from None
+                raise Finding("feed failed", f"{database.name}: {code_name} {error}") from None
             elif position != "snapshot":
-                copies.setdefault(database, (mirror, position, number))
+                mirrors.setdefault(database, (mirror, position, number))
             raise Skip from None
-    copies[database] = (mirror, feed.position, number)
+    mirrors[database] = (mirror, feed.position, number)
     if number >= 0:
         _compare(
             mirror.entities,
             _graph_at(run, database.name, number),
-            f"the copy from the feed at {number}",
+            f"the feed mirror at {number}",
         )
 
 
@@ -362,7 +364,7 @@ def _apply(mirror: Mirror, changes: list[Change], number: int) -> int:
 @operation(5)
 def follow_changes(run: Run) -> None:
     state, database = _state(run), run.pick(run.model.started())
-    if database not in state.copies:
+    if database not in state.mirrors:
         run.recover()
         mode = run.pick(["FULL", "DIFF"])
         run.administer(
@@ -373,7 +375,7 @@ def follow_changes(run: Run) -> None:
 
 @operation()
 def print_changes(run: Run) -> None:
-    database = run.pick(db for db in _state(run).copies if db in run.model.started())
+    database = run.pick(db for db in _state(run).mirrors if db in run.model.started())
     run.recover()
     arguments = (
         "--database",
@@ -390,7 +392,7 @@ def print_changes(run: Run) -> None:
 
 
 def _check_all(run: Run) -> None:
-    """The archive has the fingerprint of every checkpoint, and every copy from the feed is up to date."""
+    """The archive has the fingerprint of every checkpoint, and every feed mirror is up to date."""
     state = _state(run)
     if state.process is not None and state.process.poll() == 70:
         raise Finding("archiver exited", (run.directory / "archiver.log").read_text()[-2_000:])
@@ -414,6 +416,6 @@ def _check_all(run: Run) -> None:
                     "wrong content",
                     f"{checkpoint.database.name} at {checkpoint.number} in the archive",
                 )
-    for database in [db for db in state.copies if db in run.model.started()]:
+    for database in [db for db in state.mirrors if db in run.model.started()]:
         with suppress(Skip):
             _follow(run, database)

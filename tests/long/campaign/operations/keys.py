@@ -50,14 +50,14 @@ def repeat_a_key(run: Run) -> None:
 def use_many_keys(run: Run) -> None:
     """Their results are large enough to fill the key table. New keys must then be rejected."""
     name = run.pick(run.model.writable()).name
-    response, keys = (
+    payload, keys = (
         "x" * run.pick([100, 60_000]),
         [_key(run) for _ in range(run.pick([50, 1_300]))],
     )
 
     def use_all(connection: BoltConnection) -> None:
-        query = "CREATE (n:Passing) DELETE n RETURN $answer"
+        query = "CREATE (n:Temporary) DELETE n RETURN $payload"
         while keys:
-            connection.run(query, {"answer": response}, db=name, tx_metadata=keys.pop())
+            connection.run(query, {"payload": payload}, db=name, tx_metadata=keys.pop())
 
     run.send(use_all, expected=FULL)

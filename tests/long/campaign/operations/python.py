@@ -14,13 +14,13 @@ from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.connection import DISCARD, PULL, RUN
 
-RAISES = [
-    "CALL campaign.raiseInPython($batch)",
+INCREMENTS = [
+    "CALL campaign.incrementInPython($batch)",
     "MATCH (n:Item {batch: $batch}) WITH n, campaign.next(n) AS version SET n.version = version",
 ]
 
 
-def _raise(run: Run, query: str) -> Write:
+def _increment(run: Run, query: str) -> Write:
     database = run.pick(run.model.writable())
     number, batch = run.pick(database.known_batches().items())
     after = replace(batch, version=batch.version + 1)
@@ -29,14 +29,14 @@ def _raise(run: Run, query: str) -> Write:
 
 @operation(2)
 def write_in_python(run: Run) -> None:
-    write = _raise(run, run.pick(RAISES))
+    write = _increment(run, run.pick(INCREMENTS))
     run.pick([run.write, lambda candidate: run.write_pipelined([candidate])])(write)
 
 
 @operation()
 def crash_a_worker(run: Run) -> None:
     """The statement fails after its procedure has written, so the write must be rolled back."""
-    write = _raise(run, f"{RAISES[0]} RETURN campaign.crash()")
+    write = _increment(run, f"{INCREMENTS[0]} RETURN campaign.crash()")
     if run.write(write, expected="ProcedureCallFailed").status == "acknowledged":
         raise Finding("no error", "a statement succeeded although its worker exited")
 
@@ -77,7 +77,7 @@ def read_a_projection_in_python(run: Run) -> None:
     number, batch = run.pick(database.known_batches().items())
     query = """
         MATCH (n:Item {batch: $batch})-[:OF]->(m) WITH collect([n, m]) AS all WITH all, randomUUID() AS name
-        UNWIND all AS one WITH gds.graph.project(name, one[0], one[1]).graphName AS name
+        UNWIND all AS pair WITH gds.graph.project(name, pair[0], pair[1]).graphName AS name
         CALL campaign.loops(name) YIELD count CALL gds.graph.drop(name) YIELD nodeCount RETURN count"""
     # A new leader has no projection.
     action = run.statement(query, {"batch": number}, db=database.name, **LINEARIZABLE)

@@ -21,7 +21,7 @@ CONSTRAINTS = {
     "once": "CREATE CONSTRAINT once IF NOT EXISTS FOR (n:Item) REQUIRE (n.batch, n.number) IS UNIQUE",
     "versioned": "CREATE CONSTRAINT versioned IF NOT EXISTS FOR (n:Item) REQUIRE n.version IS NOT NULL",
 }
-WORDS = "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN count(node)"
+FULLTEXT_SEARCH = "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN count(node)"
 #: Search syntax characters, alone and with a word.
 SEARCH_FRAGMENTS = [*'()[]{}+-!"*?~/\\', "NOT ", "a AND ", "a OR ", "a:", "^2"]
 
@@ -94,7 +94,7 @@ def _search_batch(run: Run, index: str, query: str) -> None:
 
 @operation()
 def search_words(run: Run) -> None:
-    _search_batch(run, "words", WORDS)
+    _search_batch(run, "words", FULLTEXT_SEARCH)
 
 
 @operation(0.5)
@@ -121,7 +121,7 @@ def search_anything(run: Run) -> None:
         text = (part + run.pick(["", "", run.pick(SEARCH_FRAGMENTS)])) * run.pick(
             [1, 30, 1_000, 20_000]
         )
-        action = run.statement(WORDS, {"text": text + "a"}, db=name, **LINEARIZABLE)
+        action = run.statement(FULLTEXT_SEARCH, {"text": text + "a"}, db=name, **LINEARIZABLE)
         if run.send(action, expected="ProcedureCallFailed").error in ("fault", "ConnectionLost"):
             return  # Each further search would wait for its timeout, too.
 

@@ -12,10 +12,10 @@ from pathlib import Path
 @contextmanager
 def step(name: str) -> Iterator[Callable[[object], None]]:
     """Yield a function that records a result. An exception fails the step, and the script continues."""
-    responses: list[object] = []
+    results: list[object] = []
     try:
-        yield responses.append
-        line = json.dumps({"step": name, "result": responses}, default=str)
+        yield results.append
+        line = json.dumps({"step": name, "result": results}, default=str)
     except Exception as error:
         traceback.print_exc()
         line = json.dumps({"step": name, "error": f"{type(error).__name__}: {error}"})

@@ -87,9 +87,9 @@ def api_server(port: int) -> Iterator[httpx.Client]:
 
 
 def graphql(client: httpx.Client, query: str, branch: str = "main") -> object:
-    report = client.post(f"/graphql/{branch}", json={"query": query}).raise_for_status().json()
-    assert not report.get("errors"), report["errors"]
-    return unordered(report["data"])
+    response = client.post(f"/graphql/{branch}", json={"query": query}).raise_for_status().json()
+    assert not response.get("errors"), response["errors"]
+    return unordered(response["data"])
 
 
 def count_entities() -> list[Any]:
