@@ -373,6 +373,12 @@ ERROR_CODES = (
         "Retry the transaction.",
     ),
     ErrorCode(
+        "TransientError.Transaction.ReplicationTimeout",
+        "51N73",
+        "Part of a large write did not reach a quorum within `limits.commit_timeout_ms`. Nothing was committed.",
+        "Check `samyama cluster status`. If it is healthy, raise the limit or use smaller transactions.",
+    ),
+    ErrorCode(
         "DatabaseError.Database.UnableToStartDatabase",
         "08N09",
         "The command took effect, but `WAIT` timed out: the database has no leader, is still moving, or may be open on unreachable nodes.",

@@ -72,3 +72,4 @@ pub const MAXIMUM_TRANSACTION_LIMIT_REACHED: &str =
     "Neo.TransientError.Transaction.MaximumTransactionLimitReached";
 /// A conflict. Between members it also means that nothing with a forwarding key has taken effect or ever will.
 pub const OUTDATED: &str = "Neo.TransientError.Transaction.Outdated";
+pub const REPLICATION_TIMEOUT: &str = "Neo.TransientError.Transaction.ReplicationTimeout";

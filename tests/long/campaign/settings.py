@@ -93,6 +93,7 @@ REJECTIONS = {
     "limits.memory_bytes_max": ("MemoryPoolOutOfMemoryError", "OutOfMemoryError"),
     "limits.query_memory_bytes_max": ("TransactionOutOfMemoryError", "MemoryPoolOutOfMemoryError"),
     "limits.query_timeout_ms": ("TransactionTimedOut", "LockClientStopped"),
+    "limits.commit_timeout_ms": ("ReplicationTimeout",),
     "limits.lock_timeout_ms": ("LockAcquisitionTimeout",),
     "limits.transactions_max": ("MaximumTransactionLimitReached",),
 }

@@ -50,6 +50,12 @@ pub fn from_rejection(rejection: &Rejection) -> Failure {
             "The statement waited too long in the write queue: the leader is overloaded, or its uncommitted entries have \
              reached limits.uncommitted_bytes_max. Nothing was committed.",
         ),
+        Rejection::ReplicationTimeout => Failure::new(
+            codes::REPLICATION_TIMEOUT,
+            gql::LIMIT_REACHED,
+            "A large write did not reach a quorum within limits.commit_timeout_ms. Nothing was committed. If \
+             the cluster is healthy, raise the limit or use smaller transactions.",
+        ),
         Rejection::StaleKey => Failure::new(
             codes::KEY_OUTDATED,
             gql::NOT_THE_LEADER,

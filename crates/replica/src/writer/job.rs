@@ -260,6 +260,8 @@ pub enum Rejection {
     Overloaded,
     /// The job waited too long in the queue.
     QueueTimeout,
+    /// The commit timeout expired before the last part of the entry was proposed.
+    ReplicationTimeout,
     /// The forwarding key belongs to a process that no longer runs, or was resolved or dropped. Nothing may
     /// take effect under such a key.
     StaleKey,

@@ -108,6 +108,10 @@ impl Writer {
                 "abandoning a proposal that was not committed in time"
             );
             self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
+            if !self.sealed.is_empty() {
+                // Rerunning a partly proposed entry would only time out again.
+                self.reject_writes(epoch, Vec::new(), &Rejection::ReplicationTimeout);
+            }
             self.close(epoch);
             self.await_outcomes(epoch, waiters, Duration::ZERO);
         }

@@ -185,6 +185,20 @@ async fn uncommitted_bytes_are_bounded() {
     fixture.check_replica();
 }
 
+#[tokio::test(start_paused = true)]
+async fn a_commit_timeout_rejects_a_partly_proposed_transaction() {
+    for explicit in [false, true] {
+        let fixture = Fixture::new(1).await;
+        fixture.set_default(ProposalScript::Hold);
+        assert_eq!(write_large(&fixture, explicit).await, Err(Rejection::ReplicationTimeout));
+        fixture.set_default(ProposalScript::Accept);
+        fixture.release();
+        expect_response(fixture.write(increment(0)).await);
+        assert_eq!(fixture.replica.published().view.node_count(), 1);
+        fixture.check_replica();
+    }
+}
+
 #[tokio::test]
 async fn queued_jobs_time_out() {
     let mut core = core::Core::new(ReplicaState::new(), Arc::default());

@@ -262,6 +262,7 @@ fn retryable_rejections_never_commit() {
         Rejection::Cancelled,
         Rejection::Overloaded,
         Rejection::QueueTimeout,
+        Rejection::ReplicationTimeout,
         Rejection::StaleKey,
         Rejection::KeysFull,
         Rejection::ReadOnly,
@@ -284,6 +285,7 @@ fn retryable_rejections_never_commit() {
             | Rejection::IdleTimeout
             | Rejection::Overloaded
             | Rejection::QueueTimeout
+            | Rejection::ReplicationTimeout
             | Rejection::KeysFull
             | Rejection::NoSpace(_)
             | Rejection::Skipped => (false, true),
