@@ -18,6 +18,6 @@ class SiteDocstrings(griffe.Extension):
             obj.docstring.value = text.replace("::\n\n", ":\n\n")
 
     def on_class_members(self, *, cls: griffe.Class, **_: Any) -> None:
-        """Hides the constructor of a class whose docstring says that another class makes its instances."""
-        if cls.docstring and "Made by" in cls.docstring.value:
+        """Hides the constructor of a class whose docstring says that another class creates its instances."""
+        if cls.docstring and "Created by" in cls.docstring.value:
             cls.members.pop("__init__", None)
