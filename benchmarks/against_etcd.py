@@ -50,7 +50,7 @@ WRITE = "CREATE (:Key {id: $id, value: $value})"
 DATACENTER_DELAY_MS = 5.0
 
 
-class Shape(msgspec.Struct, frozen=True):
+class Workload(msgspec.Struct, frozen=True):
     """A workload, and its target throughput relative to etcd."""
 
     operation: str
@@ -61,16 +61,16 @@ class Shape(msgspec.Struct, frozen=True):
     read_level: str = "linearizable"
 
 
-SHAPES = [
-    Shape("put", 1, 1, 2.2),
-    Shape("put", 64, 1, 6),
-    Shape("put", 64, 16, 12),
-    Shape("get", 1, 1, 3),
-    Shape("get", 64, 1, 10),
-    Shape("get", 64, 16, 10),
-    Shape("get", 1, 1, 3, "lease"),
-    Shape("get", 64, 1, 10, "lease"),
-    Shape("get", 64, 16, 10, "lease"),
+WORKLOADS = [
+    Workload("put", 1, 1, 2.2),
+    Workload("put", 64, 1, 6),
+    Workload("put", 64, 16, 12),
+    Workload("get", 1, 1, 3),
+    Workload("get", 64, 1, 10),
+    Workload("get", 64, 16, 10),
+    Workload("get", 1, 1, 3, "lease"),
+    Workload("get", 64, 1, 10, "lease"),
+    Workload("get", 64, 16, 10, "lease"),
 ]
 
 
@@ -119,10 +119,10 @@ class Etcd:
             self._guard.watch(process.pid)
             self._processes.append(process)
         self.endpoint = f"127.0.0.1:{clients[0]}"
-        wait_until("an etcd leader", lambda: self._is_leader(clients), 60)
+        wait_until("an etcd leader", lambda: self._find_leader(clients), 60)
         return self
 
-    def _is_leader(self, clients: list[int]) -> bool:
+    def _find_leader(self, clients: list[int]) -> bool:
         """Find the leader from the metrics."""
         for client in clients:
             try:
@@ -142,16 +142,16 @@ class Etcd:
         self._guard.close()
         self._ports.close()
 
-    def run(self, shape: Shape, duration_ms: int) -> Rate:
+    def run(self, workload: Workload, duration_ms: int) -> Rate:
         """Run one load and return its rate."""
         command = [
             str(PROGRAMS / "load"),
             f"-endpoints={self.endpoint}",
-            f"-operation={shape.operation}",
-            f"-connections={shape.connections}",
-            f"-depth={shape.depth}",
+            f"-operation={workload.operation}",
+            f"-connections={workload.connections}",
+            f"-depth={workload.depth}",
             f"-keys={KEYS}",
-            f"-first-key={1 if shape.operation == 'fill' else self._next_key}",
+            f"-first-key={1 if workload.operation == 'fill' else self._next_key}",
             f"-value-bytes={VALUE_BYTES}",
             f"-duration={duration_ms}ms",
         ]
@@ -159,7 +159,7 @@ class Etcd:
         result = json.loads(text)
         if result["errors"]:
             raise RuntimeError(f"etcd failed {result['errors']} requests")
-        if shape.operation == "put":
+        if workload.operation == "put":
             # Skip the keys of the warm-up and of requests that were in flight at the end.
             self._next_key += 3 * result["operations"] + 100_000
         return Rate(result["per_s"], result["p50_us"], result["p99_us"])
@@ -187,22 +187,22 @@ class Samyama:
         load = self._load(statement, parameters)
         _run(msgspec.structs.replace(load, requests_max=1, warmup_ms=0, duration_ms=60_000))
 
-    def run(self, shape: Shape, duration_ms: int) -> Rate:
+    def run(self, workload: Workload, duration_ms: int) -> Rate:
         """Run one load and return its rate."""
         parameters: dict[str, Generator] = {"id": Random(0, KEYS)}
-        if shape.operation == "put":
+        if workload.operation == "put":
             parameters = {"id": Sequence(self._next_id), "value": TextBytes(VALUE_BYTES)}
         load = msgspec.structs.replace(
-            self._load(WRITE if shape.operation == "put" else READ, parameters),
-            connections=shape.connections,
-            depth=shape.depth,
+            self._load(WRITE if workload.operation == "put" else READ, parameters),
+            connections=workload.connections,
+            depth=workload.depth,
             duration_ms=duration_ms,
-            read_level=shape.read_level,
+            read_level=workload.read_level,
         )
-        if shape.read_level == "stale":
+        if workload.read_level == "stale":
             load = msgspec.structs.replace(load, addresses=[node.bolt for node in self.cluster])
         report = _run(load)
-        if shape.operation == "put":
+        if workload.operation == "put":
             self._next_id += 3 * report.operations + 100_000
         return Rate(report.per_s, report.latency.p50_us, report.latency.p99_us)
 
@@ -219,22 +219,23 @@ def _run(load: Load) -> Report:
 
 def compare(samyama: Samyama, etcd: Etcd, duration_ms: int, rounds: int) -> Iterator[list[str]]:
     """Yield a row for each load: both rates and latencies, the ratio of the rates, and its goal."""
-    etcd.run(Shape("fill", 64, 16, 0), 600_000)
-    for shape in SHAPES:
+    etcd.run(Workload("fill", 64, 16, 0), 600_000)
+    for workload in WORKLOADS:
         pairs = [
-            (samyama.run(shape, duration_ms), etcd.run(shape, duration_ms)) for _ in range(rounds)
+            (samyama.run(workload, duration_ms), etcd.run(workload, duration_ms))
+            for _ in range(rounds)
         ]
         ours, theirs = (_median(runs) for runs in zip(*pairs, strict=True))
-        ratio = statistics.median(left.per_s / other.per_s for left, other in pairs)
-        name = "writes" if shape.operation == "put" else f"{shape.read_level} reads"
+        ratio = statistics.median(our_run.per_s / their_run.per_s for our_run, their_run in pairs)
+        name = "writes" if workload.operation == "put" else f"{workload.read_level} reads"
         yield [
-            f"{name}, {shape.connections} × {shape.depth}",
+            f"{name}, {workload.connections} × {workload.depth}",
             f"{ours.per_s:,.0f}",
             f"{theirs.per_s:,.0f}",
             f"{ours.p50_us / 1000:.2f} / {ours.p99_us / 1000:.2f}",
             f"{theirs.p50_us / 1000:.2f} / {theirs.p99_us / 1000:.2f}",
             f"{ratio:.1f}",
-            f"{shape.goal:g}",
+            f"{workload.goal:g}",
         ]
 
 
@@ -256,21 +257,21 @@ def design_targets(
     """
 
     def latency(samyama: Samyama) -> str:
-        rate = samyama.run(Shape("put", 1, 1, 0), duration_ms)
+        rate = samyama.run(Workload("put", 1, 1, 0), duration_ms)
         return f"{rate.p50_us / 1000:.2f} / {rate.p99_us / 1000:.2f} ms"
 
     def throughput(samyama: Samyama, read_level: str = "linearizable") -> str:
-        reads = samyama.run(Shape("get", 64, 16, 0, read_level), duration_ms)
-        writes = samyama.run(Shape("put", 64, 16, 0), duration_ms)
+        reads = samyama.run(Workload("get", 64, 16, 0, read_level), duration_ms)
+        writes = samyama.run(Workload("put", 64, 16, 0), duration_ms)
         return f"{reads.per_s:,.0f} / {writes.per_s:,.0f}"
 
     yield ["one node: a write", "1.2 / 4.5 ms", latency(single)]
     yield ["three nodes: a write", "2.8 / 8.2 ms", latency(three)]
     pairs = [
-        [cluster.run(SHAPES[0], duration_ms).p50_us for cluster in (single, three)]
+        [cluster.run(WORKLOADS[0], duration_ms).p50_us for cluster in (single, three)]
         for _ in range(3)
     ]
-    ratio = statistics.median(cluster_rate / single_rate for single_rate, cluster_rate in pairs)
+    ratio = statistics.median(cluster_us / single_us for single_us, cluster_us in pairs)
     yield ["three nodes versus one: write P50", "1.5 times", f"{ratio:.1f} times"]
     yield ["two data centres: a write", "15 / 45 ms", latency(remote)]
     yield ["one node: reads / writes per second", "150,000 / 80,000", throughput(single)]

@@ -72,8 +72,8 @@ def measure_memory(nodes: int) -> Iterator[Measurement]:
                 database.execute_query(
                     statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes
                 )
-            grown = memory_bytes(os.getpid(), "VmRSS") - before
-            yield Measurement(f"memory: {name}", grown / (nodes * count), "bytes")
+            growth = memory_bytes(os.getpid(), "VmRSS") - before
+            yield Measurement(f"memory: {name}", growth / (nodes * count), "bytes")
 
 
 def measure_sizes(nodes: int, batch: int) -> Iterator[Measurement]:
@@ -139,7 +139,7 @@ def _fill(node: Node, nodes: int, batch: int) -> Iterator[Measurement]:
                 waited_s += time.perf_counter() - started
             name = f"a graph of {nodes:,} nodes: creating {kind}"
             yield Measurement(name, (_cpu_s(node) - before_s) / count * 1e6, "µs of CPU each")
-            yield Measurement(name, count / waited_s, "a second")
+            yield Measurement(name, count / waited_s, "per second")
     status = node.status()
     if (status.nodes, status.relationships) != (nodes, relationships):
         raise RuntimeError(

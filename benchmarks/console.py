@@ -23,9 +23,9 @@ VISIT_MAX_MS, FILES_MAX_BYTES = 1_000, 1_000_000
 DRAG_S = 3
 
 #: Records the first frame with the editor and the tutorial, which needs a database response.
-RECORD_READY = """(function look() {
+RECORD_READY = """(function poll() {
   if (document.querySelector(".cm-content") && document.querySelector(".lessons")) window.readyMs = performance.now();
-  else requestAnimationFrame(look);
+  else requestAnimationFrame(poll);
 })()"""
 TRANSFERRED = "performance.getEntries().reduce((sum, entry) => sum + (entry.transferSize ?? 0), 0)"
 #: Records each repaint, which copies one image.
@@ -58,7 +58,7 @@ FIND_NODE_POINT = """canvas => {
 
 
 def fill(cluster: Cluster) -> None:
-    """Makes groups of nodes. One relationship in twenty leads to any node, the others stay in their group."""
+    """Creates groups of nodes. One relationship in twenty leads to any node, the others stay in their group."""
     rng = random.Random(1)
     pairs = []
     for number in range(RELATIONSHIPS):
@@ -92,7 +92,7 @@ def first_visit(console: Console) -> tuple[float, int]:
 
 
 def frames_per_s(page: Page, x: float, y: float) -> float:
-    """Drags from a point and back to it, and returns the number of repaints."""
+    """Drags from a point and back to it, and returns the repaints per second."""
     canvas = page.locator("canvas")
     page.mouse.move(x, y)
     page.mouse.down()

@@ -59,7 +59,7 @@ def measure_databases(
         yield (
             f"writes, {CONNECTIONS} × {depth}: {to_one.per_s:,.0f}/s to one database, "
             f"{to_many.per_s:,.0f}/s to {written}, ratio {ratio:.2f} (goal 0.8); "
-            f"the busiest node needs {to_one.busiest_us:.0f} and {to_many.busiest_us:.0f} µs a write"
+            f"the busiest node needs {to_one.busiest_us:.0f} and {to_many.busiest_us:.0f} µs per write"
         )
     times_s = _failover(cluster, _leaders(cluster, databases))
     yield (
@@ -69,7 +69,7 @@ def measure_databases(
 
 
 def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
-    """Wait until each new database is led by its preferred leader, and return these."""
+    """Wait until each new database is led by its preferred leader, and return the leaders."""
 
     def spread() -> dict[str, Node] | None:
         listed = cluster.nodes[0].status().listed
@@ -101,7 +101,7 @@ def _idle(cluster: Cluster, duration_ms: int) -> str:
     share = (sum(cpu_seconds(pid).total() for pid in pids) - before_s) * 1000 / duration_ms
     pages = max(int(Path(f"/proc/{pid}/statm").read_text().split()[1]) for pid in pids)
     memory_mb = pages * os.sysconf("SC_PAGE_SIZE") / 1e6
-    return f"{share:.1%} of a CPU for all nodes, {memory_mb:.0f} MB a node"
+    return f"{share:.1%} of a CPU for all nodes, {memory_mb:.0f} MB per node"
 
 
 def _rate(leaders: dict[str, Node], names: list[str], depth: int, duration_ms: int) -> _Rate:

@@ -21,7 +21,7 @@ from benchmarks.bulk import memory_bytes
 
 __all__ = ["measure_fulltext"]
 
-WORDS_PER_TEXT = 50
+WORDS_PER_DOCUMENT = 50
 VOCABULARY = 20_000
 BATCH_ROWS = 1_000
 #: Each query is repeated for this long.
@@ -40,7 +40,9 @@ def _documents(count: int) -> tuple[list[str], list[str]]:
     stems = rng.sample(["".join(stem) for stem in letters], VOCABULARY)
     words = [stem + suffix for stem in stems for suffix in ("", "s", "ing")]
     weights = list(itertools.accumulate(1 / rank for rank in range(1, len(words) + 1)))
-    documents = [rng.choices(words, cum_weights=weights, k=WORDS_PER_TEXT) for _ in range(count)]
+    documents = [
+        rng.choices(words, cum_weights=weights, k=WORDS_PER_DOCUMENT) for _ in range(count)
+    ]
     return stems, [" ".join(text) for text in documents]
 
 
@@ -53,7 +55,7 @@ def _mean_ms(work: Callable[..., object], *arguments: object) -> float:
 
 
 def _settled_bytes() -> int:
-    """Return the resident memory, after the allocator has returned what is free."""
+    """Return the resident memory, after the allocator has released freed memory."""
     time.sleep(3)
     return memory_bytes(os.getpid(), "VmRSS")
 
@@ -73,7 +75,7 @@ def _build_tantivy(documents: list[str]) -> Any:
 
 def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
     """Yield the name of each query, its text, and the same query for tantivy."""
-    documents = {
+    queries = {
         "no match": "absent",
         "a rare word": stems[5_000],
         "a frequent word": stems[5],
@@ -82,7 +84,7 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
         "a phrase": f'"{stems[10]} {stems[20]}"',
         "a range": "text:[bab TO bad]",
     }
-    for name, text in documents.items():
+    for name, text in queries.items():
         yield name, text, index.parse_query(text, ["text"])
     yield "a prefix", "kom*", tantivy.Query.regex_query(index.schema, "text", "kom.*")
     fuzzy = tantivy.Query.fuzzy_term_query(index.schema, "text", stems[500])
@@ -92,8 +94,8 @@ def _queries(stems: list[str], index: Any) -> Iterator[tuple[str, str, Any]]:
 def measure_fulltext(count: int) -> Iterator[str]:
     """Yield the lines of the report as they are measured."""
     stems, documents = _documents(count)
-    yield f"{count:,} synthetic texts of {WORDS_PER_TEXT} words. CPU times in ms; a search asks for the ten best."
-    yield f"{'':20}{'Samyama':>10}{'tantivy':>10}   all matches of each"
+    yield f"{count:,} synthetic documents of {WORDS_PER_DOCUMENT} words. CPU times in ms; a search returns the top 10."
+    yield f"{'':20}{'Samyama':>10}{'tantivy':>10}   total matches"
     with samyama.open() as db, db.session() as session:
         for first in range(0, count, BATCH_ROWS):
             db.execute(

@@ -119,8 +119,8 @@ def estimate_seconds(measured: Partitions, machines: int) -> float:
     partitions, because one node coordinates them all.
     """
     cpus = measured.cpus * machines
-    reading = measured.single * measured.partitions / cpus
-    return reading + measured.overhead * cpus / measured.partitions
+    scan_s = measured.single * measured.partitions / cpus
+    return scan_s + measured.overhead * cpus / measured.partitions
 
 
 def chart(measured: Partitions) -> Iterator[str]:
@@ -128,9 +128,9 @@ def chart(measured: Partitions) -> Iterator[str]:
     yield "machines  partitions  time ms  times faster than one database on one machine"
     for machines in MACHINES:
         seconds = estimate_seconds(measured, machines)
-        faster = measured.unpartitioned / seconds
-        bar = "█" * max(1, round(2 * faster))
-        yield f"{machines:8}  {machines * measured.cpus:10}  {seconds * 1000:7.1f}  {bar} {faster:.1f}"
+        speedup = measured.unpartitioned / seconds
+        bar = "█" * max(1, round(2 * speedup))
+        yield f"{machines:8}  {machines * measured.cpus:10}  {seconds * 1000:7.1f}  {bar} {speedup:.1f}"
 
 
 @click.command()

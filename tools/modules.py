@@ -42,12 +42,12 @@ def use_paths(tree: str) -> Iterator[str]:
         yield stem
         return
     depth, begin = 0, 0
-    for i, letter in enumerate(rest):
-        if depth == 0 and letter in ",}":
+    for i, char in enumerate(rest):
+        if depth == 0 and char in ",}":
             if rest[begin:i].strip():
                 yield from (stem + path for path in use_paths(rest[begin:i]))
             begin = i + 1
-        depth += (letter == "{") - (letter == "}")
+        depth += (char == "{") - (char == "}")
 
 
 def _mentioned_paths(text: str) -> Iterator[str]:
@@ -102,11 +102,11 @@ def cycles(files: Files, crate: str) -> list[list[str]]:
 
     def reachable(start: str) -> set[str]:
         reached: set[str] = set()
-        waiting = [start]
-        while waiting:
-            new = edges[waiting.pop()].keys() - reached
+        pending = [start]
+        while pending:
+            new = edges[pending.pop()].keys() - reached
             reached |= new
-            waiting += new
+            pending += new
         return reached
 
     reach = {module: reachable(module) for module in edges}

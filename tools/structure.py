@@ -61,13 +61,13 @@ def python_share(files: dict[str, str] | None = None) -> tuple[int, int]:
 
 def crate_dependencies(files: dict[str, str] | None = None) -> dict[str, list[str]]:
     """Returns each crate's workspace dependencies. Dependencies of tests do not count."""
-    arrows = {}
+    edges = {}
     for name, text in sorted((files or read_files()).items()):
         if re.fullmatch(r"crates/\w+/Cargo.toml", name):
             dependencies = tomllib.loads(text).get("dependencies", {})
             ours = [d.removeprefix("samyama-") for d in dependencies if d.startswith("samyama-")]
-            arrows[name.split("/")[1]] = sorted(ours)
-    return arrows
+            edges[name.split("/")[1]] = sorted(ours)
+    return edges
 
 
 def functions(files: dict[str, str]) -> Iterator[tuple[int, str]]:

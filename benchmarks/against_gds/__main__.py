@@ -36,7 +36,7 @@ _UNDIRECTED = "'N', {R: {orientation: 'UNDIRECTED'}}"
 class _Algorithm:
     call: str
     projection: str = "'N', 'R'"
-    #: GDS takes minutes with more relationships than these.
+    #: GDS takes minutes with more relationships than this.
     relationships_max: int = sys.maxsize
 
 
@@ -83,7 +83,7 @@ class _Run:
     result: object
 
 
-def _write_csv(directory: Path, nodes: int, ends: list[list[int]]) -> list[str]:
+def _write_csv(directory: Path, nodes: int, edges: list[list[int]]) -> list[str]:
     """Return the arguments with which both importers read the files."""
     vectors = np.random.default_rng(1).normal(size=(nodes, _VECTOR_DIMENSION)).round(3)
     with (directory / "nodes.csv").open("w") as file:
@@ -93,7 +93,7 @@ def _write_csv(directory: Path, nodes: int, ends: list[list[int]]) -> list[str]:
         )
     with (directory / "relationships.csv").open("w") as file:
         file.write(":START_ID,:END_ID,w:double\n")
-        file.writelines(f"{a},{b},{1 + (a + b) % 10}\n" for a, b in ends)
+        file.writelines(f"{a},{b},{1 + (a + b) % 10}\n" for a, b in edges)
     return [
         "--id-type=integer",
         f"--nodes=N={directory}/nodes.csv",
@@ -142,7 +142,7 @@ def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]
         for name, side in sides.items():
             if sum(run.elapsed_s for run in history[name]) < _TIME_BUDGET_S:
                 history[name].append(side())
-    return {name: min(values, key=lambda run: run.elapsed_s) for name, values in history.items()}
+    return {name: min(samples, key=lambda run: run.elapsed_s) for name, samples in history.items()}
 
 
 @click.command()
@@ -151,10 +151,10 @@ def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]
 def main(relationships: int, runs: int) -> None:
     """Time each algorithm together with its projection, in Samyama, GDS and NetworKit."""
     nodes, ratios = relationships // 10, []
-    ends = planted_graph(nodes, relationships, 1)
+    edges = planted_graph(nodes, relationships, 1)
     with tempfile.TemporaryDirectory(prefix="bench-gds-") as name:
-        arguments, source_key = _write_csv(Path(name), nodes, ends), ends[0][0]
-        del ends
+        arguments, source_key = _write_csv(Path(name), nodes, edges), edges[0][0]
+        del edges
         with _servers(Path(name), arguments) as (cluster, neo4j):
             (node,) = cluster.nodes
             networkit = NetworKit(node.http)
@@ -186,12 +186,12 @@ def main(relationships: int, runs: int) -> None:
 def _other_cpu_s(*server_pids: int | None) -> float:
     """Return the CPU time that all other processes have used, plus a constant."""
     machine = psutil.cpu_times()
-    values = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
+    own_times = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
     return (
         machine.user
         + machine.nice
         + machine.system
-        - sum(process.user + process.system for process in values)
+        - sum(process.user + process.system for process in own_times)
     )
 
 

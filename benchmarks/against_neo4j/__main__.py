@@ -58,7 +58,7 @@ def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Measu
         *([query for query in queries if query.writes == writes] for writes in (False, True)),
         cliffs,
     ):
-        # Their graphs come last, so that they do not change the other measurements.
+        # The cliff graphs are loaded last, so that they do not affect the other measurements.
         for statement in (
             known.statements(known.BENCHMARK_SIZES) if group is cliffs and cliffs else ()
         ):

@@ -25,12 +25,12 @@ UNWIND_NODES, UNWIND_BATCHES, UNWIND_ROWS = 100_000, 10, 10_000
 
 
 def _show(node: Node) -> None:
-    (copy,) = node.status().databases
+    (replica,) = node.status().databases
     status = Path(f"/proc/{node.pid}/status").read_text()
-    peak_mib, now_mib = (int(kib) >> 10 for kib in re.findall(r"Vm(?:HWM|RSS):\s+(\d+)", status))
+    peak_mib, rss_mib = (int(kib) >> 10 for kib in re.findall(r"Vm(?:HWM|RSS):\s+(\d+)", status))
     print(
-        f"node {node.id}: {copy.role}, {copy.nodes:,} nodes, {copy.relationships:,} relationships,"
-        f" fingerprint {copy.fingerprint[:12]}, {now_mib:,} MiB (peak {peak_mib:,}),"
+        f"node {node.id}: {replica.role}, {replica.nodes:,} nodes, {replica.relationships:,} relationships,"
+        f" fingerprint {replica.fingerprint[:12]}, {rss_mib:,} MiB (peak {peak_mib:,}),"
         f" {sum(psutil.Process(node.pid).cpu_times()[:2]):.1f} s of CPU"
     )
 

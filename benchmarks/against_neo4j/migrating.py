@@ -99,13 +99,13 @@ def _import_arguments(csv: Path) -> list[str]:
 
 
 def prepare(cache: Path, relationships: int, seed: int) -> Path:
-    """Return a directory with the files in ``csv`` and Neo4j's store in ``neo4j``. It is made once."""
+    """Return a directory with the files in ``csv`` and Neo4j's store in ``neo4j``. It is built once."""
     result = cache.resolve() / f"all-types-{relationships}-{seed}-{CURRENT}"
     if not result.exists():
-        print(f"Making {result}", file=sys.stderr)
+        print(f"Building {result}", file=sys.stderr)
         result.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=result.parent) as temporary:
-            staging = Path(temporary) / "made"
+            staging = Path(temporary) / "staging"
             for name in ("csv", "neo4j"):
                 (staging / name).mkdir(parents=True)
             generate(staging / "csv", relationships, seed)

@@ -206,13 +206,15 @@ class _Network:
         creator[posts] = self.acquaintances(self.moderator[forums])
         self.created_ms[posts] = np.sort(self.instants(len(posts)))
         # Half of the comments reply to posts, a quarter to those comments, and so on.
-        above = posts
+        previous_level = posts
         for level in np.split(comments, [len(comments) - (len(comments) >> n) for n in (1, 2, 3)]):
-            sampled = self.random.permutation(above)[self.skewed(len(above), len(level), 1.5)]
+            sampled = self.random.permutation(previous_level)[
+                self.skewed(len(previous_level), len(level), 1.5)
+            ]
             parent[level] = parents = np.sort(sampled)
             creator[level] = self.acquaintances(creator[parents])
             self.created_ms[level] = self.created_ms[parents] + self.uniform(DAY_MS, len(level))
-            above = level
+            previous_level = level
         for label, ids, words_max in (("Post", posts, 40), ("Comment", comments, 16)):
             content = self.sentences(len(ids), words_max)
             columns = {"id:ID(Message)": ids, "creationDate:long": self.created_ms[ids]}

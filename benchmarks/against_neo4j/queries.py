@@ -15,7 +15,7 @@ from tests.long.cliffs.known import KNOWN, PARAMETERS
 from benchmarks.against_neo4j import network
 from benchmarks.against_neo4j.network import DAY_MS, DAYS, START_MS, Sizes
 
-#: Both databases get these indexes. Neo4j also keeps its own two, of labels and of relationship types.
+#: Both databases get these indexes. Neo4j also keeps its two token lookup indexes.
 SCHEMA = [
     *(
         f"CREATE CONSTRAINT FOR (n:{label}) REQUIRE n.id IS UNIQUE"

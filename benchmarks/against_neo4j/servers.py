@@ -90,14 +90,14 @@ class Stores:
                 yield server
 
     def _build_once(self, name: str, make: Callable[[Path], None]) -> Path:
-        target, unfinished = self.directory / name, self.directory / f"{name}.tmp"
+        target, staging = self.directory / name, self.directory / f"{name}.tmp"
         if not target.exists():
-            print(f"Making {target}", file=sys.stderr)
+            print(f"Building {target}", file=sys.stderr)
             started = time.monotonic()
-            shutil.rmtree(unfinished, ignore_errors=True)
-            unfinished.mkdir(parents=True)
-            make(unfinished)
-            unfinished.rename(target)
+            shutil.rmtree(staging, ignore_errors=True)
+            staging.mkdir(parents=True)
+            make(staging)
+            staging.rename(target)
             print(f"  {time.monotonic() - started:.1f} s", file=sys.stderr)
         return target
 

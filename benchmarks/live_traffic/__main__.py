@@ -51,7 +51,7 @@ def _serve(system: str, workers: int) -> Iterator[tuple[list[neo4j.Driver], Clus
         )
 
 
-def _waits(samples: Samples, phases: list[Samples]) -> list[object]:
+def _latency_cells(samples: Samples, phases: list[Samples]) -> list[object]:
     latencies = [f"{samples.latency_ms(quantile):.0f}" for quantile in (0.99, 1)]
     return [
         *latencies,
@@ -82,7 +82,11 @@ def _patterns(
             yield (
                 name,
                 samples,
-                [*rates, *_waits(samples, load.phases), "yes" if load.is_serializable() else "no"],
+                [
+                    *rates,
+                    *_latency_cells(samples, load.phases),
+                    "yes" if load.is_serializable() else "no",
+                ],
             )
             reset(drivers[0])
 
@@ -114,7 +118,7 @@ def _jobs(
                 samples = loads[job.traffic].run_during(
                     partial(run, job), options.workers, job.traffic.rate_per_s
                 )
-            cells = [f"{samples.duration_s - 1:.1f}", *_waits(samples, [samples])]
+            cells = [f"{samples.duration_s - 1:.1f}", *_latency_cells(samples, [samples])]
             yield job.name, samples, [*cells, round(1_000 * fsync_s.result())]
 
 
@@ -141,7 +145,7 @@ def main() -> None:
     parser.add_argument("--rate", type=float, default=1, help="scales the patterns' arrival rates")
     parser.add_argument("--workers", type=int, default=16)
     parser.add_argument("--nodes", type=int, default=2_000_000, help="in the graph of the jobs")
-    parser.add_argument("--degree", type=int, default=5, help="relationships per node there")
+    parser.add_argument("--degree", type=int, default=5, help="relationships per node")
     parser.add_argument("--to", type=Path, default=ROOT / "target" / "bench-live")
     options = parser.parse_args()
     if min(options.rate, options.seconds, options.workers, options.nodes) <= 0:

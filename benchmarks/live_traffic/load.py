@@ -80,12 +80,12 @@ class LiveLoad:
             with self._drivers[worker].session(database="neo4j") as session:
                 while True:
                     with self._lock:
-                        due_s = next(arrivals_s) if rate_per_s else time.monotonic() - started
-                    stop.wait(started + due_s - time.monotonic())
-                    if due_s > samples.duration_s:
+                        scheduled_s = next(arrivals_s) if rate_per_s else time.monotonic() - started
+                    stop.wait(started + scheduled_s - time.monotonic())
+                    if scheduled_s > samples.duration_s:
                         return
                     self._send(session, worker, samples)
-                    samples.times_s.append((due_s, time.monotonic() - started - due_s))
+                    samples.times_s.append((scheduled_s, time.monotonic() - started - scheduled_s))
 
         with ThreadPoolExecutor(workers) as threads:
             running = threads.map(work, range(workers))

@@ -42,5 +42,5 @@ def sync_floor(directory: Path, duration_s: float = 1.0) -> SyncFloor:
                 durations_us.append((time.perf_counter() - before) * 1e6)
         finally:
             path.unlink()
-    hundredths = statistics.quantiles(durations_us, n=100, method="inclusive")
-    return SyncFloor(len(durations_us), hundredths[49], hundredths[98], max(durations_us))
+    percentiles = statistics.quantiles(durations_us, n=100, method="inclusive")
+    return SyncFloor(len(durations_us), percentiles[49], percentiles[98], max(durations_us))

@@ -93,7 +93,7 @@ def measure(
 
     The metrics of the graph store alone are taken from ``store_report``, and are omitted without it.
     """
-    actual, before = machine(), sync_floor(directory)
+    machine_info, before = machine(), sync_floor(directory)
     measured = []
     for result in (
         *_writes(directory, duration_ms),
@@ -104,7 +104,7 @@ def measure(
         on_result(result)
         measured.append(result)
     return Suite(
-        machine=actual,
+        machine=machine_info,
         sync_floor_before=before,
         sync_floor_after=sync_floor(directory),
         measured=measured,
@@ -141,10 +141,10 @@ def _load(cluster: Cluster, load: Load) -> tuple[Report, dict[str, float]]:
     """
     before = {node.id: cpu_seconds(node.pid or 0) for node in cluster}
     report = run_load(load)
-    share = report.operations * (load.warmup_ms + load.duration_ms) / load.duration_ms
+    operations = report.operations * (load.warmup_ms + load.duration_ms) / load.duration_ms
     cpu_us = {
         f"node {node.id} {thread}": round(
-            1e6 * (seconds - before[node.id][thread]) / max(share, 1), 2
+            1e6 * (seconds - before[node.id][thread]) / max(operations, 1), 2
         )
         for node in cluster
         for thread, seconds in cpu_seconds(node.pid or 0).items()

@@ -47,7 +47,7 @@ def print_suite(console: Console, suite: Suite) -> None:
         table.add_row(
             metric.title,
             f"{_number(result.value)} {metric.unit}",
-            " + ".join(_part(name, count) for name, count in metric.baseline.items()),
+            " + ".join(_baseline_term(name, count) for name, count in metric.baseline.items()),
             _number(result.ratio) if metric.baseline else "",
             _number(result.floor),
             _number(result.goal),
@@ -67,7 +67,7 @@ def print_suite(console: Console, suite: Suite) -> None:
         console.print(f"This disk makes 4 KiB durable, {phase}: {_floor(floor)}", highlight=False)
 
 
-def _part(name: str, count: float) -> str:
+def _baseline_term(name: str, count: float) -> str:
     if count < 1:
         return f"{name}/{1 / count:g}"
     return name if count == 1 else f"{count:g} {name}"

@@ -15,11 +15,11 @@ export function drawGraph(element: HTMLElement, data: GraphData): () => void {
   const box = document.createElement("div");
   box.style.cssText = `position:relative;width:100%;height:${HEIGHT}`;
   element.append(box);
-  const nothing = () => undefined;
+  const noop = () => undefined;
   const drawing = new Drawing(box, data, { captions: {}, size: "equal" }, paletteFor(isDark), {
     onSelect: (item) => (box.title = item ? describe(item.properties) : ""),
-    onExpand: nothing,
-    onSettled: nothing,
+    onExpand: noop,
+    onSettled: noop,
   });
   return () => {
     drawing.remove();

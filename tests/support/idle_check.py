@@ -34,11 +34,11 @@ class IdleCheck:
         self._may_panic = False
 
     def pytest_configure(self, config: pytest.Config) -> None:
-        make, close = Cluster.__init__, Cluster.close
+        init, close = Cluster.__init__, Cluster.close
 
-        @wraps(make)
+        @wraps(init)
         def init_and_track(cluster: Cluster, *arguments: Any, **options: Any) -> None:
-            make(cluster, *arguments, **options)
+            init(cluster, *arguments, **options)
             self._open.append(cluster)
 
         @wraps(close)

@@ -87,16 +87,16 @@ def with_results(path: Path, results: Collection[str], run: Callable[[Block], li
     return "".join(parts)
 
 
-def compare(path: Path, now: str, update: bool) -> None:
+def compare(path: Path, actual: str, update: bool) -> None:
     """Fails with a diff if the page is out of date. With `update`, rewrites the page instead."""
     if update:
-        path.write_text(now, "utf-8")
+        path.write_text(actual, "utf-8")
         return
     original = path.read_text("utf-8")
     difference = difflib.unified_diff(
-        original.splitlines(), now.splitlines(), "written", "now", lineterm=""
+        original.splitlines(), actual.splitlines(), "expected", "actual", lineterm=""
     )
-    assert now == original, (
+    assert actual == original, (
         f"{path.name} has changed; if this is intended, run `make fix` and review the diff\n"
         + "\n".join(difference)
     )

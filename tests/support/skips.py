@@ -42,12 +42,10 @@ class Skips:
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         skipped = terminalreporter.stats.get("skipped", [])
-        positions = Counter(
-            (report.nodeid.partition("::")[0], _reason(report)) for report in skipped
-        )
-        if positions:
+        counts = Counter((report.nodeid.partition("::")[0], _reason(report)) for report in skipped)
+        if counts:
             terminalreporter.section("NOT RUN", red=True, bold=True)
-        for (file, reason), count in sorted(positions.items()):
+        for (file, reason), count in sorted(counts.items()):
             terminalreporter.write_line(f"{count:4}  {file}: {reason}", red=True)
 
 

@@ -34,13 +34,13 @@ Two limitations apply to all of them:
 
 
 def _keys(*kinds: type[Keys]) -> str:
-    listed = []
+    entries = []
     for field in (field for kind in kinds for field in fields(kind)):
         default = field.default if field.default_factory is NODEFAULT else field.default_factory()
-        listed.append(
+        entries.append(
             f"`{field.encode_name}{'' if default is NODEFAULT else f' = {constant(default)}'}`"
         )
-    return ", ".join(listed)
+    return ", ".join(entries)
 
 
 def render() -> str:

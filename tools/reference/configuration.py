@@ -56,8 +56,8 @@ def _unwrap(kind: Any) -> tuple[str, Any]:
 
 def _bounds(kind: Any) -> str:
     inner = _unwrap(kind)[1]
-    if words := choices(getattr(inner, "pattern", None) or ""):
-        return f" ({', '.join(words)})"
+    if values := choices(getattr(inner, "pattern", None) or ""):
+        return f" ({', '.join(values)})"
     low, high = getattr(inner, "ge", None), getattr(inner, "le", None)
     if low is None and high is None:
         return ""

@@ -86,7 +86,7 @@ func (l *load) run(endpoints []string) (report, error) {
 			return report{}, err
 		}
 		defer client.Close()
-		// The connection is made now, not within the measured time.
+		// Connect before the measurement starts.
 		if _, err := client.Get(context.Background(), "key"); err != nil {
 			return report{}, err
 		}
@@ -126,14 +126,14 @@ func (l *load) summary(samples []sample) report {
 func main() {
 	var l load
 	endpoints := flag.String("endpoints", "", "addresses, separated by commas")
-	flag.StringVar(&l.operation, "operation", "put", "put, get, or fill, which writes the keys that gets ask for")
+	flag.StringVar(&l.operation, "operation", "put", "put, get, or fill, which writes the keys that get reads")
 	flag.IntVar(&l.connections, "connections", 1, "the number of connections")
 	flag.IntVar(&l.depth, "depth", 1, "in-flight requests per connection")
-	flag.IntVar(&l.keys, "keys", 10_000, "gets ask for keys from 1 to this one")
-	firstKey := flag.Int64("first-key", 1, "puts write keys from this one on")
+	flag.IntVar(&l.keys, "keys", 10_000, "the number of keys to read")
+	firstKey := flag.Int64("first-key", 1, "the first key to write")
 	valueBytes := flag.Int("value-bytes", 200, "the length of a value")
-	flag.DurationVar(&l.warmup, "warmup", time.Second, "the time before the measured one")
-	flag.DurationVar(&l.duration, "duration", 5*time.Second, "the measured time")
+	flag.DurationVar(&l.warmup, "warmup", time.Second, "warm-up duration")
+	flag.DurationVar(&l.duration, "duration", 5*time.Second, "measurement duration")
 	flag.Parse()
 	l.value = strings.Repeat("x", *valueBytes)
 	l.nextKey.Store(*firstKey - 1)

@@ -5,10 +5,10 @@ import type { ClusterView } from "./watch.ts";
 
 const DATABASES_MAX = 20;
 
-function Command({ words }: { words: string[] }) {
+function Command({ args }: { args: string[] }) {
   return (
     <p>
-      <code class="command">{words.flatMap((word) => [<span key={word}>{word}</span>, " "])}</code>
+      <code class="command">{args.flatMap((arg) => [<span key={arg}>{arg}</span>, " "])}</code>
     </p>
   );
 }
@@ -22,7 +22,7 @@ export function Backups({ view }: { view: ClusterView }) {
       {lags.length === 0 ? (
         <>
           <p>No archiver has reported. This command archives every transaction to a directory or S3:</p>
-          <Command words={["samyama archive", address, "--to archive"]} />
+          <Command args={["samyama archive", address, "--to archive"]} />
         </>
       ) : (
         <table>
@@ -43,7 +43,7 @@ export function Backups({ view }: { view: ClusterView }) {
         </table>
       )}
       <p>This command takes an online backup of all databases and users:</p>
-      <Command words={["samyama backup", address, "--to cluster.backup"]} />
+      <Command args={["samyama backup", address, "--to cluster.backup"]} />
     </section>
   );
 }

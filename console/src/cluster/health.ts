@@ -35,7 +35,7 @@ export function diagnose({ members, databases }: ClusterView, now: number): Find
   );
   const maxElections = Math.max(
     0,
-    ...[...Map.groupBy(changes, ({ database }) => database).values()].map((some) => some.length),
+    ...[...Map.groupBy(changes, ({ database }) => database).values()].map((group) => group.length),
   );
   if (maxElections > ELECTIONS_WARNING) {
     findings.push({
@@ -59,7 +59,7 @@ function diagnoseQuorum(members: Member[]): Finding[] {
     return [
       {
         level: "bad",
-        message: `${capital(names)} ${verb} unreachable. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
+        message: `${capitalize(names)} ${verb} unreachable. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
         remedy:
           "Restart these nodes with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
       },
@@ -69,7 +69,7 @@ function diagnoseQuorum(members: Member[]): Finding[] {
   return [
     {
       level: "warning",
-      message: `${capital(names)} ${verb} unreachable. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
+      message: `${capitalize(names)} ${verb} unreachable. The cluster is available; ${left === 0 ? "one more loss would stop all writes" : `${left} more may fail`}.`,
       remedy: "Restart it. If its disk is lost, replace it with `samyama cluster replace`.",
     },
   ];
@@ -78,9 +78,9 @@ function diagnoseQuorum(members: Member[]): Finding[] {
 function diagnoseDatabases(databases: DatabaseOnNode[]): Finding[] {
   const online = databases.filter((row) => row.requestedStatus === "online" && row.type !== "composite");
   const names = [...new Set(online.map((row) => row.name))];
-  const without = names.filter((name) => !online.some((row) => row.name === name && row.writer));
-  if (without.length === 0) return [];
-  const shown = without.slice(0, 3).join(", ") + (without.length > 3 ? " and others" : "");
+  const leaderless = names.filter((name) => !online.some((row) => row.name === name && row.writer));
+  if (leaderless.length === 0) return [];
+  const shown = leaderless.slice(0, 3).join(", ") + (leaderless.length > 3 ? " and others" : "");
   return [
     {
       level: "bad",
@@ -185,6 +185,6 @@ export function percent(share: number): string {
   return `${Math.round(share * 100)} %`;
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -71,7 +71,7 @@ function withTimeout<T>(result: Promise<T>): Promise<T> {
 }
 
 async function readMember(member: KnownMember): Promise<Member> {
-  const nothing = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
+  const empty = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
   try {
     const [[node], replication, archive, elections, flushes, slow, transactions] = await withTimeout(
       queryNode<[NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
@@ -89,11 +89,11 @@ async function readMember(member: KnownMember): Promise<Member> {
     return { ...member, ...(node && { node }), replication, archive, elections, flushes, slow, transactions: others };
   } catch (error) {
     const problem = asProblem(error);
-    if (problem.code.startsWith("Neo.")) return { ...member, ...nothing, rejection: problem.message };
+    if (problem.code.startsWith("Neo.")) return { ...member, ...empty, rejection: problem.message };
     const before = members.get(member.id);
     return {
       ...member,
-      ...nothing,
+      ...empty,
       connectionError: problem.message,
       unreachableSince: before?.unreachableSince ?? Date.now(),
     };
@@ -101,7 +101,7 @@ async function readMember(member: KnownMember): Promise<Member> {
 }
 
 /** Lists the members and databases, using the first response. */
-async function readList(): Promise<void> {
+async function readTopology(): Promise<void> {
   const { node, bolt: localAddress } = connection.value?.settings ?? {};
   const addresses = [...new Set([localAddress, ...known.map((member) => member.bolt)])].filter(
     (bolt) => bolt !== undefined,
@@ -133,7 +133,7 @@ async function refresh(member: KnownMember): Promise<void> {
 
 async function poll(): Promise<void> {
   // If no node responds, polling the known members reports it.
-  await readList().catch(() => undefined);
+  await readTopology().catch(() => undefined);
   for (const member of known) void refresh(member);
 }
 

@@ -3,23 +3,23 @@ import type { DbSchema, Neo4jFunction, Neo4jProcedure } from "@neo4j-cypher/lang
 import { fetchRows, database } from "../server/connection.ts";
 
 const VERSION = "CYPHER 5";
-const read = new Map<string, Promise<DbSchema>>();
+const cache = new Map<string, Promise<DbSchema>>();
 
 /** Reads the names once for each database, and again after {@link invalidateVocabulary}. */
 export function vocabulary(): Promise<DbSchema> {
   const name = database.value ?? "";
-  let found = read.get(name);
+  let found = cache.get(name);
   if (!found) {
     found = readVocabulary();
-    found.catch(() => read.delete(name));
-    read.set(name, found);
+    found.catch(() => cache.delete(name));
+    cache.set(name, found);
   }
   return found;
 }
 
 /** To be called after a write, which may have added labels, types or keys. */
 export function invalidateVocabulary(): void {
-  read.delete(database.value ?? "");
+  cache.delete(database.value ?? "");
 }
 
 async function readVocabulary(): Promise<DbSchema> {

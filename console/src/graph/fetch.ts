@@ -21,7 +21,7 @@ export async function fetchNeighbours(id: string): Promise<GraphData> {
   return collectGraph(rows.map((row) => [row.r, row.other]));
 }
 
-/** All relationships whose two ends are among the given nodes, and the ends that relationships lack. */
+/** All relationships between the given nodes. */
 export async function fetchBetween(ids: string[]): Promise<GraphData> {
   const rows = await read<{ r: unknown }>(
     `MATCH (n) WHERE elementId(n) IN $ids MATCH (n)-[r]->(m) WHERE elementId(m) IN $ids

@@ -2,7 +2,7 @@
 import type { Palette } from "./colours.ts";
 import { arrowOf, curveOf, loopOf } from "./curve.ts";
 import type { SceneLine, SceneNode } from "./scene.ts";
-import { CAPTION_PIXELS, type PlacedText, TextPlacer, TYPE_PIXELS } from "./texts.ts";
+import { CAPTION_PIXELS, type PlacedText, TextPlacer, TYPE_PIXELS } from "./text_placer.ts";
 
 /** The viewport: its centre in the scene, and pixels per unit. */
 export interface Camera {
@@ -114,10 +114,10 @@ function paintNodes(
   palette: Palette,
   selected: string | undefined,
 ): void {
-  for (const [colour, some] of Map.groupBy(nodes, (node) => node.colour)) {
+  for (const [colour, group] of Map.groupBy(nodes, (node) => node.colour)) {
     context.fillStyle = colour;
     context.beginPath();
-    for (const { x, y, radius } of some) {
+    for (const { x, y, radius } of group) {
       context.moveTo(x + radius, y);
       context.arc(x, y, radius, 0, 2 * Math.PI);
     }
@@ -133,13 +133,13 @@ function paintNodes(
 }
 
 /** Outlines text in the background colour, to keep it legible over lines. */
-function write(context: CanvasRenderingContext2D, texts: PlacedText[], palette: Palette, colour: string): void {
+function write(context: CanvasRenderingContext2D, labels: PlacedText[], palette: Palette, colour: string): void {
   context.strokeStyle = palette.background;
   context.fillStyle = colour;
   context.lineJoin = "round";
   context.textAlign = "center";
   context.textBaseline = "middle";
-  for (const { text, x, y, angle } of texts) {
+  for (const { text, x, y, angle } of labels) {
     context.save();
     context.translate(x, y);
     context.rotate(angle);

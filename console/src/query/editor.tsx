@@ -39,7 +39,7 @@ export function underlineError({ statement, from, problem }: StatementResult): v
   if (mark.to <= open.state.doc.length) open.dispatch(setDiagnostics(open.state, [mark]));
 }
 
-const looks = EditorView.theme({
+const editorTheme = EditorView.theme({
   "&": { maxHeight: "40vh", backgroundColor: "var(--background)", color: "var(--text)" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { font: "14px/1.55 var(--mono)", overflow: "auto", minHeight: "4.6em" },
@@ -67,7 +67,7 @@ export function Editor({ onRun }: { onRun: () => void }) {
   const run = useRef(onRun);
   run.current = onRun;
   useEffect(() => {
-    const darkness = new Compartment();
+    const darkMode = new Compartment();
     const runText = (open: EditorView) => {
       closeCompletion(open);
       run.current();
@@ -88,8 +88,8 @@ export function Editor({ onRun }: { onRun: () => void }) {
           EditorView.lineWrapping,
           EditorView.contentAttributes.of({ "aria-label": "Cypher statements" }),
           placeholder("Type a query, such as MATCH (n) RETURN n LIMIT 25"),
-          looks,
-          darkness.of([]),
+          editorTheme,
+          darkMode.of([]),
           cypherHighlighting,
           cypherCompletion,
           cypherLinter,
@@ -102,7 +102,7 @@ export function Editor({ onRun }: { onRun: () => void }) {
     view.value = editor;
     editor.focus();
     const stopTheme = isDark.subscribe((dark) => {
-      editor.dispatch({ effects: darkness.reconfigure(EditorView.darkTheme.of(dark)) });
+      editor.dispatch({ effects: darkMode.reconfigure(EditorView.darkTheme.of(dark)) });
     });
     return () => {
       stopTheme();

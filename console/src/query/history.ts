@@ -22,7 +22,7 @@ const SECRET_PATTERNS = [
 
 /** Whether the text may contain a password, and so must not be stored. */
 export function mayBeSecret(text: string): boolean {
-  return SECRET_PATTERNS.some((sign) => sign.test(text));
+  return SECRET_PATTERNS.some((pattern) => pattern.test(text));
 }
 
 export function addToHistory(text: string): void {

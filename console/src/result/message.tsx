@@ -2,12 +2,12 @@
 export function Message({ text }: { text: string }) {
   const [, head, line, indent, tail] = /^([^]*\n)(.*)\n( *)\^+(\n[^]*)?$/.exec(text) ?? [];
   if (line === undefined || indent === undefined) return <code>{text}</code>;
-  const letters = [...line];
-  const [, word, rest] = /^([\p{L}\p{N}_]+|.?)(.*)/u.exec(letters.slice(indent.length).join("")) ?? [];
+  const characters = [...line];
+  const [, word, rest] = /^([\p{L}\p{N}_]+|.?)(.*)/u.exec(characters.slice(indent.length).join("")) ?? [];
   return (
     <code>
       {head}
-      {letters.slice(0, indent.length).join("")}
+      {characters.slice(0, indent.length).join("")}
       <mark>{word}</mark>
       {rest}
       {tail}

@@ -1,7 +1,7 @@
 /** The plan of EXPLAIN or PROFILE: a tree with bars that show where rows, hits and time go. */
 import { duration } from "./outcome.ts";
 
-/** An operator with its inputs, as the driver gives it (`arguments`) or as Bolt sends it (`args`). */
+/** An operator with its inputs, as the driver returns it (`arguments`) or as Bolt sends it (`args`). */
 export interface Operator {
   operatorType: string;
   arguments?: Record<string, unknown>;

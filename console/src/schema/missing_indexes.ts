@@ -59,9 +59,9 @@ async function scannedKeys(statement: string): Promise<{ label: string; key: str
 
 /** Labels that the plan scans, with the properties that its filters then compare. */
 export function keysIn(plan: Plan): { label: string; key: string }[] {
-  const operators = flatten(plan).map(({ operatorType, arguments: more }) => ({
+  const operators = flatten(plan).map(({ operatorType, arguments: args }) => ({
     type: operatorType.split("@")[0],
-    details: String((more as { Details?: string }).Details ?? ""),
+    details: String((args as { Details?: string }).Details ?? ""),
   }));
   const filters = operators.filter(({ type }) => type === "Filter").map(({ details }) => details);
   return operators

@@ -58,11 +58,11 @@ export async function signOut(): Promise<void> {
 }
 
 /** Opens a session, which is read-only during time travel. */
-export function openSession(where = database.value, asOf?: string): Session {
+export function openSession(databaseName = database.value, asOf?: string): Session {
   const open = connection.value;
   if (!open) throw new Error("Not signed in.");
   const defaultAccessMode = asOf === undefined ? neo4j.session.WRITE : neo4j.session.READ;
-  return open.driver.session({ ...(where !== undefined && { database: where }), defaultAccessMode });
+  return open.driver.session({ ...(databaseName !== undefined && { database: databaseName }), defaultAccessMode });
 }
 
 /** The transaction metadata for time travel. */
@@ -74,10 +74,10 @@ export function metadataFor(asOf: string | undefined): Record<string, string> {
 export async function fetchRows<Row extends object>(
   statement: string,
   parameters: Record<string, unknown> = {},
-  where = database.value,
+  databaseName = database.value,
   asOf?: string,
 ): Promise<Row[]> {
-  const session = openSession(where, asOf);
+  const session = openSession(databaseName, asOf);
   try {
     const result = await session.run(statement, parameters, { metadata: metadataFor(asOf) });
     return result.records.map((record) => record.toObject() as Row);

@@ -13,9 +13,9 @@ export interface Route {
 function readRoute(): Route {
   const hash = location.hash.slice(1);
   if (hash === "schema" || hash === "cluster") return { page: hash };
-  const words = new URLSearchParams(hash);
+  const params = new URLSearchParams(hash);
   const route: Route = { page: "query" };
-  const [query, database] = [words.get("query"), words.get("database")];
+  const [query, database] = [params.get("query"), params.get("database")];
   if (query) route.query = query;
   if (database) route.database = database;
   return route;

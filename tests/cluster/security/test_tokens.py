@@ -26,7 +26,7 @@ from tests.cluster.security.test_authentication import (
     rejection_code,
     run_query,
 )
-from tests.embedded.features.test_load_csv_web import tls_of
+from tests.embedded.features.test_load_csv_web import tls_context
 from tests.embedded.features.web import web
 
 from samyama.testing import Cluster, Node, wait_until
@@ -273,7 +273,7 @@ def test_keys_are_fetched_from_the_configured_url(
     ca.cert_pem.write_to_path(str(tmp_path / "ca.pem"))
     # Where the node's TLS looks for the machine's certificates.
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
-    with web(tls_of(ca, "127.0.0.1")) as server:
+    with web(tls_context(ca, "127.0.0.1")) as server:
         with with_tokens(1, tmp_path, keys_url=server.url("/keys")) as cluster:
             node = cluster.nodes[0]
             auth = bearer(provider.token("zoe", groups=["analysts"]))

@@ -47,7 +47,7 @@ _CLUSTER = {
 @click.option(
     "--part", "parts", multiple=True, type=click.Choice(PARTS), help="Run only these parts."
 )
-@click.option("--only", default="*", help="Expressions or files of cases: 'abs*', '*/apoc_*'.")
+@click.option("--only", default="*", help="Expressions or case files: 'abs*', '*/apoc_*'.")
 @click.option("--queries", default=5_000, help="Number of random queries.")
 @click.option("--seed", default=1, help="Seed for the query generator.")
 @click.option("--neo4j", "address", help="host:port of a running Neo4j. Its data is deleted.")
@@ -109,9 +109,11 @@ def compare_expressions(
         results = samyama.results(form.text, combinations, expected)
         return form, results, neo4j.results(form.text, combinations, expected or results)
 
-    for form, results, right in _run_parallel(run_query, forms, lambda: (Side(ours), Side(theirs))):
-        recorded[form.text] = right
-        mismatches = list(matrix.differences(form, results, right, report.known))
+    for form, results, neo4j_results in _run_parallel(
+        run_query, forms, lambda: (Side(ours), Side(theirs))
+    ):
+        recorded[form.text] = neo4j_results
+        mismatches = list(matrix.differences(form, results, neo4j_results, report.known))
         report.add("combinations", len(results), mismatches)
     if keep:
         selected = [form for form in selected if recorded[form.text]]
@@ -126,11 +128,11 @@ def compare_queries(
     clear_graph(theirs)
 
     def run_query(
-        graph: int, benches: tuple[ComparedServer, ComparedServer]
+        graph: int, servers: tuple[ComparedServer, ComparedServer]
     ) -> tuple[int, list[Difference]]:
         if report.compared[kind] >= count:
             return 0, []
-        return random_queries.compare_on_graph(seed, graph, *benches, report.known, cypher)
+        return random_queries.compare_on_graph(seed, graph, *servers, report.known, cypher)
 
     # Inconclusive queries are replaced by new ones.
     graphs = range(2 * count // random_queries.QUERIES_PER_GRAPH + 1)
@@ -147,12 +149,12 @@ def _run_parallel(
     work: Callable[[Task, Sides], Result], tasks: Iterable[Task], connect: Callable[[], Sides]
 ) -> Iterator[Result]:
     """Results in task order. Each thread has its own connections."""
-    connected = threading.local()
+    local = threading.local()
 
     def run(task: Task) -> Result:
-        if not hasattr(connected, "sides"):
-            connected.sides = connect()
-        return work(task, connected.sides)
+        if not hasattr(local, "sides"):
+            local.sides = connect()
+        return work(task, local.sides)
 
     with ThreadPoolExecutor(JOBS) as pool:
         yield from pool.map(run, tasks)

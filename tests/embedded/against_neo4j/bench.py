@@ -67,7 +67,7 @@ class ComparedServer:
                 raise StepLimitExceeded from None
             return QueryResult(error=(error_text(failure), "", ""), message=failure.message)
         finally:
-            # After a failure there is no transaction to roll back; this one ends it in any case.
+            # Unlike ROLLBACK, RESET also works after a failure.
             self.connection.reset()
 
     def _capture_graph(self, result: QueryResult) -> None:

@@ -125,9 +125,9 @@ def _result(connection: BoltConnection, line: str, cypher: int) -> list[str]:
 
 def _summary(summary: dict[str, Any]) -> Iterator[str]:
     counts = sorted(summary.get("stats", {}).items())
-    words = [f"{name} {count}" for name, count in counts if count and "contains" not in name]
-    if words or summary["type"] != "r":
-        yield ", ".join([f"type {summary['type']}", *words])
+    counters = [f"{name} {count}" for name, count in counts if count and "contains" not in name]
+    if counters or summary["type"] != "r":
+        yield ", ".join([f"type {summary['type']}", *counters])
     # Operators below the root are planner-specific.
     if plan := summary.get("plan") or summary.get("profile"):
         name = plan["operatorType"].partition("@")[0]

@@ -90,7 +90,7 @@ _STORED = Form(
 
 _COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 _BINARY = ("+", "-", "*", "/", "%", "^", "AND", "OR", "XOR", "IN", "=~", "||")
-_TEXT = ("STARTS WITH", "ENDS WITH", "CONTAINS")
+_STRING_OPERATORS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
 _TYPES = ("INTEGER", "FLOAT", "STRING NOT NULL", "LIST<INTEGER>", "ANY NOT NULL", "PROPERTY VALUE")
 _OPERATORS = (
     "$a",
@@ -111,7 +111,7 @@ _OPERATORS = (
     "single(x IN $a WHERE x IS NOT NULL)",
     "reduce(s = 0, x IN $a | s + 1)",
     "CASE WHEN $a THEN 1 ELSE 2 END",
-    *(f"$a {operator} $b" for operator in (*_COMPARISONS, *_BINARY, *_TEXT)),
+    *(f"$a {operator} $b" for operator in (*_COMPARISONS, *_BINARY, *_STRING_OPERATORS)),
     "$a[$b]",
     "$a[$b..]",
     "[1, 2, 3][$a..$b]",
@@ -136,11 +136,11 @@ def _calls(function: Function) -> Iterator[Form]:
         return
     max_arity = _ARGUMENTS_MAX.get(function.name, function.max_arity or 2)
     for count in range(function.min_arity, max_arity + 1):
-        domains = ", ".join(f"${letter}" for letter in "abcd"[:count])
+        placeholders = ", ".join(f"${letter}" for letter in "abcd"[:count])
         candidates = [_sample_values(argument, count) for argument in function.arguments[:count]]
         if function.max_arity is None:
             candidates = [VALUES] * count
-        yield Form(f"{function.name}({domains})", tuple(candidates))
+        yield Form(f"{function.name}({placeholders})", tuple(candidates))
 
 
 def _uppercase_call(function: Function, call: Form) -> Form:
@@ -165,9 +165,9 @@ def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
 
 def _aggregates(function: Function) -> Iterator[Form]:
     if function.min_arity == 2:
-        shares = ("0.5", "0", "1.0", "1.5", "null", "'a'")
+        percentiles = ("0.5", "0", "1.0", "1.5", "null", "'a'")
         text = f"COLLECT {{ UNWIND [$a, $b] AS x RETURN {function.name}(x, $c) }}"
-        yield Form(text, (VALUES, ("2", "1.5", "null", "'a'"), shares))
+        yield Form(text, (VALUES, ("2", "1.5", "null", "'a'"), percentiles))
         return
     for distinct in ("", "DISTINCT "):
         call = f"{function.name}({distinct}x)"

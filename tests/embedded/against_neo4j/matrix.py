@@ -33,14 +33,14 @@ def informative_combinations(form: Form, recorded: Mapping[Combination, str]) ->
 
     A failure ends its transaction, so these cases are much slower and less informative.
     """
-    actual: dict[object, Combination] = {}
+    selected: dict[object, Combination] = {}
     for combination in form.combinations():
         result = recorded.get(combination, "")
         types = tuple(TYPES.get(value, value) for value in combination)
-        actual.setdefault(
+        selected.setdefault(
             (result, types) if result.startswith("error") else combination, combination
         )
-    return list(actual.values())
+    return list(selected.values())
 
 
 def results_match(ours: str, theirs: str) -> bool:
@@ -60,9 +60,9 @@ def differences(
     known: KnownDifferences,
 ) -> Iterator[Difference]:
     for combination, result in ours.items():
-        right = theirs[combination]
-        if not results_match(result, right):
+        expected = theirs[combination]
+        if not results_match(result, expected):
             statement = render_call(form, combination)
             typed = render_call(form, combination, typed=True)
-            exemption = known.exemption((statement, typed), result, right)
-            yield Difference(statement, typed, result, right, exemption)
+            exemption = known.exemption((statement, typed), result, expected)
+            yield Difference(statement, typed, result, expected, exemption)

@@ -97,7 +97,7 @@ class Neo4j:
 
 
 def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) -> None:
-    """Make a store in ``home`` with ``neo4j-admin database import full``."""
+    """Create a store in ``home`` with ``neo4j-admin database import full``."""
     (home / "conf").mkdir()
     (home / "conf" / "neo4j.conf").write_text("db.tx_log.preallocate=false\n")
     command = [
@@ -117,7 +117,7 @@ def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) ->
 
 
 def _jdk(release_min: int) -> Path:
-    """Return the folder with the programs of the first JDK that is new enough."""
+    """Return the ``bin`` directory of the first JDK that is new enough."""
     homes = [Path(home) for home in [os.environ.get("JAVA_HOME")] if home]
     homes += [Path(javac).resolve().parents[1] for javac in [shutil.which("javac")] if javac]
     for home in [*homes, *sorted(Path("/usr/lib/jvm").glob("*"))]:

@@ -22,12 +22,6 @@ __all__ = ["QUERIES_PER_GRAPH", "compare_on_graph"]
 QUERIES_PER_GRAPH = 50
 #: Larger graphs take Neo4j seconds per query, and reveal no further differences.
 NODES_MAX = 6
-#: Resource limit errors, which are inconclusive.
-_INCONCLUSIVE = (
-    "error TransactionTimedOut",
-    "error TransactionOutOfMemoryError",
-    "error MemoryPoolOutOfMemoryError",
-)
 #: Expressions on which Neo4j is wrong, and their safe replacements. The allow-list has a minimal case of each;
 #: accepting every query that contains one would hide other differences.
 _BUG_TRIGGERS = {

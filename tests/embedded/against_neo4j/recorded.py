@@ -30,7 +30,7 @@ def write_results(forms: Iterable[Form], results: Mapping[str, Mapping[Combinati
         for number, combination in enumerate(form.combinations()):
             numbers.setdefault(results[form.text][combination], []).append(number)
         lines.append(_header(form))
-        lines += [f"{result}\t{_ranges(actual)}" for result, actual in numbers.items()]
+        lines += [f"{result}\t{_ranges(indexes)}" for result, indexes in numbers.items()]
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -42,17 +42,17 @@ def read_results(text: str, forms: Iterable[Form]) -> Results:
             lines = by_header.setdefault(line, [])
         else:
             lines.append(line)
-    actual: Results = {}
+    results: Results = {}
     for form in forms:
         combinations = list(form.combinations())
-        actual[form.text] = {
+        results[form.text] = {
             combinations[number]: result
             for result, _, numbers in (
                 line.partition("\t") for line in by_header.get(_header(form), [])
             )
             for number in _numbers(numbers)
         }
-    return actual
+    return results
 
 
 def _ranges(numbers: list[int]) -> str:

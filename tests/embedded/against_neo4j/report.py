@@ -54,7 +54,7 @@ class DifferenceReport:
         return f"{parts}: {result}, {known:,} known, {self.seconds:,.0f} s"
 
     def show(self, *, is_full_run: bool) -> None:
-        """Print the summary. After a ``is_full_run`` run, also list the obsolete allow-list entries."""
+        """Print the summary. After a full run, also list the obsolete allow-list entries."""
         for (kind, ours, theirs), count in self.kinds.most_common():
             click.echo(f"{count:6} x {' '.join(kind.split())[:100]}: {ours}, in Neo4j {theirs}")
         if is_full_run and self.known.unused:

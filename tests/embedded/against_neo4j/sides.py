@@ -33,7 +33,7 @@ def clear_graph(address: str) -> None:
 
 
 def prepare(address: str) -> None:
-    """Make a graph of only the node, relationship and path that are among the values."""
+    """Replace the graph with the entities that are used as test values."""
     clear_graph(address)
     with BoltConnection(address, timeout_s=120) as connection:
         connection.run("CREATE (:From {k: 1})-[:LINK {k: 2}]->(:To)")
@@ -53,16 +53,16 @@ class Side:
 
         An error aborts the whole statement, so expected failures run individually, and the rest in batches.
         """
-        actual: dict[Combination, str] = {}
+        evaluated: dict[Combination, str] = {}
         batchable = []
         for combination in combinations:
             if expected.get(combination, "error").startswith("error"):
-                actual |= self._run_query(form, [combination])
+                evaluated |= self._run_query(form, [combination])
             else:
                 batchable.append(combination)
         for first in range(0, len(batchable), BATCH_ROWS_MAX):
-            actual |= self._run_query(form, batchable[first : first + BATCH_ROWS_MAX])
-        return actual
+            evaluated |= self._run_query(form, batchable[first : first + BATCH_ROWS_MAX])
+        return evaluated
 
     def _run_query(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
         """Evaluate a batch in one statement, and bisect on failure."""

@@ -35,9 +35,9 @@ def test_sampled_expressions_match_neo4j() -> None:
         for number, form in enumerate(FORMS):
             step = 1 if form.is_always_compared else SAMPLE_STRIDE
             first = number % min(step, len(recorded[form.text]))
-            slice = dict(itertools.islice(recorded[form.text].items(), first, None, step))
-            ours = side.results(form.text, list(slice), slice)
-            mismatches = differences(form, ours, slice, known)
+            sample = dict(itertools.islice(recorded[form.text].items(), first, None, step))
+            ours = side.results(form.text, list(sample), sample)
+            mismatches = differences(form, ours, sample, known)
             unexpected += mismatches
     assert_allowed(unexpected)
 

@@ -66,14 +66,14 @@ def main(graphs: int, *, keep: bool) -> None:
 
 
 def _modularity_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Iterator[float]:
-    ends, graph = planted_graph(3_000, 20_000, 1, mixing), f"planted {mixing}"
+    edges, graph = planted_graph(3_000, 20_000, 1, mixing), f"planted {mixing}"
     for run_query in sides:
         run_query("MATCH (n) DETACH DELETE n", {})
-        load_planted(run_query, 3_000, ends)
+        load_planted(run_query, 3_000, edges)
         run_query(f"CALL gds.graph.project($graph, 'N', {_UNDIRECTED})", {"graph": graph})
     for name, configuration in (("louvain", {}), ("leiden", {"randomSeed": 1})):
         ours, theirs = (
-            modularity(ends, communities(run_query, name, graph, configuration))
+            modularity(edges, communities(run_query, name, graph, configuration))
             for run_query in sides
         )
         click.echo(f"{name}, {mixing:.0%} between groups: modularity {ours:.4f}, GDS {theirs:.4f}")

@@ -21,13 +21,15 @@ def planted_graph(
     random = np.random.default_rng(seed)
     sources = (nodes * random.random(relationships) ** 1.5).astype(np.int64)
     inside = sources - sources % _GROUP_NODES + random.integers(_GROUP_NODES, size=relationships)
-    leaves = random.random(relationships) < mixing
-    targets = np.where(leaves, random.integers(nodes, size=relationships), inside % nodes)
-    ends: list[list[int]] = random.permutation(nodes)[np.stack([sources, targets], axis=1)].tolist()
-    return ends
+    is_external = random.random(relationships) < mixing
+    targets = np.where(is_external, random.integers(nodes, size=relationships), inside % nodes)
+    edges: list[list[int]] = random.permutation(nodes)[
+        np.stack([sources, targets], axis=1)
+    ].tolist()
+    return edges
 
 
-def load_planted(run_query: RunQuery, nodes: int, ends: Sequence[Sequence[int]]) -> list[int]:
+def load_planted(run_query: RunQuery, nodes: int, edges: Sequence[Sequence[int]]) -> list[int]:
     """Add the graph, with the label N and the type R. Return the id of each node."""
     ids: list[int] = []
     for first in range(0, nodes, _BATCH_ROWS):
@@ -39,11 +41,11 @@ def load_planted(run_query: RunQuery, nodes: int, ends: Sequence[Sequence[int]])
             )
         ]
     connect = """
-        UNWIND $ends AS one MATCH (a) WHERE id(a) = one[0] MATCH (b) WHERE id(b) = one[1]
+        UNWIND $edges AS pair MATCH (a) WHERE id(a) = pair[0] MATCH (b) WHERE id(b) = pair[1]
         CREATE (a)-[:R {w: 1.0 + (a.k + b.k) % 10}]->(b)"""
-    for first in range(0, len(ends), _BATCH_ROWS):
+    for first in range(0, len(edges), _BATCH_ROWS):
         run_query(
-            connect, {"ends": [[ids[a], ids[b]] for a, b in ends[first : first + _BATCH_ROWS]]}
+            connect, {"edges": [[ids[a], ids[b]] for a, b in edges[first : first + _BATCH_ROWS]]}
         )
     return ids
 
@@ -59,8 +61,10 @@ def communities(
     return {row[0]: row[1] for row in rows}
 
 
-def modularity(ends: Sequence[Sequence[int]], membership: Mapping[int, int]) -> float:
+def modularity(edges: Sequence[Sequence[int]], membership: Mapping[int, int]) -> float:
     """Newman's modularity of the undirected graph."""
-    volumes = Counter(membership[node] for pair in ends for node in pair)
-    inside = sum(membership[a] == membership[b] for a, b in ends)
-    return inside / len(ends) - sum((volume / (2 * len(ends))) ** 2 for volume in volumes.values())
+    volumes = Counter(membership[node] for pair in edges for node in pair)
+    inside = sum(membership[a] == membership[b] for a, b in edges)
+    return inside / len(edges) - sum(
+        (volume / (2 * len(edges))) ** 2 for volume in volumes.values()
+    )

@@ -54,12 +54,12 @@ def load(run_query: RunQuery, seed: int, count: int) -> None:
         }
         for k in range(count)
     ]
-    ends = [
+    edges = [
         [random.randrange(count - 2) for _ in "ab"] for _ in range(random.choice([1, 2, 4]) * count)
     ]
-    ends += [*random.sample(ends, count // 4), [0, 3], [3, 1], [3, 3], [4, 4]]
+    edges += [*random.sample(edges, count // 4), [0, 3], [3, 1], [3, 3], [4, 4]]
     relationships = [
-        [*pair, "RS"[i % 3 == 0], 1 + 9 * random.random()] for i, pair in enumerate(ends)
+        [*pair, "RS"[i % 3 == 0], 1 + 9 * random.random()] for i, pair in enumerate(edges)
     ]
     run_query("MATCH (n) DETACH DELETE n", {})
     run_query(_CREATE, {"nodes": nodes, "relationships": relationships})
@@ -154,7 +154,7 @@ def _communities() -> Iterator[str]:
 
 
 def _paths() -> Iterator[str]:
-    listed = f"[id IN nodeIds | {_k('id')}]"
+    node_keys = f"[id IN nodeIds | {_k('id')}]"
     for graph in ("natural", "two", "undirected"):
         for name, keys in (
             ("shortestPath.dijkstra", ", targetNode: b"),
@@ -170,19 +170,19 @@ def _paths() -> Iterator[str]:
             call = (
                 f"{_ENDS} CALL gds.{name}.stream('{graph}', {{sourceNode: a, {_WEIGHTED}{keys}}})"
             )
-            yield f"{call} YIELD totalCost, nodeIds, costs RETURN {listed}, costs[..2], totalCost ORDER BY totalCost"
+            yield f"{call} YIELD totalCost, nodeIds, costs RETURN {node_keys}, costs[..2], totalCost ORDER BY totalCost"
         call = f"CALL gds.allShortestPaths.stream('{graph}', {{{_WEIGHTED}}})"
         yield f"{call} YIELD distance RETURN count(*), sum(distance)"
     for name in ("bfs", "dfs"):
         for keys in ("", ", maxDepth: 2", ", targetNodes: [b, c]"):
             call = f"{_ENDS} CALL gds.{name}.stream('natural', {{sourceNode: a, concurrency: 1{keys}}})"
-            yield f"{call} YIELD nodeIds, path RETURN {listed}, [node IN nodes(path) | node.k]"
+            yield f"{call} YIELD nodeIds, path RETURN {node_keys}, [node IN nodes(path) | node.k]"
     call = f"{_ENDS} CALL gds.shortestPath.dijkstra.stream('natural', {{sourceNode: a, targetNode: b, {_WEIGHTED}}})"
-    yield f"{call} YIELD index, path RETURN index, [one IN relationships(path) | type(one)]"
+    yield f"{call} YIELD index, path RETURN index, [r IN relationships(path) | type(r)]"
 
 
 def _similarities() -> Iterator[str]:
-    # Of equally similar nodes either may be chosen, so only the similarities of each node are compared.
+    # Ties are broken arbitrarily, so only the similarities of each node are compared.
     tail = f"YIELD node1, similarity WITH {_k('node1')} AS k, similarity ORDER BY similarity"
     tail += " RETURN k, collect(similarity) ORDER BY k"
     for graph, keys in [
@@ -254,8 +254,8 @@ def _missing_values() -> Iterator[str]:
         CREATE (a:Gaps {k: 0, rare: 1}) WITH a, [2.0, -3.0, 0.0 / 0.0, null] AS weights
         UNWIND range(0, 15) AS k CREATE (b:Gaps {k: k + 1})
         CREATE (a)-[:G {w: weights[k / 4]}]->(b), (a)-[:G {w: weights[k % 4]}]->(b)"""
-    listed = f"YIELD targetNodeId, propertyValue WITH {_k('targetNodeId')} AS k, propertyValue AS w"
-    listed += " ORDER BY k, w WHERE k > 0 RETURN collect(toString(w))"
+    tail = f"YIELD targetNodeId, propertyValue WITH {_k('targetNodeId')} AS k, propertyValue AS w"
+    tail += " ORDER BY k, w WHERE k > 0 RETURN collect(toString(w))"
     for aggregation in ("NONE", "SUM", "min", "Max", "COUNT"):
         for number, default in enumerate(("", ", defaultValue: 7.0", ", defaultValue: 0.0 / 0.0")):
             graph = f"'{aggregation}{number}'"
@@ -266,7 +266,7 @@ def _missing_values() -> Iterator[str]:
                 " {relationshipType: 'G', mutateRelationshipType: 'U'}) YIELD relationshipsWritten"
             )
             for name in "GU":
-                yield f"CALL gds.graph.relationshipProperty.stream({graph}, 'w', ['{name}']) {listed}"
+                yield f"CALL gds.graph.relationshipProperty.stream({graph}, 'w', ['{name}']) {tail}"
     yield "CALL gds.graph.nodeProperty.stream('NONE0', 'rare') YIELD propertyValue RETURN min(propertyValue)"
     yield "CALL gds.graph.nodeProperties.write('NONE0', ['rare']) YIELD propertiesWritten"
     yield "RETURN gds.similarity.jaccard(null, [1]), gds.similarity.cosine([1, null], [1, 2])"

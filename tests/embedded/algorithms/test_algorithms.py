@@ -25,9 +25,9 @@ from samyama.errors import SamyamaError
 
 #: More than two chunks of parallel work.
 NODES = 4_500
-ENDS = planted_graph(NODES, 18_000, 1)
-#: The keys that have no default, and those that make an algorithm repeatable or quick.
-KEYS: dict[str, dict[str, Any]] = {
+EDGES = planted_graph(NODES, 18_000, 1)
+#: Required options, and options that make an algorithm deterministic or fast.
+CONFIGS: dict[str, dict[str, Any]] = {
     "betweenness": {"samplingSize": 40, "samplingSeed": 1},
     "leiden": {"randomSeed": 1},
     "fastRP": {"embeddingDimension": 8, "randomSeed": 1},
@@ -47,8 +47,8 @@ def query_function(db: samyama.Database) -> RunQuery:
     return lambda query, parameters: db.execute(query, parameters).values()
 
 
-def keys_of(kind: Any) -> dict[str, Any]:
-    return KEYS.get(kind.NAME, {}) | (
+def config_of(kind: Any) -> dict[str, Any]:
+    return CONFIGS.get(kind.NAME, {}) | (
         {"sourceNode": 0} if "source_node" in kind.__struct_fields__ else {}
     )
 
@@ -56,13 +56,13 @@ def keys_of(kind: Any) -> dict[str, Any]:
 @pytest.fixture(scope="module")
 def run_query() -> Iterator[RunQuery]:
     with samyama.open() as db:
-        load_planted(query_function(db), NODES, ENDS)
+        load_planted(query_function(db), NODES, EDGES)
         db.execute(PROJECT).consume()
         yield query_function(db)
 
 
 def test_results_match_gds() -> None:
-    """``make long NAME=against-gds ARGS=--keep`` writes them."""
+    """``make long NAME=against-gds ARGS=--keep`` records the expected results."""
     recorded = map(json.loads, RECORDED.read_text("utf-8").splitlines())
     with samyama.open() as db:
         load(query_function(db), RECORDED_SEED, RECORDED_NODES)
@@ -95,9 +95,9 @@ def test_every_mode_of_every_algorithm_runs() -> None:
                     else ()
                 )
                 names = {
-                    key: f"made{number}" for key in fields if key.endswith(("Property", "Type"))
+                    key: f"output{number}" for key in fields if key.endswith(("Property", "Type"))
                 }
-                keys = keys_of(kind) | names | {"relationshipTypes": "R"}
+                keys = config_of(kind) | names | {"relationshipTypes": "R"}
                 for name in (f"gds.{kind.NAME}.{mode}", f"gds.{kind.NAME}.{mode}.estimate"):
                     (row, *_) = db.execute(f"CALL {name}('g', $keys)", keys=keys).data()
                     assert row.get(kind.RESULT.COUNT, 1) > 0, name
@@ -113,38 +113,40 @@ def test_no_algorithm_fails_without_relationships() -> None:
             nodes = "{N: {label: '*', properties: {k: {defaultValue: 0}}}}"
             types = "{R: {type: '*', orientation: 'UNDIRECTED'}}"
             db.execute(f"CALL gds.graph.project('{graph}', {nodes}, {types})")
-            for kind in (kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)):
+            for kind in (kind for kind in ALGORITHMS if "sourceNode" not in config_of(kind)):
                 db.execute(
-                    f"CALL gds.{kind.NAME}.stats('{graph}', $keys)", keys=keys_of(kind)
+                    f"CALL gds.{kind.NAME}.stats('{graph}', $keys)", keys=config_of(kind)
                 ).consume()
             db.execute("CREATE ()").consume()
 
 
 @pytest.mark.parametrize(
     "kind",
-    [kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)],
+    [kind for kind in ALGORITHMS if "sourceNode" not in config_of(kind)],
     ids=lambda kind: kind.NAME,
 )
 def test_a_result_does_not_depend_on_the_threads(run_query: RunQuery, kind: Any) -> None:
     call = f"CALL gds.{kind.NAME}.stream('g', $keys)"
     single, many = (
-        run_query(call, {"keys": keys_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
+        run_query(call, {"keys": config_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
     )
     assert single == many
 
 
 @pytest.mark.parametrize("name", ["louvain", "leiden"])
-def test_communities_are_as_good_as_those_of_networkx(run_query: RunQuery, name: str) -> None:
-    graph = nx.MultiGraph(map(tuple, ENDS))
+def test_communities_are_as_good_as_in_networkx(run_query: RunQuery, name: str) -> None:
+    graph = nx.MultiGraph(map(tuple, EDGES))
     graph.add_nodes_from(range(NODES))
-    actual = communities(run_query, name, "g", KEYS.get(name, {}))
+    actual = communities(run_query, name, "g", CONFIGS.get(name, {}))
     theirs = nx.community.louvain_communities(graph, seed=1)
-    best = modularity(ENDS, {node: number for number, nodes in enumerate(theirs) for node in nodes})
-    assert modularity(ENDS, actual) >= 0.99 * best
-    ((reported,),) = run_query(
-        f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": KEYS.get(name, {})}
+    best = modularity(
+        EDGES, {node: number for number, nodes in enumerate(theirs) for node in nodes}
     )
-    assert reported == pytest.approx(modularity(ENDS, actual))
+    assert modularity(EDGES, actual) >= 0.99 * best
+    ((reported,),) = run_query(
+        f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": CONFIGS.get(name, {})}
+    )
+    assert reported == pytest.approx(modularity(EDGES, actual))
     members = defaultdict(list)
     for node, community in actual.items():
         members[community].append(node)
@@ -179,7 +181,7 @@ def test_personalized_page_rank_needs_no_projection(run_query: RunQuery) -> None
     graph = {"relationshipProjection": {"R": {"properties": "w"}}}
     local = "CALL samyama.personalizedPageRank($sources, $keys) YIELD node, score RETURN id(node), score"
     global_query = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
-    sources = [ENDS[0][0], ENDS[1][0]]
+    sources = [EDGES[0][0], EDGES[1][0]]
     actual = {row[0]: row[1] for row in run_query(local, {"sources": sources, "keys": keys})}
     expected = run_query(global_query, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
     assert actual == pytest.approx({row[0]: row[1] for row in expected})
@@ -190,12 +192,12 @@ def test_path_nodes_are_real_graph_nodes(run_query: RunQuery) -> None:
     query = """
         CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD nodeIds, path
         RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
-    ((visited, matched),) = run_query(query, {"source": ENDS[0][0]})
+    ((visited, matched),) = run_query(query, {"source": EDGES[0][0]})
     assert visited == matched > 1
     query = """
         CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD path
         WITH path, relationships(path)[0] AS first RETURN [startNode(first), endNode(first)] = nodes(path)[..2]"""
-    assert run_query(query, {"source": ENDS[0][0]}) == [[True]]
+    assert run_query(query, {"source": EDGES[0][0]}) == [[True]]
 
 
 def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
@@ -225,14 +227,14 @@ def test_tiny_weights_are_rejected_and_a_projected_property_can_be_summed() -> N
                 ).consume()
 
 
-def test_estimates_take_more_relationships_than_32_bits_can_count(run_query: RunQuery) -> None:
+def test_estimates_accept_relationship_counts_beyond_32_bits(run_query: RunQuery) -> None:
     size = {"nodeCount": 1_000, "relationshipCount": 2**33}
     for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):
         assert run_query(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
 
 
 @pytest.mark.parametrize(
-    "projecting",
+    "project_query",
     [
         "CALL gds.graph.project('g', 'Draft', '*') YIELD nodeCount RETURN nodeCount",
         "MATCH (n:Draft) RETURN gds.graph.project('g', n).nodeCount",
@@ -240,14 +242,14 @@ def test_estimates_take_more_relationships_than_32_bits_can_count(run_query: Run
         " 'MATCH (n)-->(m) RETURN id(n) AS source, id(m) AS target') YIELD nodeCount RETURN nodeCount",
     ],
 )
-def test_a_projection_holds_no_reusable_id(projecting: str) -> None:
+def test_a_projection_holds_no_reusable_id(project_query: str) -> None:
     """The projection outlives a statement that fails, and the next nodes get the ids that this statement has used."""
     with samyama.open() as db:
         with pytest.raises(SamyamaError, match="nodes that this statement has created"):
-            db.execute(f"CREATE (:Draft) WITH 1 AS one {projecting}").consume()
+            db.execute(f"CREATE (:Draft) WITH 1 AS one {project_query}").consume()
         with db.session() as session, session.begin_transaction() as transaction:
             transaction.run("CREATE (:Draft)").consume()
-            assert transaction.run(f"CREATE (:Other) WITH 1 AS one {projecting}").value() == [1]
+            assert transaction.run(f"CREATE (:Other) WITH 1 AS one {project_query}").value() == [1]
             transaction.rollback()
         db.execute("CREATE (:Account {score: 100})").consume()
         db.execute("CALL gds.degree.write('g', {writeProperty: 'score'})").consume()
@@ -304,7 +306,7 @@ def test_a_write_skips_deleted_nodes() -> None:
 
 
 @pytest.mark.parametrize(
-    ("statement", "reported"),
+    ("statement", "message"),
     [
         ("CALL gds.pageRank.stream('g', {maxIteration: 3})", "Did you mean maxIterations"),
         ("CALL gds.pageRank.stream('g', {dampingFactor: 1})", "dampingFactor"),
@@ -332,8 +334,8 @@ def test_a_write_skips_deleted_nodes() -> None:
         ),
     ],
 )
-def test_an_invalid_call_is_rejected(run_query: RunQuery, statement: str, reported: str) -> None:
-    with pytest.raises(SamyamaError, match=reported):
+def test_an_invalid_call_is_rejected(run_query: RunQuery, statement: str, message: str) -> None:
+    with pytest.raises(SamyamaError, match=message):
         run_query(statement, {})
     assert run_query("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
 

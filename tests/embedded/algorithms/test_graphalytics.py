@@ -11,7 +11,7 @@ import pytest
 import samyama
 
 FOLDER = Path(__file__).with_name("graphalytics")
-#: BFS gives a node that it does not reach the greatest integer, and SSSP gives it infinity.
+#: The distance of an unreachable node is the maximum integer in BFS, and infinity in SSSP.
 UNREACHED = 2**62
 #: This is the tolerance of Graphalytics.
 TOLERANCE = 1e-4

@@ -32,7 +32,7 @@ COLUMNS = [
     ("{}, {}", pa.struct([]), [{}, {}]),
     ("null, null", pa.null(), [None, None]),
 ]  # fmt: skip
-#: More rows than one batch has.
+#: More than one batch.
 MANY_ROWS = 150_000
 
 
@@ -151,7 +151,7 @@ def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
             db.execute("RETURN $t", t=invalid)
 
 
-def test_the_index_of_a_frame_counts_if_it_has_a_name(db: samyama.Database) -> None:
+def test_a_named_dataframe_index_becomes_a_column(db: samyama.Database) -> None:
     frame = pandas.DataFrame({"id": [1, 2, 3], "a": [7, 8, 7]})
     for source in (frame[frame.a == 7], frame.set_index("id"), frame.set_index(["id", "a"])):
         assert db.execute("RETURN $t[0]", t=source).value() == [{"id": 1, "a": 7}]

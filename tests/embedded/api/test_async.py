@@ -21,7 +21,7 @@ PAIRS = [
 ]
 #: Opening replays the log, so it is separate from the asynchronous constructor.
 ONLY_ASYNC = {"open"}
-#: Reads nothing.
+#: These methods do no I/O.
 NOT_AWAITED = {"session", "keys", "closed"}
 
 
@@ -29,9 +29,11 @@ def public(kind: type) -> dict[str, Any]:
     return {n: m for n, m in inspect.getmembers_static(kind, callable) if not n.startswith("_")}
 
 
-@pytest.mark.parametrize(("sync", "twin"), PAIRS, ids=lambda kind: kind.__name__)
-def test_the_async_api_has_the_same_names_and_parameters(sync: type, twin: type) -> None:
-    ours, theirs = public(sync), public(twin)
+@pytest.mark.parametrize(("sync_class", "async_class"), PAIRS, ids=lambda kind: kind.__name__)
+def test_the_async_api_has_the_same_names_and_parameters(
+    sync_class: type, async_class: type
+) -> None:
+    ours, theirs = public(sync_class), public(async_class)
     assert set(theirs) - ONLY_ASYNC == set(ours)
     for name, method in ours.items():
         counterpart = theirs[name]
@@ -54,8 +56,8 @@ def test_end_to_end_usage() -> None:
 
                 async def work(tx: samyama.AsyncTransaction, n: int) -> int:
                     await tx.run("CREATE (:A {n: $n})", n=n)
-                    actual = await tx.run("MATCH (a:A) RETURN count(a)")
-                    return int((await actual.single(strict=True))[0])
+                    counted = await tx.run("MATCH (a:A) RETURN count(a)")
+                    return int((await counted.single(strict=True))[0])
 
                 assert await session.execute_write(work, 2) == 2
             async with await db.begin() as transaction:
@@ -67,7 +69,7 @@ def test_end_to_end_usage() -> None:
     asyncio.run(main())
 
 
-def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
+def test_a_transformer_error_does_not_repeat_a_committed_write() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
 
@@ -90,7 +92,7 @@ def test_waiting_calls_do_not_starve_the_commit() -> None:
     """Every statement that waits for the lock, and the commit that releases it, must get a thread.
 
     A commit without a thread would wait until the idle timeout, and fail in every attempt. On a slow
-    machine the first attempts may fail too, because starting the threads takes that long. Later ones use them again.
+    machine the first attempts may fail too, because starting the threads takes that long. Later attempts reuse them.
     """
 
     async def attempt(db: samyama.AsyncDatabase) -> bool:
@@ -132,13 +134,13 @@ def test_a_session_is_usable_after_cancellation(
     async def main() -> None:
         async with samyama.AsyncDatabase() as db, db.session() as session:
             task = asyncio.create_task(session.run(samyama.Query(long, timeout=300.0)))
-            while not await _runs(db, "UNWIND range"):
+            while not await _is_running(db, "UNWIND range"):
                 assert not task.done()
                 await asyncio.sleep(0.01)
             task.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await task
-            assert not await _runs(db, "UNWIND range")
+            assert not await _is_running(db, "UNWIND range")
             assert await (await session.run("RETURN 1")).value() == [1]
 
     asyncio.run(asyncio.wait_for(main(), 120))
@@ -146,7 +148,7 @@ def test_a_session_is_usable_after_cancellation(
     assert "never retrieved" not in caplog.text
 
 
-async def _runs(db: samyama.AsyncDatabase, text: str) -> bool:
+async def _is_running(db: samyama.AsyncDatabase, text: str) -> bool:
     rows = await db.execute("SHOW TRANSACTIONS YIELD currentQuery RETURN currentQuery AS q")
     return any(text in q for q in await rows.value())
 

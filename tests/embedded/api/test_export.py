@@ -70,7 +70,7 @@ def test_graphs_hold_each_entity_once_with_its_properties(db: samyama.Database) 
     assert networkx.number_of_selfloops(graph) == 1
 
 
-def test_importing_samyama_imports_none_of_them() -> None:
+def test_importing_samyama_imports_no_optional_library() -> None:
     check = "import samyama, sys; print([m for m in ('pandas', 'numpy', 'pyarrow', 'networkx') if m in sys.modules])"
     result = subprocess.run(
         [sys.executable, "-c", check], capture_output=True, text=True, check=True

@@ -30,10 +30,10 @@ def test_other_tuples_are_lists(db: samyama.Database) -> None:
 
 
 def test_a_list_that_contains_itself_is_rejected(db: samyama.Database) -> None:
-    endless: list[object] = []
-    endless.append(endless)
+    cyclic: list[object] = []
+    cyclic.append(cyclic)
     with pytest.raises(ValueError, match="nests deeper"):
-        db.execute("RETURN $x", x=endless)
+        db.execute("RETURN $x", x=cyclic)
 
 
 def test_an_option_is_not_mistaken_for_a_parameter(db: samyama.Database) -> None:
@@ -62,11 +62,11 @@ def test_the_asynchronous_api_rejects_the_same_options() -> None:
     asyncio.run(main())
 
 
-def test_a_value_is_a_parameter_only_within_its_range(db: samyama.Database) -> None:
-    ends = "[date('-999999999-01-01'), localdatetime('+999999999-12-31T23:59:59'), time('00:00+18:00')]"
-    assert db.execute(f"RETURN $x = {ends}", x=db.execute(f"RETURN {ends}").value()[0]).value() == [
-        True
-    ]
+def test_an_out_of_range_parameter_is_rejected(db: samyama.Database) -> None:
+    extremes = "[date('-999999999-01-01'), localdatetime('+999999999-12-31T23:59:59'), time('00:00+18:00')]"
+    assert db.execute(
+        f"RETURN $x = {extremes}", x=db.execute(f"RETURN {extremes}").value()[0]
+    ).value() == [True]
     for invalid in (
         samyama.Temporal("local_time", seconds=10**6),
         samyama.Temporal("date", days=10**12),

@@ -110,7 +110,7 @@ def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
     assert (result.stdout, result.stderr) == ("the database or the session is closed\n", "")
 
 
-#: Each program exits while Python code runs below the engine. The sleeps give Python time to end that thread.
+#: Each program exits while Python code is called by the engine. The sleeps give Python time to end that thread.
 EXIT = """
 import atexit, itertools, sys, threading, time
 atexit.register(lambda: print(db.execute("RETURN 'an uncached query'").value()))
@@ -135,13 +135,13 @@ db, inside, sys.modules["slow"] = samyama.open(), threading.Event(), Slow()
 threading.Thread(target=work, daemon=True).start()
 inside.wait()
 """
-LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
+LONG_QUERY = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
 
 
 @pytest.mark.parametrize(
     "work",
     [
-        f"pause_in(sys.modules['samyama._cypher.compile'], 'parse', itertools.count()); {LONG_TEXT}",
+        f"pause_in(sys.modules['samyama._cypher.compile'], 'parse', itertools.count()); {LONG_QUERY}",
         "pause_in(samyama.types, 'to_parts', range(10)); work = lambda: db.execute('RETURN $x', x=samyama.Duration())",
         "pause_in(samyama._engine.procedures.host, 'queries', range(10)); work = samyama.open",
     ],

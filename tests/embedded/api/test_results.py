@@ -144,7 +144,7 @@ def test_skip_and_limit_may_add_up_to_more_than_an_integer(db: samyama.Database)
 
 
 def test_dropping_a_result_stops_its_query(db: samyama.Database) -> None:
-    """Some rows, and then ten billion steps without one."""
+    """The query returns a few rows, and then none for ten billion iterations."""
     query = "UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b WITH a, b WHERE a * b < 100 RETURN a"
     with db.session(fetch_size=10) as session:
         result = session.run(query)

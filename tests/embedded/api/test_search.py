@@ -39,25 +39,25 @@ def test_a_filter_matches_where(line: samyama.Database) -> None:
         "p.unknown <> 1": {"unknown": {"ne": 1}},
     }
     among = SEARCH.replace("$options", "{among: reverse(some) + some}")
-    for where, expected_ids in filters.items():
+    for where, search_filter in filters.items():
         match = f"MATCH (p:P) WHERE {where}"
         expected = line.execute(f"{match} RETURN p.i ORDER BY abs(p.i - 100.1) LIMIT 3").value()
         for extra in ({}, {"exact": True}, {"candidates": 1}, {"candidates": 2**63 - 1}):
             assert (
-                line.execute(SEARCH, options={"filter": expected_ids, **extra}).value() == expected
+                line.execute(SEARCH, options={"filter": search_filter, **extra}).value() == expected
             ), where
         assert line.execute(f"{match} WITH collect(p) AS some {among}").value() == expected, where
 
 
 def test_invalid_options_are_rejected(line: samyama.Database) -> None:
-    for options, words in [
+    for options, message in [
         ({"filters": {}}, "`filters` is unknown"),
         ({"filter": None}, "`filter` is unknown or has an invalid value"),
         ({"candidates": 0}, "a positive Integer"),
         ({"among": [1]}, "a list of nodes, but contains Integer"),
         ({"filter": {"i": {"in": 1}}}, "operator or operand for `in`"),
     ]:
-        with pytest.raises(ClientError, match=words):
+        with pytest.raises(ClientError, match=message):
             line.execute(SEARCH, options=options).consume()
 
 

@@ -61,14 +61,14 @@ def test_a_session_holds_one_transaction(db: samyama.Database) -> None:
 
 
 def test_managed_transactions_retry_on_conflict(db: samyama.Database) -> None:
-    tries = []
+    attempts = []
 
     def work(transaction: samyama.Transaction, name: str) -> int:
-        tries.append(name)
+        attempts.append(name)
         transaction.run("CREATE (:T {name: $name})", name=name)
-        if len(tries) < 3:
+        if len(attempts) < 3:
             raise TransientError("again", "Neo.TransientError.Transaction.Outdated", "25N11")
-        return len(tries)
+        return len(attempts)
 
     with db.session() as session:
         assert session.execute_write(work, "a") == 3
@@ -92,14 +92,14 @@ def test_a_large_read_set_does_not_conflict_with_its_own_new_tokens(
 def test_concurrent_increments_are_not_lost(db: samyama.Database) -> None:
     db.execute("CREATE (:C {n: 0})")
 
-    def count_up(transaction: samyama.Transaction) -> None:
+    def increment(transaction: samyama.Transaction) -> None:
         n = transaction.run("MATCH (c:C) RETURN c.n").single(strict=True)[0]
         transaction.run("MATCH (c:C) SET c.n = $n", n=n + 1)
 
     def worker() -> None:
         with db.session() as session:
             for _ in range(20):
-                session.execute_write(count_up)
+                session.execute_write(increment)
 
     threads = [threading.Thread(target=worker) for _ in range(4)]
     for thread in threads:
@@ -117,7 +117,7 @@ def test_a_session_is_usable_after_a_timeout(db: samyama.Database) -> None:
         assert session.run("RETURN 1").value() == [1]
 
 
-def test_metadata_is_shown_and_instructions_are_checked(db: samyama.Database) -> None:
+def test_metadata_is_shown_and_reserved_keys_are_validated(db: samyama.Database) -> None:
     with db.session() as session:
         query = samyama.Query("SHOW TRANSACTIONS YIELD metaData RETURN metaData", {"who": "me"})
         assert session.run(query).value() == [{"who": "me"}]
@@ -181,7 +181,7 @@ def test_exhausted_retries_are_logged_once_and_raise_the_error(
 
 
 @pytest.mark.parametrize("removal", ["REMOVE n.pin, r.pin", "SET n.pin = null, r += {pin: null}"])
-def test_a_user_can_remove_by_name_what_the_user_may_write_and_not_read(removal: str) -> None:
+def test_a_writable_but_unreadable_property_can_be_removed(removal: str) -> None:
     with samyama.open() as db:
         db.execute("CREATE ({pin: 1})-[:R {pin: 2}]->()")
         db.execute("CREATE USER ada SET PASSWORD 'a long password'")
@@ -214,7 +214,7 @@ def test_a_failed_transaction_does_not_affect_the_next_one(db: samyama.Database)
         assert session.run("MATCH (n) RETURN labels(n)").value() == [["Kept"]]
 
 
-def test_an_error_of_a_transformer_does_not_repeat_a_committed_write(db: samyama.Database) -> None:
+def test_a_transformer_error_does_not_repeat_a_committed_write(db: samyama.Database) -> None:
     def cause_conflict(_: samyama.Result) -> None:
         with db.begin() as transaction:
             transaction.run("MATCH (c:Counter) RETURN c.n")

@@ -10,7 +10,7 @@ import pytest
 import samyama
 
 
-def text(rng: random.Random, *lengths: int) -> str:
+def random_string(rng: random.Random, *lengths: int) -> str:
     return "".join(rng.choices("abcé😀", weights=(9, 5, 2, 1, 1), k=rng.choice(lengths)))
 
 
@@ -20,7 +20,7 @@ def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path
     values: dict[int, object] = {}
 
     def change(db: samyama.Database, count: int) -> None:
-        new = {i: text(rng, *range(30), 1_100) for i in rng.sample(range(1_500), count)}
+        new = {i: random_string(rng, *range(30), 1_100) for i in rng.sample(range(1_500), count)}
         values.update(new | {0: 7, 1: ["aaa"], 2: None})
         db.execute(f"MATCH {pattern} SET e.s = $all[e.i]", all=[values[i] for i in range(1_500)])
 
@@ -28,7 +28,7 @@ def test_substrings_are_found_after_changes_and_a_restart(pattern: str, tmp_path
         for operator, matches in (("CONTAINS", str.__contains__), ("ENDS WITH", str.endswith)):
             query = f"MATCH {pattern} WHERE e.s {operator} $part RETURN e.i"
             assert "may contain" in str(db.execute(f"EXPLAIN {query}", part="").consume().plan)
-            for part in [text(rng, length) for length in [*range(14)] * 3]:
+            for part in [random_string(rng, length) for length in [*range(14)] * 3]:
                 expected = [i for i, s in values.items() if isinstance(s, str) and matches(s, part)]
                 assert sorted(db.execute(query, part=part).value()) == sorted(expected), part
             assert db.execute(query, part=None).value() == []

@@ -14,7 +14,7 @@ class Balance(samyama.Row):
     balance: int
 
 
-def of_argument(_: samyama.ProcedureContext, accounts: list[Node]) -> Iterator[Balance]:
+def next_balance(_: samyama.ProcedureContext, accounts: list[Node]) -> Iterator[Balance]:
     yield Balance(accounts[0]["balance"] + 1)
 
 
@@ -29,10 +29,10 @@ def vectorized(accounts: list[Node]) -> list[int]:
 CALL = "CALL bank.next([a]) YIELD balance SET a.balance = balance"
 SET = "SET a.balance = bank.next(a)"
 CASES = {
-    "procedure": (samyama.procedure("bank.next")(of_argument), CALL),
-    "is_deterministic": (samyama.procedure("bank.next", is_deterministic=True)(of_argument), CALL),
-    "mode": (samyama.procedure("bank.next", mode="WRITE")(of_argument), CALL),
-    "privileges": (samyama.procedure("bank.next", privileges=["show_index"])(of_argument), CALL),
+    "procedure": (samyama.procedure("bank.next")(next_balance), CALL),
+    "is_deterministic": (samyama.procedure("bank.next", is_deterministic=True)(next_balance), CALL),
+    "mode": (samyama.procedure("bank.next", mode="WRITE")(next_balance), CALL),
+    "privileges": (samyama.procedure("bank.next", privileges=["show_index"])(next_balance), CALL),
     "function": (samyama.function("bank.next")(scalar), SET),
     "vectorized": (samyama.function("bank.next", vectorized=True)(vectorized), SET),
 }

@@ -18,7 +18,7 @@ from samyama.errors import (
     from_failure,
 )
 
-MAKE = {
+CONSTRUCTORS = {
     "date": types.make_date,
     "local_time": types.make_local_time,
     "time": types.make_time,
@@ -31,7 +31,7 @@ MAKE = {
 
 def round_trip(value: Any) -> Any:
     tag, parts = types.to_parts(value)
-    return MAKE[tag](*parts)
+    return CONSTRUCTORS[tag](*parts)
 
 
 OFFSETS = st.integers(-64_800, 64_800).map(
@@ -74,7 +74,7 @@ def test_years_beyond_datetime_are_kept(days: int) -> None:
     assert types.to_parts(types.make_date(days)) == ("date", (days,))
 
 
-def test_a_zone_that_is_unknown_here_is_kept() -> None:
+def test_an_unknown_zone_is_preserved() -> None:
     value = types.make_datetime(0, 0, 3600, "Mars/Olympus")
     assert isinstance(value, types.Temporal)
     assert types.to_parts(value) == ("datetime", (0, 0, 3600, "Mars/Olympus"))

@@ -153,10 +153,12 @@ def rows_differ(
     ours, theirs = Counter(left), Counter(right)
     if ours == theirs:
         return False
-    rest = list((theirs - ours).elements())
+    unmatched = list((theirs - ours).elements())
     for row in (ours - theirs).elements():
-        result = next((i for i, other in enumerate(rest) if _close(row, other, mixed=mixed)), None)
-        if result is None:
+        index = next(
+            (i for i, other in enumerate(unmatched) if _close(row, other, mixed=mixed)), None
+        )
+        if index is None:
             return True
-        rest.pop(result)
+        unmatched.pop(index)
     return False

@@ -60,15 +60,15 @@ def _errors(query: Query, engine: QueryResult, reference: QueryResult) -> str | 
     checks are unspecified.
     """
     errors = [error for error in (engine.error, reference.error) if error is not None]
-    if query.risky and all(_is_open(error) for error in errors):
+    if query.risky and all(_depends_on_evaluation_order(error) for error in errors):
         return None
     if len(errors) == 1:
         return "error"
     if any(error[2] == "DeleteConnectedNode" for error in errors):
         # It is detected at the end of the statement, so another error may come first, depending on row order.
-        return None if all(map(_is_open, errors)) else "kind of error"
+        return None if all(map(_depends_on_evaluation_order, errors)) else "kind of error"
     return None if errors[0][:2] == errors[1][:2] else "kind of error"
 
 
-def _is_open(error: tuple[str, str, str]) -> bool:
+def _depends_on_evaluation_order(error: tuple[str, str, str]) -> bool:
     return error[1] == "runtime" or error[2] == "InvalidArgumentType"

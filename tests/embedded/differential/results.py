@@ -72,9 +72,9 @@ def graph_form(
         colours = {
             id: hash((colours[id], tuple(sorted(map(hash, neighbours[id]))))) for id in nodes
         }
-    seen: GraphForm = Counter((form, colours[id]) for id, form in nodes.items())
-    seen.update((form, colours[s], colours[e]) for s, e, form in relationships)
-    return seen
+    signatures: GraphForm = Counter((form, colours[id]) for id, form in nodes.items())
+    signatures.update((form, colours[s], colours[e]) for s, e, form in relationships)
+    return signatures
 
 
 class Oracle:

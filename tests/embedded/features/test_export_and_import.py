@@ -65,7 +65,7 @@ def content(db: samyama.Database) -> list[str]:
     return sorted(map(repr, db.execute(CONTENT).values()))
 
 
-def empty(db: samyama.Database) -> None:
+def clear(db: samyama.Database) -> None:
     db.execute("MATCH (n) DETACH DELETE n").consume()
 
 
@@ -81,7 +81,7 @@ def script(db: samyama.Database, **config: Any) -> list[str]:
 def test_an_export_is_read_back(
     db: samyama.Database, form: str, nodes: Any, relationships: Any
 ) -> None:
-    empty(db)
+    clear(db)
     db.execute(CREATE, json.loads(json.dumps({"nodes": nodes, "relationships": relationships})))
     before = content(db)
     if form == "cypher":
@@ -89,7 +89,7 @@ def test_an_export_is_read_back(
     else:
         call = f"CALL apoc.export.{form}.all(null, {{stream: true, useTypes: true}}) YIELD data"
         statements, file = [IMPORTS[form]], db.execute(call).value()[0].encode()
-    empty(db)
+    clear(db)
     for statement in statements:
         db.execute(statement, file=file).consume()
     assert content(db) == before
@@ -173,7 +173,7 @@ def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:
 def test_a_rejected_call_changes_nothing(
     db: samyama.Database, call: str, file: str, message: str
 ) -> None:
-    empty(db)
+    clear(db)
     db.execute("CREATE (a)-[:R]->(a), (a)-[:R]->(a)").consume()
     before = content(db)
     with pytest.raises(ClientError, match=message):

@@ -113,7 +113,7 @@ def test_redirects_must_stay_within_the_allow_list(database: samyama.Database, s
     assert f"`{server.url('/data/out')}` was redirected there" in message
     assert "was redirected there" in load_error(database, server.url("/data/elsewhere"))
     assert server.paths[before:] == ["/data/out", "/data/elsewhere"]
-    assert "more than 5 redirects" in load_error(database, server.url("/data/round"))
+    assert "more than 5 redirects" in load_error(database, server.url("/data/loop"))
 
 
 @pytest.mark.parametrize(
@@ -122,9 +122,9 @@ def test_redirects_must_stay_within_the_allow_list(database: samyama.Database, s
         ("/data/nothing.csv", "the server returned 404 Not Found"),
         ("/data/large.csv", f"exceeds load.csv_web_bytes_max ({BYTES_MAX} bytes)"),
         ("/data/endless.csv", f"exceeds load.csv_web_bytes_max ({BYTES_MAX} bytes)"),
-        ("/data/cut.csv", "cannot be read"),
+        ("/data/truncated.csv", "cannot be read"),
         ("/data/slow.csv", f"exceeded load.csv_web_timeout_ms ({TIMEOUT_MS})"),
-        ("/data/packed.csv", "unsupported content encoding gzip"),
+        ("/data/compressed.csv", "unsupported content encoding gzip"),
     ],
 )
 @pytest.mark.parametrize("writes", [False, True], ids=["read", "write"])
@@ -201,7 +201,7 @@ def test_the_leader_fetches_for_a_forwarded_statement(server: Web) -> None:
         cluster.wait_converged()
 
 
-def tls_of(ca: trustme.CA, *names: str) -> ssl.SSLContext:
+def tls_context(ca: trustme.CA, *names: str) -> ssl.SSLContext:
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     ca.issue_cert(*names).configure_cert(context)
     return context
@@ -211,14 +211,14 @@ def tls_of(ca: trustme.CA, *names: str) -> ssl.SSLContext:
 def test_https_requires_a_trusted_certificate(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    known = trustme.CA()
-    known.cert_pem.write_to_path(str(tmp_path / "known.pem"))
+    trusted_ca = trustme.CA()
+    trusted_ca.cert_pem.write_to_path(str(tmp_path / "known.pem"))
     # The location of the system trust store.
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "known.pem"))
     with (
-        web(tls_of(known, "127.0.0.1")) as good,
-        web(tls_of(trustme.CA(), "127.0.0.1")) as untrusted,
-        web(tls_of(known, "example.org")) as wrong_host,
+        web(tls_context(trusted_ca, "127.0.0.1")) as good,
+        web(tls_context(trustme.CA(), "127.0.0.1")) as untrusted,
+        web(tls_context(trusted_ca, "example.org")) as wrong_host,
     ):
         allowed = [server.url("/data/") for server in (good, untrusted, wrong_host)]
         with (

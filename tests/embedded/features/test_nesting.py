@@ -7,13 +7,13 @@ import pytest
 import samyama
 from samyama.errors import SamyamaError
 
-LEVELS, LINKS = 600, 2_000
+LEVELS, TERMS = 600, 2_000
 
 #: A query and the value of its only column.
 DEEP: dict[str, tuple[str, object]] = {
     "parentheses": ("(" * LEVELS + "1" + ")" * LEVELS, 1),
-    "sums to the right": ("(1 + " * LEVELS + "1" + ")" * LEVELS, LEVELS + 1),
-    "sums to the left": ("(" * LEVELS + "1" + " + 1)" * LEVELS, LEVELS + 1),
+    "right-nested sums": ("(1 + " * LEVELS + "1" + ")" * LEVELS, LEVELS + 1),
+    "left-nested sums": ("(" * LEVELS + "1" + " + 1)" * LEVELS, LEVELS + 1),
     "functions": ("abs(" * LEVELS + "1" + ")" * LEVELS, 1),
     "cases": ("CASE WHEN true THEN " * LEVELS + "1" + " END" * LEVELS, 1),
     "conditions": ("(true AND " * LEVELS + "true" + ")" * LEVELS, True),
@@ -23,17 +23,17 @@ DEEP: dict[str, tuple[str, object]] = {
         "EXISTS { RETURN 1 AS x UNION RETURN " * 50 + "1 AS x" + " } AS x" * 49 + " }",
         True,
     ),
-    "additions": (" + ".join(["1"] * LINKS), LINKS),
-    "texts": ("size(" + " + ".join(["'ab'"] * LINKS) + ")", 2 * LINKS),
-    "additions and subtractions": (" + 1 - ".join(["1"] * (LINKS // 2)), 1),
-    "factors": (" * ".join(["1"] * LINKS), 1),
-    "ands": (" AND ".join(["true"] * LINKS), True),
-    "ors": (" OR ".join(["false"] * LINKS), False),
-    "items": ("size([" + ", ".join(["1"] * LINKS) + "])", LINKS),
+    "additions": (" + ".join(["1"] * TERMS), TERMS),
+    "strings": ("size(" + " + ".join(["'ab'"] * TERMS) + ")", 2 * TERMS),
+    "additions and subtractions": (" + 1 - ".join(["1"] * (TERMS // 2)), 1),
+    "factors": (" * ".join(["1"] * TERMS), 1),
+    "ands": (" AND ".join(["true"] * TERMS), True),
+    "ors": (" OR ".join(["false"] * TERMS), False),
+    "items": ("size([" + ", ".join(["1"] * TERMS) + "])", TERMS),
 }
 
 #: Each is opened repeatedly and never closed.
-ENDLESS = [
+OPENERS = [
     "(",
     "[",
     "{a: ",
@@ -59,7 +59,7 @@ def test_deep_and_long_expressions_evaluate(db: samyama.Database, name: str) -> 
     assert db.execute(f"RETURN {text} AS value").value() == [value]
 
 
-@pytest.mark.parametrize("opening", ENDLESS)
+@pytest.mark.parametrize("opening", OPENERS)
 def test_unbounded_nesting_is_rejected(db: samyama.Database, opening: str) -> None:
     with pytest.raises(SamyamaError, match="levels deep"):
         db.execute("RETURN " + opening * 20_000)

@@ -23,7 +23,7 @@ def _id_of(db: samyama.Database, start: str) -> str:
         query = f"{show_query} WHERE text STARTS WITH $start RETURN id"
         result = [row[0] for row in db.execute(query, start=start)]
         if result:
-            assert len(result) == 1, "one such statement runs"
+            assert len(result) == 1, "exactly one statement matches"
             return str(result[0])
         time.sleep(0.01)
     raise AssertionError("the statement was not shown among the transactions")
@@ -41,8 +41,8 @@ def test_a_long_query_is_shown_and_terminated() -> None:
 
         thread = threading.Thread(target=run)
         thread.start()
-        number = _id_of(db, LONG)
-        row = db.execute("TERMINATE TRANSACTION $id", id=number).single(strict=True)
+        transaction_id = _id_of(db, LONG)
+        row = db.execute("TERMINATE TRANSACTION $id", id=transaction_id).single(strict=True)
         assert row["message"] == "Transaction terminated."
         thread.join(DEADLINE_S)
         assert not thread.is_alive(), "the query continued after termination"
@@ -54,8 +54,8 @@ def test_a_session_is_usable_after_its_idle_transaction_is_terminated() -> None:
         session = db.session()
         transaction = session.begin_transaction()
         transaction.run("CREATE (:Doomed)").consume()
-        number = _id_of(db, "CREATE (:Doomed)")
-        db.execute("TERMINATE TRANSACTIONS [$id]", id=number).consume()
+        transaction_id = _id_of(db, "CREATE (:Doomed)")
+        db.execute("TERMINATE TRANSACTIONS [$id]", id=transaction_id).consume()
         with pytest.raises(SamyamaError, match="was terminated: the client"):
             transaction.run("CREATE (:Doomed)").consume()
         assert db.execute("MATCH (n:Doomed) RETURN count(n)").value() == [0], (
@@ -69,7 +69,7 @@ def test_call_in_transactions_is_rejected_inside_a_transaction() -> None:
         with pytest.raises(SamyamaError, match="implicit transaction"):
             transaction.run("UNWIND [1] AS x CALL (x) { CREATE (:N) } IN TRANSACTIONS").consume()
         transaction.rollback()
-        assert db.execute("MATCH (n) RETURN count(n)").value() == [0], "nothing was done"
+        assert db.execute("MATCH (n) RETURN count(n)").value() == [0], "nothing was written"
 
 
 @pytest.mark.parametrize("command", ["CREATE OR REPLACE", "DROP", "STOP"])

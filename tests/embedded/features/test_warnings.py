@@ -58,7 +58,7 @@ def test_warnings_are_gql_status_and_notifications(cluster: Cluster, role: str) 
 
 
 @pytest.mark.parametrize(
-    ("settings", "left"),
+    ("settings", "expected"),
     [
         ({"notifications_min_severity": "OFF"}, []),
         ({"notifications_min_severity": "WARNING"}, ["01N01", "01N50"]),
@@ -67,10 +67,10 @@ def test_warnings_are_gql_status_and_notifications(cluster: Cluster, role: str) 
     ],
 )
 def test_a_client_can_filter_notifications(
-    cluster: Cluster, settings: dict[str, Any], left: list[str]
+    cluster: Cluster, settings: dict[str, Any], expected: list[str]
 ) -> None:
     with cluster.driver(cluster.leader(), **settings) as driver:
-        assert sorted(status.gql_status for status in _statuses(_summary(driver))) == left
+        assert sorted(status.gql_status for status in _statuses(_summary(driver))) == expected
 
 
 def test_writes_and_explain_also_return_warnings(cluster: Cluster) -> None:

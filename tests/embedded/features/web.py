@@ -54,7 +54,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.send_header("content-length", str(1 << 40))
             self.end_headers()
             self.close_connection = True
-        elif path == "/data/cut.csv":
+        elif path == "/data/truncated.csv":
             self.send_response(200)
             self.send_header("content-length", "1000")
             self.end_headers()
@@ -62,7 +62,7 @@ class _Handler(BaseHTTPRequestHandler):
             self.close_connection = True
         elif path == "/data/slow.csv":
             self._send_chunked(self._slow())
-        elif path == "/data/packed.csv":
+        elif path == "/data/compressed.csv":
             self._respond(gzip.compress(PEOPLE), **{"content-encoding": "gzip"})
         elif path == "/data/moved":
             self._redirect("people.csv")
@@ -70,8 +70,8 @@ class _Handler(BaseHTTPRequestHandler):
             self._redirect("/secret/people.csv")
         elif path == "/data/elsewhere":
             self._redirect(self.web.url("/data/people.csv", host="localhost"))
-        elif path == "/data/round":
-            self._redirect("/data/round")
+        elif path == "/data/loop":
+            self._redirect("/data/loop")
         else:
             self.send_error(404)
 

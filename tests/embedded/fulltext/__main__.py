@@ -38,10 +38,10 @@ def _agreement(ours: list[Any] | None, theirs: list[Any] | None) -> dict[str, bo
     """Neo4j does not order equal scores, so any of its best hits counts as the first."""
     if not ours or not theirs:
         return dict.fromkeys(("nodes", "first hit", "scores"), ours == theirs)
-    our_scores, other = dict(ours), dict(theirs)
+    our_scores, their_scores = dict(ours), dict(theirs)
     return {
-        "nodes": our_scores.keys() == other.keys(),
-        "first hit": math.isclose(other.get(ours[0][0], -1), theirs[0][1], rel_tol=1e-6),
+        "nodes": our_scores.keys() == their_scores.keys(),
+        "first hit": math.isclose(their_scores.get(ours[0][0], -1), theirs[0][1], rel_tol=1e-6),
         "scores": all(
             math.isclose(our_scores.get(id_, -1), score, rel_tol=1e-4) for id_, score in theirs
         ),

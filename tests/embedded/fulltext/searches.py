@@ -19,25 +19,25 @@ _WEIGHTS = [1 / (4 + rank) for rank in range(len(_WORDS))]
 
 
 def _documents(seed: int) -> list[dict[str, Any]]:
-    draw = Random(seed)
+    rng = Random(seed)
 
     def word() -> str:
-        random_word = "".join(draw.choices("abcemst", k=draw.randint(2, 6)))
-        return random_word if draw.random() < 0.15 else draw.choices(_WORDS, _WEIGHTS)[0]
+        random_word = "".join(rng.choices("abcemst", k=rng.randint(2, 6)))
+        return random_word if rng.random() < 0.15 else rng.choices(_WORDS, _WEIGHTS)[0]
 
     def text(maximum: int) -> str:
         return "".join(
-            word() + draw.choice((*" " * 12, ", ", ". ", "-", "/", ""))
-            for _ in range(draw.randint(1, maximum))
+            word() + rng.choice((*" " * 12, ", ", ". ", "-", "/", ""))
+            for _ in range(rng.randint(1, maximum))
         )
 
     return [
         {
-            "id": offset,
+            "id": number,
             "title": text(6),
-            "body": draw.choice((text(150), text(30), [text(5), text(5)], None, 7)),
+            "body": rng.choice((text(150), text(30), [text(5), text(5)], None, 7)),
         }
-        for offset in range(400)
+        for number in range(400)
     ]
 
 
@@ -51,34 +51,32 @@ def setup(seed: int) -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def queries(seed: int, count: int) -> list[str]:
-    draw, titles = Random(seed), [text["title"].split() for text in _documents(seed)]
+    rng, titles = Random(seed), [text["title"].split() for text in _documents(seed)]
 
     def word() -> str:
-        selected = draw.choice(draw.choice((_WORDS, draw.choice(titles))))
+        selected = rng.choice(rng.choice((_WORDS, rng.choice(titles))))
         return "".join(
-            "\\" * (sign in "+-:/()[]?" and draw.random() < 0.9) + sign for sign in selected
+            "\\" * (char in "+-:/()[]?" and rng.random() < 0.9) + char for char in selected
         )
 
-    def mutate_word(middle: Callable[[str], str]) -> str:
+    def mutate_word(mutation: Callable[[str], str]) -> str:
         original = word().replace("\\", "")
-        offset = draw.randrange(len(original))
-        return original[:offset] + middle(original[offset : offset + 2]) + original[offset + 2 :]
+        offset = rng.randrange(len(original))
+        return original[:offset] + mutation(original[offset : offset + 2]) + original[offset + 2 :]
 
     def phrase() -> str:
-        words = draw.choice(
-            (draw.choice(titles)[:3], draw.choices(_WORDS[:12], k=draw.randint(2, 3)))
-        )
-        return '"' + " ".join(words) + '"' + draw.choice(("", "", "~1", "~2", "~5"))
+        words = rng.choice((rng.choice(titles)[:3], rng.choices(_WORDS[:12], k=rng.randint(2, 3))))
+        return '"' + " ".join(words) + '"' + rng.choice(("", "", "~1", "~2", "~5"))
 
     forms: list[Callable[[], str]] = [
         *(word, word, word, phrase, phrase),
         lambda: (
-            mutate_word(lambda two: draw.choice((two[::-1], two[1:], two + "e")))
-            + draw.choice(("~", "~1", "~2", "~0.7"))
+            mutate_word(lambda pair: rng.choice((pair[::-1], pair[1:], pair + "e")))
+            + rng.choice(("~", "~1", "~2", "~0.7"))
         ),
-        lambda: mutate_word(lambda two: draw.choice(("*", "?" + two[1:]))),
-        lambda: word()[: draw.randint(1, 8)] + "*",
-        lambda: draw.choice(
+        lambda: mutate_word(lambda pair: rng.choice(("*", "?" + pair[1:]))),
+        lambda: word()[: rng.randint(1, 8)] + "*",
+        lambda: rng.choice(
             (
                 "/sm[iy]th.?/",
                 "/[0-9.]+/",
@@ -89,21 +87,21 @@ def queries(seed: int, count: int) -> list[str]:
                 "*:*",
             )
         ),
-        lambda: f"{draw.choice('[{')}{draw.choice(('*', word()))} TO {word()}{draw.choice(']}')}",
+        lambda: f"{rng.choice('[{')}{rng.choice(('*', word()))} TO {word()}{rng.choice(']}')}",
         lambda: f"({query()})",
     ]
 
     def clause() -> str:
         sign, field = (
-            draw.choice((*[""] * 9, "+", "-", "NOT ")),
-            draw.choice((*[""] * 6, "title:", "body:")),
+            rng.choice((*[""] * 9, "+", "-", "NOT ")),
+            rng.choice((*[""] * 6, "title:", "body:")),
         )
-        return sign + field + draw.choice(forms)() + draw.choice((*[""] * 9, "^2", "^0.5"))
+        return sign + field + rng.choice(forms)() + rng.choice((*[""] * 9, "^2", "^0.5"))
 
     def query() -> str:
         return clause() + "".join(
-            draw.choice((" ", " ", " ", " AND ", " OR ", " && ", " - ")) + clause()
-            for _ in range(draw.choice((0, 0, 1, 1, 2)))
+            rng.choice((" ", " ", " ", " AND ", " OR ", " && ", " - ")) + clause()
+            for _ in range(rng.choice((0, 0, 1, 1, 2)))
         )
 
     return [*islice(dict.fromkeys(query() for _ in range(2 * count)), count)]

@@ -132,7 +132,7 @@ class _Run:
             if all(not worker.is_alive() for worker in workers):
                 raise RuntimeError("all workers exited prematurely")
             try:
-                self._take(reports.get(timeout=1.0))
+                self._handle(reports.get(timeout=1.0))
             except queue.Empty:
                 continue
             if time.monotonic() - last_report >= PROGRESS_S:
@@ -143,7 +143,7 @@ class _Run:
     def _drain(self, workers: list[Any], reports: Queue[Any]) -> None:
         while any(worker.is_alive() for worker in workers) or not reports.empty():
             try:
-                self._take(reports.get(timeout=0.5))
+                self._handle(reports.get(timeout=0.5))
             except queue.Empty:
                 continue
         click.echo(self._line())
@@ -152,7 +152,7 @@ class _Run:
         elapsed = time.monotonic() - self.started
         return self.tally.checks.total() >= self.checks or elapsed >= self.seconds
 
-    def _take(self, message: Tally | Finding) -> None:
+    def _handle(self, message: Tally | Finding) -> None:
         if isinstance(message, Tally):
             self.tally.add(message)
             return
@@ -162,14 +162,14 @@ class _Run:
             click.echo(describe(message, self.seed))
             path = save_regression(message, self.seed, self.corpus)
             if path is not None:
-                click.echo(f"kept: {path}")
+                click.echo(f"saved: {path}")
 
     def _line(self) -> str:
         seconds = max(0.001, time.monotonic() - self.started)
         count = self.tally.checks.total()
         return (
             f"{count:,} checks, {count / seconds:,.0f}/s, {self.tally.differences.total():,} differences, "
-            f"{self.tally.inconclusive.total():,} without verdict, {seconds:,.0f} s"
+            f"{self.tally.inconclusive.total():,} inconclusive, {seconds:,.0f} s"
         )
 
     def summary(self) -> dict[str, Any]:

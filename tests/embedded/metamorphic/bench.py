@@ -47,17 +47,17 @@ class Bench:
 
     @property
     def engine(self) -> Engine:
-        return self._take("plain", self.spec)
+        return self._engine("plain", self.spec)
 
     @property
     def indexed(self) -> Engine:
         """The same graph with an index on everything."""
-        return self._take("indexed", self.spec)
+        return self._engine("indexed", self.spec)
 
     @property
     def replanned(self) -> Engine:
         """Like ``indexed``, with a separate plan cache for altered plans."""
-        return self._take("replanned", self.spec)
+        return self._engine("replanned", self.spec)
 
     @property
     def nodes(self) -> ThreeNodes:
@@ -72,9 +72,9 @@ class Bench:
     def other(self, spec: GraphSpec) -> Engine:
         """An engine with another graph, loaded at each call."""
         self._loaded.discard("other")
-        return self._take("other", spec)
+        return self._engine("other", spec)
 
-    def _take(self, name: str, spec: GraphSpec) -> Engine:
+    def _engine(self, name: str, spec: GraphSpec) -> Engine:
         if name not in self._engines:
             self._engines[name] = Engine()
             if name in ("indexed", "replanned"):

@@ -99,7 +99,7 @@ class Campaign:
         only: Sequence[str] = (),
         *,
         on_finding: Callable[[Finding], None],
-        reduces: int = 40,
+        reductions: int = 40,
         round: Round = LARGE_ROUND,
     ) -> None:
         self.round = round
@@ -107,7 +107,7 @@ class Campaign:
         self._generated: dict[int, tuple[Check, Query]] = {}
         #: Queries of the current round that have reached a limit. They are skipped on its other graphs.
         self._too_slow: set[str] = set()
-        self.seed, self.on_finding, self.reduces = seed, on_finding, reduces
+        self.seed, self.on_finding, self.reductions = seed, on_finding, reductions
         self.checks: list[tuple[int, Check]] = [
             (check.weight, check) for check in CHECKS.values() if check.weight
         ]
@@ -148,15 +148,15 @@ class Campaign:
 
     def case(self, number: int) -> Violation | None:
         """Run one check on the loaded graph."""
-        equivalent = self.round.first_with_same_query(number)
-        if equivalent not in self._generated:
-            check = _choices(self.seed, equivalent, CHECK_SALT).weighted(*self.checks)
-            self._generated[equivalent] = (
+        first_case = self.round.first_with_same_query(number)
+        if first_case not in self._generated:
+            check = _choices(self.seed, first_case, CHECK_SALT).weighted(*self.checks)
+            self._generated[first_case] = (
                 check,
-                check.make(_choices(self.seed, equivalent, QUERY_SALT)),
+                check.make(_choices(self.seed, first_case, QUERY_SALT)),
             )
-        check, query = self._generated[equivalent]
-        choices = _choices(self.seed, equivalent, RUN_SALT)
+        check, query = self._generated[first_case]
+        choices = _choices(self.seed, first_case, RUN_SALT)
         try:
             if query.text in self._too_slow:
                 raise Inconclusive
@@ -190,8 +190,8 @@ class Campaign:
     ) -> None:
         finding = Finding(number, check.name, self.bench.spec, query, violation)
         self._seen[finding.signature] += 1
-        if self._seen[finding.signature] <= 3 and self.reduces > 0:
-            self.reduces -= 1
+        if self._seen[finding.signature] <= 3 and self.reductions > 0:
+            self.reductions -= 1
             graph = self.bench.spec
             finding = self._reduce(finding, check, decisions)
             self.bench.load(graph)
@@ -208,8 +208,8 @@ class Campaign:
                 return None
             if violation is None:
                 return None
-            equivalent = dataclasses.replace(finding, violation=violation).signature == signature
-            return violation if equivalent else None
+            is_same = dataclasses.replace(finding, violation=violation).signature == signature
+            return violation if is_same else None
 
         graph, query = finding.graph, finding.query
         if recheck(graph, query) is None:

@@ -22,7 +22,7 @@ class Inconclusive(Exception):
 
 @dataclass
 class Violation:
-    """A violation. ``kind`` is its kind; ``executed`` lists the queries and results, the primary one first."""
+    """A failed check. ``executed`` lists the queries and results, the primary one first."""
 
     kind: str
     executed: list[tuple[str, QueryResult]] = field(default_factory=list)

@@ -53,18 +53,18 @@ def describe(finding: Finding, seed: int) -> str:
     ]
     for text, result in finding.violation.executed:
         lines += [*(f"  {line}" for line in text.splitlines()), _format_result(result)]
-    actual = _wrong_query(finding)
-    if actual is not None:
-        lines += ["the reference gives:", _format_result(actual[1])]
+    culprit = _wrong_query(finding)
+    if culprit is not None:
+        lines += ["the reference gives:", _format_result(culprit[1])]
     return "\n".join(lines)
 
 
 def save_regression(finding: Finding, seed: int, directory: Path) -> Path | None:
     """Write the page of a regression case; None if no single query can be blamed."""
-    result = _wrong_query(finding)
-    if result is None:
+    culprit = _wrong_query(finding)
+    if culprit is None:
         return None
-    text, expected = result
+    text, expected = culprit
     setup = [] if not finding.graph.nodes else [finding.graph.create()]
     if finding.check == "indexed":
         setup = [*INDEXES, *setup]

@@ -74,16 +74,16 @@ def other_plans(disabled_rules: frozenset[str], seed: int) -> Iterator[None]:
 
 @contextmanager
 def small_chunks() -> Iterator[None]:
-    """Makes most reading plans of this process run in the column runtime, with chunks of a few rows.
+    """Makes most read plans of this process run in the column runtime, with chunks of a few rows.
 
-    The graphs of tests are small. Without this, they would never reach that runtime or the end of a chunk.
+    Test graphs are small. Without this, they would never reach that runtime or the end of a chunk.
     """
     original = runtime.choose
 
-    def choose(context: Context, source: Operator, executed: str) -> Chunks | None:
+    def choose(context: Context, source: Operator, requested: str) -> Chunks | None:
         size, kind = divmod(zlib.crc32(context.text.encode()) % 20, 4)
-        executed = executed or ("slotted", "pipelined", "pipelined", "parallel")[kind]
-        chunks = original(context, source, executed)
+        requested = requested or ("slotted", "pipelined", "pipelined", "parallel")[kind]
+        chunks = original(context, source, requested)
         return chunks and Chunks((1, 2, 3, 9, chunks.rows)[size], chunks.threads)
 
     runtime.choose = choose

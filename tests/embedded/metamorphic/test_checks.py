@@ -14,7 +14,7 @@ from tests.embedded.metamorphic.findings import describe, save_regression
 from tests.embedded.regressions.cases import Regression
 
 SEED = 20_261_126
-#: Checks whose findings are about the rows of read queries.
+#: The fault that is injected to test each check.
 FAULTS = {
     "differential_reads": "drops a row",
     "differential_writes": "counts wrong",
@@ -51,11 +51,11 @@ def _run(
     cases: int,
     only: tuple[str, ...] = (),
     seed: int = SEED,
-    reduces: int = 3,
+    reductions: int = 3,
     round: Round = SMALL_ROUND,
 ) -> tuple[Campaign, list[Finding]]:
     findings: list[Finding] = []
-    campaign = Campaign(seed, only, on_finding=findings.append, reduces=reduces, round=round)
+    campaign = Campaign(seed, only, on_finding=findings.append, reductions=reductions, round=round)
     try:
         campaign.run(0, cases - cases % round.queries)
     finally:
@@ -101,11 +101,11 @@ class FaultyEngine:
         faulty = self
 
         def outcome(engine: Engine, result: Any) -> QueryResult:
-            findings = faulty.real(engine, result)
+            correct = faulty.real(engine, result)
             faulty.calls += 1
             # Two calls in five, scattered so as not to align with a check's call pattern.
             is_faulty = (faulty.calls * 2_654_435_761 >> 16) % 5 < 2
-            return faulty.corrupt(findings) if is_faulty else findings
+            return faulty.corrupt(correct) if is_faulty else correct
 
         return outcome
 
@@ -126,7 +126,7 @@ def _increment(value: Any) -> Any:
 @pytest.mark.parametrize("name", [n for n, fault in FAULTS.items() if fault != "writes too much"])
 def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     FaultyEngine(FAULTS[name], monkeypatch)
-    findings = any(_run(48, (name,), seed, reduces=0)[1] for seed in range(10))
+    findings = any(_run(48, (name,), seed, reductions=0)[1] for seed in range(10))
     assert findings
 
 
@@ -137,7 +137,7 @@ def test_an_injected_write_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
         return original(engine, text.replace("MERGE (b:", "CREATE (b:"), parameters)
 
     monkeypatch.setattr(Engine, "try_write", write_extra)
-    _, findings = _run(384, ("equivalent_writes",), reduces=0)
+    _, findings = _run(384, ("equivalent_writes",), reductions=0)
     assert findings
 
 
@@ -152,7 +152,7 @@ def test_a_finding_is_reduced_and_becomes_a_case(
         return dataclasses.replace(outcome, rows=[]) if "UNWIND" in text else outcome
 
     monkeypatch.setattr(Engine, "run_query", run_query)
-    _, findings = _run(60, ("differential_reads",), reduces=1)
+    _, findings = _run(60, ("differential_reads",), reductions=1)
     finding = findings[0]
     assert len(finding.query.text) < 60, finding.query.text
     assert finding.graph.nodes == []

@@ -14,21 +14,21 @@ CONDITIONS = (
 
 
 def test_a_seek_matches_a_scan() -> None:
-    draw = Random(1)
+    rng = Random(1)
 
     def random_point(srid: int) -> dict[str, float]:
         x, y = (
-            draw.choice((-1, 1)) * maximum * (1 - draw.choice((0, 0.05, 1, 1)) * draw.random())
+            rng.choice((-1, 1)) * maximum * (1 - rng.choice((0, 0.05, 1, 1)) * rng.random())
             for maximum in (180, 90)
         )
         return {"srid": srid, "x": x, "y": y} | (
-            {"z": draw.uniform(-1e5, 1e5)} if srid in (4979, 9157) else {}
+            {"z": rng.uniform(-1e5, 1e5)} if srid in (4979, 9157) else {}
         )
 
     systems = [[random_point(srid) for _ in range(200)] for srid in (4326, 4979, 7203, 9157)]
     with samyama.open() as database:
         database.execute(
-            "UNWIND $all AS one UNWIND one AS p CREATE (:P {p: point(p)})", all=systems
+            "UNWIND $all AS points UNWIND points AS p CREATE (:P {p: point(p)})", all=systems
         ).consume()
         database.execute("CREATE POINT INDEX FOR (n:P) ON (n.p)").consume()
         for condition in CONDITIONS:
@@ -38,11 +38,11 @@ def test_a_seek_matches_a_scan() -> None:
             )
             assert "may lie in" in str(database.execute(f"EXPLAIN {seek}").consume().plan)
             for _ in range(200):
-                a, b = draw.sample(draw.choice(systems), 2)
+                a, b = rng.sample(rng.choice(systems), 2)
                 parameters = {
                     "a": a,
                     "b": b,
-                    "radius": draw.choice((None, -1, "far", 50, 3e5, 4e6, 1e9, float("inf"))),
+                    "radius": rng.choice((None, -1, "far", 50, 3e5, 4e6, 1e9, float("inf"))),
                 }
                 assert (
                     database.execute(seek, parameters).value()

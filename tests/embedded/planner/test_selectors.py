@@ -34,19 +34,19 @@ CONDITIONS = (
 )
 
 
-def _pattern(draw: Random) -> tuple[str, str]:
+def _pattern(rng: Random) -> tuple[str, str]:
     text, columns = "", []
-    for number in range(draw.choice((1, 1, 2, 3))):
-        segment, value = (part.replace("@", str(number)) for part in draw.choice(SEGMENTS))
+    for number in range(rng.choice((1, 1, 2, 3))):
+        segment, value = (part.replace("@", str(number)) for part in rng.choice(SEGMENTS))
         while "~" in segment:
-            before, after = draw.choice((("-", "->"), ("<-", "-"), ("-", "-")))
+            before, after = rng.choice((("-", "->"), ("<-", "-"), ("-", "-")))
             segment = segment.replace("~", before, 1).replace("~", after, 1)
         text += (
-            draw.choice(("()", "()", "(m)", "(m WHERE m.i > 1)", "(a)", "(b)")) if number else "(a)"
+            rng.choice(("()", "()", "(m)", "(m WHERE m.i > 1)", "(a)", "(b)")) if number else "(a)"
         )
-        text += segment.replace("%", draw.choice(QUANTIFIERS))
+        text += segment.replace("%", rng.choice(QUANTIFIERS))
         columns.append(value)
-    return f"(p = {text}(b) WHERE {draw.choice(CONDITIONS)})", ", ".join(columns)
+    return f"(p = {text}(b) WHERE {rng.choice(CONDITIONS)})", ", ".join(columns)
 
 
 def _paths_by_endpoints(database: samyama.Database, text: str) -> dict[Any, list[tuple[int, str]]]:
@@ -58,30 +58,30 @@ def _paths_by_endpoints(database: samyama.Database, text: str) -> dict[Any, list
 
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_a_selector_takes_the_shortest_of_all_paths(seed: int) -> None:
-    draw = Random(seed)
+    rng = Random(seed)
     with samyama.open() as database:
         # With many nodes, an end that is not bound is left to the search.
         database.execute(
-            "UNWIND range(1, $count) AS i CREATE (:N {i: i})", count=draw.choice((5, 24, 24))
+            "UNWIND range(1, $count) AS i CREATE (:N {i: i})", count=rng.choice((5, 24, 24))
         ).consume()
-        pairs = [[draw.randint(1, 5), draw.randint(1, 5), draw.randint(1, 2)] for _ in range(6)]
+        pairs = [[rng.randint(1, 5), rng.randint(1, 5), rng.randint(1, 2)] for _ in range(6)]
         database.execute(
             "UNWIND $pairs AS p MATCH (a {i: p[0]}), (b {i: p[1]}) CREATE (a)-[:T {w: p[2]}]->(b)",
             pairs=pairs,
         ).consume()
         for _ in range(25):
             (pattern, columns), count, groups = (
-                _pattern(draw),
-                draw.randint(1, 4),
-                draw.choice(("", "GROUPS")),
+                _pattern(rng),
+                rng.randint(1, 4),
+                rng.choice(("", "GROUPS")),
             )
-            bound = draw.choice(
+            bound = rng.choice(
                 ("", "MATCH (a)", "MATCH (b)", "MATCH (a WHERE a.i < 6), (b WHERE b.i < 6)")
             )
             tail = (
                 f"{pattern} RETURN a.i, b.i, length(p), [r IN relationships(p) | id(r)], {columns}"
             )
-            runtime = draw.choice(("slotted", "pipelined"))
+            runtime = rng.choice(("slotted", "pipelined"))
             text = f"CYPHER runtime={runtime} {bound} MATCH SHORTEST {count} {groups} {tail}"
             all_paths, selected = (
                 _paths_by_endpoints(database, f"{bound} MATCH {tail}"),

@@ -61,14 +61,14 @@ def _rows_of_operators(profile: Any) -> list[tuple[str, int]]:
 
 @pytest.mark.parametrize("query", QUERIES)
 def test_all_runtimes_give_the_same_rows(database: samyama.Database, query: str) -> None:
-    expected, by_rows = run_profiled(database.execute, f"CYPHER runtime=slotted {query}")
+    expected, slotted_profile = run_profiled(database.execute, f"CYPHER runtime=slotted {query}")
     assert expected
-    assert by_rows["args"]["runtime"] == "SLOTTED"
+    assert slotted_profile["args"]["runtime"] == "SLOTTED"
     for prefix in ("", "CYPHER runtime=pipelined ", "CYPHER runtime=parallel "):
         rows, profile = run_profiled(database.execute, prefix + query)
         assert profile["args"]["runtime"] == "PIPELINED"
         assert rows == expected
-        assert _rows_of_operators(profile) == _rows_of_operators(by_rows)
+        assert _rows_of_operators(profile) == _rows_of_operators(slotted_profile)
 
 
 def test_a_point_read_runs_row_by_row(database: samyama.Database) -> None:

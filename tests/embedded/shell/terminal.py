@@ -37,7 +37,7 @@ class Terminal:
             preexec_fn=lambda: _set_controlling_terminal(),
         )
         os.close(slave)
-        self._seen = ""
+        self._output = ""
         self._position = 0
 
     def __enter__(self) -> Terminal:
@@ -80,14 +80,14 @@ class Terminal:
 
     def _read(self, deadline: float) -> bool:
         """Read more output. Return False on timeout or EOF."""
-        left = max(deadline - time.monotonic(), 0)
-        if not select.select([self._master], [], [], left)[0]:
+        remaining_s = max(deadline - time.monotonic(), 0)
+        if not select.select([self._master], [], [], remaining_s)[0]:
             return False
         try:
             data = os.read(self._master, 65_536)
         except OSError:  # The other end is closed.
             return False
-        self._seen += data.decode("utf-8", "replace")
+        self._output += data.decode("utf-8", "replace")
         return bool(data)
 
     def wait(self, timeout_s: float = 20.0) -> int:
@@ -95,7 +95,7 @@ class Terminal:
         return self.process.wait(timeout_s)
 
     def _plain(self) -> str:
-        return _CONTROL.sub("", self._seen)
+        return _CONTROL.sub("", self._output)
 
 
 def _set_controlling_terminal() -> None:

@@ -71,7 +71,7 @@ NAMES = Names(
 
 
 @pytest.mark.parametrize(
-    ("before", "words"),
+    ("before", "completions"),
     [
         ("MATCH (p:P", ["Person"]),
         ("MATCH (p:", ["Person", "`Has Space`"]),
@@ -88,5 +88,5 @@ NAMES = Names(
         (":co", [":commit"]),
     ],
 )
-def test_completion_depends_on_context(before: str, words: list[str]) -> None:
-    assert complete(before, NAMES, [":commit", ":begin"]) == words
+def test_completion_depends_on_context(before: str, completions: list[str]) -> None:
+    assert complete(before, NAMES, [":commit", ":begin"]) == completions

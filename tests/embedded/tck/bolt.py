@@ -122,8 +122,10 @@ class BoltGraph:
             return Table(columns, rows)
         except Neo4jError as error:
             record = error.diagnostic_record
-            words = (str(record.get(name, "")) for name in ("_error_type", "_phase", "_detail"))
-            return QueryFailure(*words, message=error.message or "")
+            classification = (
+                str(record.get(name, "")) for name in ("_error_type", "_phase", "_detail")
+            )
+            return QueryFailure(*classification, message=error.message or "")
 
     def state(self) -> State:
         return State.of([record[0] for record in self._watcher.run(ALL_ENTITIES)], _value)

@@ -39,7 +39,7 @@ class Reference:
     @contextmanager
     def open(
         self,
-        scenario: Scenario,  # noqa: ARG002 - all scenarios alike
+        scenario: Scenario,  # noqa: ARG002 - no scenario is special-cased
         procedures: Sequence[steps.TableProcedure],
     ) -> Iterator[ReferenceGraph]:
         yield ReferenceGraph([_procedure(procedure) for procedure in procedures])

@@ -48,21 +48,21 @@ class _Mismatch(Exception):
 
 def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
     """Run a scenario. The verdict captures every failure, including bugs in the runner."""
-    trial = None
+    run = None
     try:
         actions = [read(step) for step in scenario.steps]
         procedures = [a.procedure for a in actions if isinstance(a, DefineProcedure)]
         with adapter.open(scenario, procedures) as graph:
-            trial = _ScenarioRun(suite, graph)
+            run = _ScenarioRun(suite, graph)
             for action in actions:
-                trial.do(action)
-            trial.end()
+                run.do(action)
+            run.end()
     except _Mismatch as result:
         return ScenarioVerdict(
-            result.mismatch, trial.query if trial else "", result.expected, result.actual
+            result.mismatch, run.query if run else "", result.expected, result.actual
         )
     except Exception:
-        query = trial.query if trial else ""
+        query = run.query if run else ""
         return ScenarioVerdict(
             "the runner or the engine crashed", query, "", traceback.format_exc(limit=6)
         )
@@ -115,18 +115,18 @@ class _ScenarioRun:
         self.query = query
         result = self.graph.execute(query, self.parameters)
         if isinstance(result, QueryFailure):
-            raise _Mismatch("set-up", "the set-up succeeds", show_fault(result))
+            raise _Mismatch("set-up", "the set-up succeeds", show_failure(result))
 
     def _expect_success(self) -> Table:
         self.result_checked = True
         assert self.result is not None, "an expectation follows a query"
         if isinstance(self.result, QueryFailure):
-            raise _Mismatch("unexpected error", "no error", show_fault(self.result))
+            raise _Mismatch("unexpected error", "no error", show_failure(self.result))
         return self.result
 
     def _expect_table(self, expected: ExpectTable) -> None:
         if isinstance(self.result, QueryFailure):
-            raise _Mismatch("unexpected error", show_table(expected), show_fault(self.result))
+            raise _Mismatch("unexpected error", show_table(expected), show_failure(self.result))
         result = self._expect_success()
         mismatch = compare(expected, result)
         if mismatch:
@@ -151,7 +151,7 @@ class _ScenarioRun:
             ("error detail", expectation.detail, self.result.detail),
         ):
             if left not in (right, "any time", "*"):
-                raise _Mismatch(name, expected, show_fault(self.result))
+                raise _Mismatch(name, expected, show_failure(self.result))
 
 
 def compare(expected: ExpectTable, result: Table) -> str:
@@ -181,5 +181,5 @@ def show_effects(counts: dict[str, int]) -> str:
     return "\n".join(f"{name} {count}" for name, count in sorted(counts.items())) or "(none)"
 
 
-def show_fault(fault: QueryFailure) -> str:
-    return f"{fault.type} at {fault.phase}: {fault.detail}\n{fault.message}"
+def show_failure(failure: QueryFailure) -> str:
+    return f"{failure.type} at {failure.phase}: {failure.detail}\n{failure.message}"

@@ -24,7 +24,6 @@ __all__ = [
 ]
 
 EFFECTS = ("nodes", "relationships", "labels", "properties")
-PHASES = ("compile time", "runtime", "any time")
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,13 +132,13 @@ def read(step: Step) -> Action:
         return ExpectEffects({})
     if sentence == "the side effects should be:":
         counts = {name: int(count) for name, count in step.rows}
-        mismatch = set(counts) - {f"{sign}{kind}" for sign in "+-" for kind in EFFECTS}
-        if mismatch:
-            raise ValueError(f"there is no side effect {', '.join(sorted(mismatch))}")
+        unknown = set(counts) - {f"{sign}{kind}" for sign in "+-" for kind in EFFECTS}
+        if unknown:
+            raise ValueError(f"there is no side effect {', '.join(sorted(unknown))}")
         return ExpectEffects(counts)
     if match := _ERROR.fullmatch(sentence):
         return ExpectError(match[1], match[2], match[3])
-    raise ValueError(f"no step reads `{sentence}`")
+    raise ValueError(f"unknown step `{sentence}`")
 
 
 def _text(step: Step) -> str:

@@ -67,9 +67,9 @@ class Suite:
         """Return the scenarios in order, filtered by path prefix (``folder``) and by id or name substring."""
         features = self.directory / "features"
         for path in sorted(features.rglob("*.feature")):
-            where = path.relative_to(features).with_suffix("")
-            if where.as_posix().startswith(folder):
-                for scenario in _read(path, where):
+            relative_path = path.relative_to(features).with_suffix("")
+            if relative_path.as_posix().startswith(folder):
+                for scenario in _read(path, relative_path):
                     if name.lower() in str(scenario).lower():
                         yield scenario
 
@@ -115,7 +115,7 @@ def _download() -> Path:
     return cache / "suite"
 
 
-def _read(path: Path, where: Path) -> Iterator[Scenario]:
+def _read(path: Path, relative_path: Path) -> Iterator[Scenario]:
     document = Parser().parse(path.read_text("utf-8"))
     document["uri"] = str(path)
     for ordinal, pickle in enumerate(Compiler().compile(document), 1):
@@ -131,8 +131,8 @@ def _read(path: Path, where: Path) -> Iterator[Scenario]:
                 )
             )
         yield Scenario(
-            folder=where.parent.as_posix(),
-            file=where.name,
+            folder=relative_path.parent.as_posix(),
+            file=relative_path.name,
             ordinal=ordinal,
             name=pickle["name"],
             ignored=any(tag["name"] == "@ignore" for tag in pickle["tags"]),

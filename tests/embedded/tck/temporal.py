@@ -66,9 +66,9 @@ def _local_datetime(seconds: int, nanoseconds: int) -> str:
 def _offset(seconds: int) -> str:
     if not seconds:
         return "Z"
-    sign, left = "-" if seconds < 0 else "+", abs(seconds)
-    tail = f":{left % 60:02}" if left % 60 else ""
-    return f"{sign}{left // 3600:02}:{left // 60 % 60:02}{tail}"
+    sign, magnitude = "-" if seconds < 0 else "+", abs(seconds)
+    tail = f":{magnitude % 60:02}" if magnitude % 60 else ""
+    return f"{sign}{magnitude // 3600:02}:{magnitude // 60 % 60:02}{tail}"
 
 
 def _duration(months: int, days: int, seconds: int, nanoseconds: int) -> str:

@@ -194,11 +194,11 @@ def test_permitted_differences_pass(
 
 @pytest.mark.parametrize("name", ["scalars", "writes", "an error"])
 @pytest.mark.parametrize("kind", ["nodes", "relationships", "labels", "properties"])
-@pytest.mark.parametrize("more", [True, False])
-def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, more: bool) -> None:
+@pytest.mark.parametrize("adds", [True, False])
+def test_an_injected_side_effect_is_caught(suite: Suite, name: str, kind: str, adds: bool) -> None:
     def corrupt(state: State) -> State:
         actual = sorted(getattr(state, kind), key=repr)
-        return replace(state, **{kind: frozenset([*actual, "injected"] if more else actual[1:])})
+        return replace(state, **{kind: frozenset([*actual, "injected"] if adds else actual[1:])})
 
     # An error implies that nothing was changed, although no step says so.
     assert (

@@ -46,7 +46,7 @@ class Path:
 
 
 def convert(value: Any, special: Callable[[Any], Any]) -> Any:
-    """Returns a value of an adapter as the suite's. ``special`` converts entities, paths and temporal values."""
+    """Converts an adapter's value to a TCK value. ``special`` converts entities, paths and temporal values."""
     match value:
         case None | bool() | int() | float() | str():
             return value

@@ -91,7 +91,7 @@ class Recorded:
 
 
 def _shorter(decisions: list[int]) -> list[list[int]]:
-    """Yield lists with a slice removed, longest slices first."""
+    """Return lists with a slice removed, longest slices first."""
     result = []
     size = len(decisions) // 2
     while size:
@@ -104,7 +104,7 @@ def _shorter(decisions: list[int]) -> list[list[int]]:
 
 
 def _simpler(decisions: list[int]) -> list[list[int]]:
-    """Yield lists with one number reduced, trying zero first."""
+    """Return lists with one number reduced, trying zero first."""
     result = []
     for i, number in enumerate(decisions):
         for smaller in dict.fromkeys((0, number // 2, number - 1)):

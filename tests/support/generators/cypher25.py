@@ -65,12 +65,14 @@ class Cypher25Queries(Queries):
 
     def _when(self, scope: Scope) -> tuple[str, dict[str, str]]:
         columns = self._columns()
-        words = [
+        branches = [
             f"WHEN {self.expressions.of('boolean', scope, 2)} THEN"
             for _ in range(self.choices.between(1, 2))
         ]
-        words += ["ELSE"] if self.choices.chance(70) else []
-        return "\n".join(f"{word} {self._returning(scope, columns)}" for word in words), columns
+        branches += ["ELSE"] if self.choices.chance(70) else []
+        return "\n".join(
+            f"{branch} {self._returning(scope, columns)}" for branch in branches
+        ), columns
 
     def _braces(self, scope: Scope) -> tuple[str, dict[str, str]]:
         columns = self._columns()

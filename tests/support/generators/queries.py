@@ -79,14 +79,14 @@ class Queries:
     def union(self) -> Query:
         kinds = [self.choices.pick(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
         names = [self.names.fresh("c") for _ in kinds]
-        word = self.choices.pick(("UNION ALL", "UNION"))
+        keyword = self.choices.pick(("UNION ALL", "UNION"))
         parts: list[str] = []
         for number in range(self.choices.between(2, 3)):
             clauses, scope = self.clauses(Scope(), self.choices.between(0, 2))
             items = [
                 f"{self.expressions.of(k, scope)} AS {n}" for k, n in zip(kinds, names, strict=True)
             ]
-            parts += [*([word] if number else []), *clauses, f"RETURN {', '.join(items)}"]
+            parts += [*([keyword] if number else []), *clauses, f"RETURN {', '.join(items)}"]
         return Query(parts, dict(zip(names, kinds, strict=True)), risky=self.risky)
 
     def clauses(self, scope: Scope, count: int) -> tuple[list[str], Scope]:
@@ -230,7 +230,7 @@ class Queries:
 
     # ----------------------------------------------------------------------------------------------- projections
 
-    def projection(self, word: str, scope: Scope) -> tuple[str, dict[str, str], bool]:
+    def projection(self, keyword: str, scope: Scope) -> tuple[str, dict[str, str], bool]:
         """Return the text, the columns, and whether the row order is defined."""
         grouped = self.choices.chance(30)
         distinct = "DISTINCT " if not grouped and self.choices.chance(20) else ""
@@ -250,7 +250,7 @@ class Queries:
                 items.append((self.names.fresh("c"), kind, text))
         columns = {name: kind for name, kind, _ in items}
         rendered = [text if text == name else f"{text} AS {name}" for name, _, text in items]
-        text = f"{word} {distinct}{', '.join(rendered)}"
+        text = f"{keyword} {distinct}{', '.join(rendered)}"
         order, ordered = self.order(columns)
         return text + order, columns, ordered
 

@@ -6,7 +6,7 @@ kind of value, except ``m``, which is mixed.
 
 from __future__ import annotations
 
-__all__ = ["KEYS", "KEY_KINDS", "LABELS", "TYPES", "VALUES", "literal_of"]
+__all__ = ["KEYS", "KEY_KINDS", "LABELS", "TYPES", "VALUES"]
 
 LABELS = ("A", "B", "C")
 TYPES = ("R", "S", "T")
@@ -63,8 +63,3 @@ VALUES["any"] = tuple(
     # No number appears as both integer and float, because DISTINCT may keep either.
     if literal not in ("1.0", "0.0")
 )
-
-
-def literal_of(kind: str, position: int) -> str:
-    options = VALUES[kind]
-    return options[position % len(options)]

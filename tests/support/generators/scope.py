@@ -33,7 +33,7 @@ class Names:
 
 @dataclass
 class Scope:
-    """Variable to kind. ``nullable``: it may be null where its kind says node or relationship."""
+    """Variable to kind."""
 
     kinds: dict[str, str] = field(default_factory=dict)
 

@@ -102,7 +102,7 @@ def _comparison(node: ast.Comparison) -> str:
 
 
 #: Functions whose last argument is a bare keyword, with their arity.
-_ENDS_WITH_WORD = {"vector": 3, "vector_distance": 3, "vector_norm": 2}
+_ENDS_WITH_KEYWORD = {"vector": 3, "vector_distance": 3, "vector_norm": 2}
 
 
 def _call(node: ast.Call) -> str:
@@ -119,10 +119,10 @@ def _call(node: ast.Call) -> str:
     function = ".".join(name(part) for part in node.name.split("."))
     if node.star:
         return f"{function}(*)"
-    if len(node.arguments) == _ENDS_WITH_WORD.get(node.name.lower()):
-        *values, word = node.arguments
-        assert isinstance(word, ast.Literal), "expected the name of a coordinate type or metric"
-        return f"{function}({_list(values)}, {word.value})"
+    if len(node.arguments) == _ENDS_WITH_KEYWORD.get(node.name.lower()):
+        *values, keyword = node.arguments
+        assert isinstance(keyword, ast.Literal), "expected the name of a coordinate type or metric"
+        return f"{function}({_list(values)}, {keyword.value})"
     return f"{function}({'DISTINCT ' if node.distinct else ''}{_list(node.arguments)})"
 
 
@@ -297,8 +297,8 @@ def path(node: ast.PathPattern, *, named: bool = True) -> str:
 
 
 def _selector(node: ast.Selector, mode: str) -> str:
-    words = f"{'SHORTEST' if node.shortest else 'ANY'} {unparse_expression(node.count)} {mode}"
-    return words + "GROUPS" if node.groups else words.rstrip()
+    prefix = f"{'SHORTEST' if node.shortest else 'ANY'} {unparse_expression(node.count)} {mode}"
+    return prefix + "GROUPS" if node.groups else prefix.rstrip()
 
 
 # ------------------------------------------------------------------------------------------------------ clauses
@@ -491,17 +491,17 @@ def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
             case ast.Projection(items=[ast.Item(expression=ast.Case() as choice) as item]) if (
                 item.name[0] == "\0"
             ):
-                words = [f"WHEN {_inner(when)} THEN" for when in choice.whens] + ["ELSE"]
+                prefixes = [f"WHEN {_inner(when)} THEN" for when in choice.whens] + ["ELSE"]
                 parts = getattr(next(rest, None), "query", ast.Query(0, 0, [], [])).parts
                 yield from (
-                    f"{word} {clause(part.clauses[-1])}"
-                    for word, part in zip(words, parts, strict=False)
+                    f"{prefix} {clause(part.clauses[-1])}"
+                    for prefix, part in zip(prefixes, parts, strict=False)
                 )
             case _:
                 yield clause(part)
 
 
-def query(node: ast.Query, joint: str = " ") -> str:
+def query(node: ast.Query, separator: str = " ") -> str:
     parts = []
     for number, part in enumerate(node.parts):
         if number:
@@ -509,7 +509,7 @@ def query(node: ast.Query, joint: str = " ") -> str:
         if part.use is not None:
             parts.append(_use(part.use))
         parts += _clauses(part.clauses)
-    return joint.join(parts)
+    return separator.join(parts)
 
 
 def unparse(statement: ast.Statement) -> str:

@@ -82,6 +82,3 @@ class Writer:
         items = self.of(f"list of {kind}", scope, depth)
         position = self.choices.pick(("0", "1", "-1", "9"))
         return self.choices.pick((f"head({items})", f"last({items})", f"({items})[{position}]"))
-
-    def parenthesised(self, kind: str, scope: Scope, depth: int) -> str:
-        return f"({self.of(kind, scope, depth)})"

@@ -95,9 +95,11 @@ class Writes:
         keys = self.choices.subset(KEYS[:4], maximum)
         pairs = []
         for key in keys:
-            ready = scope.of(KEY_KINDS[key])
+            variables = scope.of(KEY_KINDS[key])
             value = (
-                self.choices.pick(ready) if ready and self.choices.chance(40) else self.values[key]
+                self.choices.pick(variables)
+                if variables and self.choices.chance(40)
+                else self.values[key]
             )
             pairs.append(f"{key}: {value}")
         return f" {{{', '.join(pairs)}}}" if pairs else ""
@@ -193,10 +195,10 @@ class Writes:
         """The deleted variable and its possible aliases go out of scope."""
         name = self.choices.pick(scope.of("node", "relationship"))
         kinds = {n: k for n, k in scope.kinds.items() if k in ("integer", "string", "boolean")}
-        word = "DETACH DELETE" if self.choices.chance(70) else "DELETE"
+        keyword = "DETACH DELETE" if self.choices.chance(70) else "DELETE"
         keep = ", ".join(kinds) or "1 AS one"
         after = dict(kinds) or {"one": "integer"}
-        return f"{word} {name}\nWITH {keep}", Scope(after)
+        return f"{keyword} {name}\nWITH {keep}", Scope(after)
 
     def foreach(self, scope: Scope) -> tuple[str, Scope]:
         name = self.queries.names.fresh("e")

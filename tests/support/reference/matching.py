@@ -76,7 +76,7 @@ def _is_same(bound: Any, value: Any) -> bool:
 
 def new_names(paths: list[ast.PathPattern], env: Env) -> list[str]:
     """Return the variables that a pattern introduces, in source order."""
-    matched: list[str] = []
+    variables: list[str] = []
 
     def visit(path: ast.PathPattern) -> None:
         names = [path.variable]
@@ -86,14 +86,14 @@ def new_names(paths: list[ast.PathPattern], env: Env) -> list[str]:
                 step = path.relationships[index]
                 names.append(step.variable)
                 if isinstance(step, ast.Quantified):
-                    matched.extend(n for n in names if n is not None)
+                    variables.extend(n for n in names if n is not None)
                     names = []
                     visit(step.path)
-        matched.extend(n for n in names if n is not None)
+        variables.extend(n for n in names if n is not None)
 
     for path in paths:
         visit(path)
-    return [name for name in dict.fromkeys(matched) if name not in env]
+    return [name for name in dict.fromkeys(variables) if name not in env]
 
 
 def match_paths(
@@ -218,10 +218,10 @@ def _incident(
             continue
         if relationship.start.deleted or relationship.end.deleted:
             continue
-        leaves, arrives = relationship.start is node, relationship.end is node
-        if leaves and pattern.direction != "in":
+        is_outgoing, is_incoming = relationship.start is node, relationship.end is node
+        if is_outgoing and pattern.direction != "in":
             yield relationship, relationship.end
-        elif arrives and pattern.direction != "out":
+        elif is_incoming and pattern.direction != "out":
             yield relationship, relationship.start
 
 

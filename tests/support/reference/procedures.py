@@ -57,7 +57,7 @@ def call_procedure(
 ) -> Table:
     procedure = find(context, clause.name)
     columns = yielded_columns(clause, procedure, standalone=standalone)
-    positions = [name for name, _ in procedure.outputs]
+    output_names = [name for name, _ in procedure.outputs]
     width = len(procedure.inputs)
 
     def expand(env: Env) -> list[Env]:
@@ -68,7 +68,9 @@ def call_procedure(
         for line in procedure.rows:
             if [equivalence_key(value) for value in line[:width]] == expected:
                 outputs = line[width:]
-                new = {variable: outputs[positions.index(column)] for column, variable in columns}
+                new = {
+                    variable: outputs[output_names.index(column)] for column, variable in columns
+                }
                 rows.append({**env, **new})
         return [row for row in rows if holds(context, clause.where, row)]
 

@@ -31,7 +31,7 @@ class Projected:
     """An output row, and the variables visible to ORDER BY and WHERE."""
 
     row: Env
-    seen: Env
+    scope: Env
 
 
 def expand_star(clause: ast.Projection, names: list[str]) -> list[ast.Item]:
@@ -60,7 +60,7 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
             Projected(row, row) for row in distinct(names, [projected.row for projected in rows])
         ]
     for projected in rows:
-        projected.seen = {**table.outer, **projected.seen}
+        projected.scope = {**table.outer, **projected.scope}
     rows = _sort(context, clause, items, rows)
     rows = _window(context, clause, rows)
     where = (
@@ -68,7 +68,7 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
         if clause.where is None
         else replace(clause.where, alias_substitution(usable_in_where(items)))
     )
-    filtered = [projected.row for projected in rows if holds(context, where, projected.seen)]
+    filtered = [projected.row for projected in rows if holds(context, where, projected.scope)]
     return Table(names, [{**table.outer, **row} for row in filtered], table.outer)
 
 
@@ -114,7 +114,7 @@ def _sort(
     # Least significant key first, because the sort is stable.
     for item in reversed(clause.order):
         expression = replace(item.expression, substitute)
-        keys = [evaluate(context, expression, projected.seen) for projected in rows]
+        keys = [evaluate(context, expression, projected.scope) for projected in rows]
         order = _sorted_indexes(keys, descending=item.descending)
         rows = [rows[position] for position in order]
     return rows

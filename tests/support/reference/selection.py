@@ -75,5 +75,5 @@ def _choose(
         fail("ArgumentError", "InvalidArgumentValue", f"{count} paths")
     if not path.selector.groups:
         return part[:count]
-    expected = set(sorted(set(lengths))[:count])
-    return [row for row, length in zip(part, lengths, strict=True) if length in expected]
+    shortest = set(sorted(set(lengths))[:count])
+    return [row for row, length in zip(part, lengths, strict=True) if length in shortest]

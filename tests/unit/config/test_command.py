@@ -56,18 +56,18 @@ def test_check_rejects_what_the_server_would_reject(tmp_path: Path) -> None:
 
 
 def test_check_warns_of_unreachable_addresses(tmp_path: Path) -> None:
-    everywhere = {
+    wildcard = {
         "SAMYAMA_LISTEN__INSECURE": "true",
         "SAMYAMA_LISTEN__BOLT": "0.0.0.0:7687",
         "SAMYAMA_CLUSTER__JOIN": '["h:7474"]',
     }
-    checked = samyama("config", "check", cwd=tmp_path, **everywhere)
+    checked = samyama("config", "check", cwd=tmp_path, **wildcard)
     assert "advertise.bolt: 0.0.0.0:7687 is a wildcard" in checked.stdout
-    fixed = samyama("config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **everywhere)
+    fixed = samyama("config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **wildcard)
     assert "advertise.bolt" not in fixed.stdout
     assert "standalone node" not in checked.stdout
     standalone = samyama(
-        "config", "check", cwd=tmp_path, **everywhere | {"SAMYAMA_CLUSTER__JOIN": "[]"}
+        "config", "check", cwd=tmp_path, **wildcard | {"SAMYAMA_CLUSTER__JOIN": "[]"}
     )
     assert "advertise.bolt" not in standalone.stdout, "clients get the address they connected to"
 

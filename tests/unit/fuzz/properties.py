@@ -97,12 +97,12 @@ def _without_names(tree: ast.Statement) -> object:
 def _check_round_trip(text: str, tree: ast.Statement) -> None:
     printed = unparse(tree)
     try:
-        twin = parse(printed)
+        reparsed = parse(printed)
     except CypherError as error:
         if error.detail == "NestingTooDeep":
             return  # Parentheses are levels too.
         raise PropertyViolation(
             f"the printed query does not parse: {error.summary}: {printed}", text
         ) from None
-    if _without_names(twin) != _without_names(tree):
+    if _without_names(reparsed) != _without_names(tree):
         raise PropertyViolation(f"the printed query has a different tree: {printed}", text)

@@ -36,9 +36,9 @@ def test_the_plan_fixtures_are_up_to_date(update: bool) -> None:
         for text in QUERIES.read_text("utf-8").splitlines()
     ]
     if update:
-        PLANS.write_text("".join(f"{plan.encode(encoded).hex()}\n" for encoded in compiled))
+        PLANS.write_text("".join(f"{plan.encode(query_plan).hex()}\n" for query_plan in compiled))
     fixture = PLANS.read_text().splitlines()
-    assert fixture == [plan.encode(encoded).hex() for encoded in compiled], (
+    assert fixture == [plan.encode(query_plan).hex() for query_plan in compiled], (
         "run this test with --update"
     )
     operators = " ".join(map(repr, compiled))

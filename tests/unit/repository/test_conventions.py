@@ -11,14 +11,16 @@ from tests.support.paths import ROOT
 from tools import metrics, modules, structure
 
 
-def _dependencies(arrows: dict[str, list[str]], crate: str) -> set[str]:
+def _dependencies(edges: dict[str, list[str]], crate: str) -> set[str]:
     return {
-        lower for used in arrows.get(crate, []) for lower in {used} | _dependencies(arrows, used)
+        dependency
+        for used in edges.get(crate, [])
+        for dependency in {used} | _dependencies(edges, used)
     }
 
 
 def test_the_crate_diagram_is_accurate() -> None:
-    """A crate uses exactly those crates, directly or not, to which the arrows on the architecture page lead."""
+    """The diagram on the architecture page has the same transitive dependencies as the manifests."""
     page = (ROOT / "docs/architecture/index.md").read_text("utf-8")
     documented = {
         crate: used.split(" & ")
@@ -26,9 +28,9 @@ def test_the_crate_diagram_is_accurate() -> None:
             r"^ +(\w+) --> (.+)$", page.replace("graph_", "graph"), re.MULTILINE
         )
     }
-    real = structure.crate_dependencies()
-    assert {crate: _dependencies(documented, crate) for crate in real} == {
-        crate: _dependencies(real, crate) for crate in real
+    actual = structure.crate_dependencies()
+    assert {crate: _dependencies(documented, crate) for crate in actual} == {
+        crate: _dependencies(actual, crate) for crate in actual
     }
 
 
@@ -161,7 +163,10 @@ def test_packages_of_the_console_come_from_the_public_registry() -> None:
 
 #: Crates that are declared although no source names them.
 VERSION_PINS = {
-    ("raft", "openraft-macros"): "openraft would accept a later pre-release, which may not fit",
+    (
+        "raft",
+        "openraft-macros",
+    ): "openraft would accept a later pre-release, which may be incompatible",
     ("raft", "openraft-rt"): "as openraft-macros",
 }
 

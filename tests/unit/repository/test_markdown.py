@@ -34,13 +34,13 @@ def test_results_are_replaced_and_the_rest_stays(tmp_path: Path) -> None:
     path = tmp_path / "page.md"
     path.write_text(PAGE, "utf-8")
     assert with_results(path, [], lambda block: [block]) == PAGE
-    now = with_results(path, ["result"], with_result)
-    assert now == PAGE.replace("\n3\n", "\n2\n") + "  ```result\n  4\n  ```\n"
+    updated = with_results(path, ["result"], with_result)
+    assert updated == PAGE.replace("\n3\n", "\n2\n") + "  ```result\n  4\n  ```\n"
     with pytest.raises(AssertionError, match=r"page.md has changed(.|\n)*-3\n\+2"):
-        compare(path, now, update=False)
-    compare(path, now, update=True)
-    compare(path, now, update=False)
-    assert with_results(path, ["result"], with_result) == now
+        compare(path, updated, update=False)
+    compare(path, updated, update=True)
+    compare(path, updated, update=False)
+    assert with_results(path, ["result"], with_result) == updated
 
 
 def test_an_unterminated_block_is_rejected(tmp_path: Path) -> None:

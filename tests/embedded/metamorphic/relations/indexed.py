@@ -34,8 +34,10 @@ class Indexed:
         conditions = [
             self._condition(choices, queries, name, keys) for _ in range(choices.between(1, 2))
         ]
-        joint = choices.pick((" AND ", " AND ", " OR "))
-        return append_return(queries, [f"MATCH {pattern} WHERE {joint.join(conditions)}"], scope)
+        connective = choices.pick((" AND ", " AND ", " OR "))
+        return append_return(
+            queries, [f"MATCH {pattern} WHERE {connective.join(conditions)}"], scope
+        )
 
     def _condition(
         self, choices: Choices, queries: Queries, name: str, keys: tuple[str, ...]

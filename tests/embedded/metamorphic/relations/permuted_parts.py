@@ -53,12 +53,12 @@ class PermutedParts:
             if not isinstance(node, ast.Match) or (len(node.paths) < 2 and node.where is None):
                 return None
             found = True
-            paths, mixed = list(node.paths), []
+            paths, shuffled = list(node.paths), []
             while paths:
-                mixed.append(paths.pop(choices.below(len(paths))))
-            if mixed == node.paths:
-                mixed.reverse()
-            return dataclasses.replace(node, paths=mixed, where=_swap_operands(node.where))
+                shuffled.append(paths.pop(choices.below(len(paths))))
+            if shuffled == node.paths:
+                shuffled.reverse()
+            return dataclasses.replace(node, paths=shuffled, where=_swap_operands(node.where))
 
         tree = replace(tree_of(query), shuffle)
         if not found:

@@ -53,7 +53,7 @@ class PlanCache:
             text, parameters = self._with_parameters(tree, choices, literals)
             executed.append((f"{text}\n// {parameters}", bench.engine.run_query(text, parameters)))
             # In between, run the same shape with other literals.
-            bench.engine.run_query(self._with_others(tree, literals))
+            bench.engine.run_query(self._with_other_literals(tree, literals))
             executed.append((query.text, bench.engine.run_query(query.text)))
         first = executed[0][1]
         if all(result.error for _, result in executed):
@@ -82,7 +82,7 @@ class PlanCache:
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
         return unparse_query(changed, "\n"), parameters
 
-    def _with_others(self, tree: ast.Query, literals: list[ast.Literal]) -> str:
+    def _with_other_literals(self, tree: ast.Query, literals: list[ast.Literal]) -> str:
         changed: ast.Node = tree
         for literal in literals[:3]:
             value = literal.value

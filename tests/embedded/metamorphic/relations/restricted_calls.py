@@ -25,7 +25,7 @@ SEARCHES = (
     "CREATE VECTOR INDEX arrows IF NOT EXISTS FOR ()-[r:R]-() ON (r.l) "
     "OPTIONS {indexConfig: {`vector.dimensions`: 2, `vector.similarity_function`: 'euclidean'}}",
 )
-_WORDS = ("a", "b", "ab", "a OR b", "a AND NOT ab", "a*", "s:a", "m:b", "10 OR 1.5", "ab~1")
+_SEARCH_TERMS = ("a", "b", "ab", "a OR b", "a AND NOT ab", "a*", "s:a", "m:b", "10 OR 1.5", "ab~1")
 #: More than any graph has. With fewer, the choice between equally near vectors would be unspecified.
 _ALL = 100
 
@@ -68,7 +68,7 @@ def _search(choices: Choices) -> Query:
     procedure = "queryNodes" if entity == "node" else "queryRelationships"
     if choices.chance(60):
         index = "texts" if entity == "node" else "links"
-        call = f"db.index.fulltext.{procedure}('{index}', '{choices.pick(_WORDS)}')"
+        call = f"db.index.fulltext.{procedure}('{index}', '{choices.pick(_SEARCH_TERMS)}')"
     else:
         index = "vectors" if entity == "node" else "arrows"
         vector = choices.pick(("[1, 2]", "[2.0, 1.0]", "[-1, 0.5]"))

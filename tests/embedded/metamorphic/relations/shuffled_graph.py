@@ -30,14 +30,14 @@ class ShuffledGraph:
         nodes = _permutation(choices, len(spec.nodes))
         relationships = _permutation(choices, len(spec.relationships))
         new_index = {old: new for new, old in enumerate(nodes)}
-        moved = GraphSpec(
+        shuffled = GraphSpec(
             [spec.nodes[old] for old in nodes],
             [
                 RelationshipSpec(r.type, new_index[r.start], new_index[r.end], r.properties)
                 for r in (spec.relationships[old] for old in relationships)
             ],
         )
-        other = bench.other(moved)
+        other = bench.other(shuffled)
         # Entities are identified by their number in the first graph.
         original = {"node": nodes, "relationship": relationships}
         other.numbers = {

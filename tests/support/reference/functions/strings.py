@@ -59,17 +59,17 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
     _string("split", text)
     if not text:
         return [""]
-    expected = delimiters if isinstance(delimiters, list) else [delimiters]
-    if len([_string("split", delimiter) for delimiter in expected if delimiter is not None]) < len(
-        expected
-    ):
+    separators = delimiters if isinstance(delimiters, list) else [delimiters]
+    if len(
+        [_string("split", delimiter) for delimiter in separators if delimiter is not None]
+    ) < len(separators):
         return None
     parts, begin, offset = [], 0, 0
     while offset < len(text):
         separator = next(
             (
                 delimiter
-                for delimiter in expected
+                for delimiter in separators
                 if delimiter and text.startswith(delimiter, offset)
             ),
             None,
@@ -80,7 +80,7 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
             parts.append(text[begin:offset])
             begin = offset = offset + len(separator)
     parts.append(text[begin:])
-    return list("".join(parts)) if "" in expected else parts
+    return list("".join(parts)) if "" in separators else parts
 
 
 def _trimmer(name: str, *, leading: bool, trailing: bool) -> Any:

@@ -16,7 +16,7 @@ from samyama._cypher import ast
 __all__ = ["check_created", "check_matched"]
 
 NODE, RELATIONSHIP, PATH = Type("node"), Type("relationship"), Type("path")
-#: A variable that is not a value yet, while the pattern is read.
+#: The variables that the pattern has declared so far.
 Bindings = dict[str, Type]
 
 

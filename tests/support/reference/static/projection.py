@@ -41,9 +41,9 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
             if aggregates_in(item.expression):
                 _check_outside(item.expression, keys, check.scope, set(outer))
     is_closed = is_grouped or clause.distinct
-    seen = {**outer, **new} if is_closed else {**check.scope, **new}
+    in_scope = {**outer, **new} if is_closed else {**check.scope, **new}
     for item in clause.order:
-        _check_order(item.expression, items, seen, check, is_grouped=is_grouped)
+        _check_order(item.expression, items, in_scope, check, is_grouped=is_grouped)
     for count in (clause.skip, clause.limit):
         _check_count(count, check)
     where = (
@@ -51,7 +51,7 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
         if clause.where is None
         else replace_in(clause.where, alias_substitution(usable_in_where(items)))
     )
-    replace(check, scope=seen, aggregates=False).boolean(where)
+    replace(check, scope=in_scope, aggregates=False).boolean(where)
     for item in items:
         if not clause.is_return and not item.aliased:
             fail_static("NoExpressionAlias", item.name)
@@ -91,7 +91,7 @@ def _is_simple(node: ast.Node) -> bool:
 
 
 def _check_order(
-    node: ast.Expr, items: list[ast.Item], seen: Scope, check: Checker, *, is_grouped: bool
+    node: ast.Expr, items: list[ast.Item], in_scope: Scope, check: Checker, *, is_grouped: bool
 ) -> None:
     names = {shape(item.expression): item.name for item in items}
     if aggregates_in(node) and not is_grouped:
@@ -100,11 +100,11 @@ def _check_order(
     if aggregates_in(node) and shape(node) not in names:
         # Next to an aggregate, a complex projected expression is not recognised as a grouping key.
         for part in _outside_aggregates(node):
-            is_long = not _is_simple(part) and not isinstance(part, ast.Literal | ast.Parameter)
-            if is_long and shape(part) in names and not aggregates_in(part):
+            is_complex = not _is_simple(part) and not isinstance(part, ast.Literal | ast.Parameter)
+            if is_complex and shape(part) in names and not aggregates_in(part):
                 fail_static("AmbiguousAggregationExpression", "a projected expression in ORDER BY")
     rest = replace_in(node, alias_substitution(items))
-    replace(check, scope=seen, aggregates=is_grouped).type_of(rest)
+    replace(check, scope=in_scope, aggregates=is_grouped).type_of(rest)
     if aggregates_in(rest):
         fail_static("InvalidAggregation", "ORDER BY aggregates what the projection does not")
 

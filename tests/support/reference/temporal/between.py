@@ -56,7 +56,7 @@ def _whole_months(start: int, end: int) -> int:
 def _split(first: DateTime, second: DateTime, zone: Zone, group: str) -> Duration:
     """Split the interval into whole months, whole days and the remaining time."""
 
-    def reach(months: int, days: int) -> DateTime:
+    def advance(months: int, days: int) -> DateTime:
         day, clock = divmod(first.ns, DAY_NS)
         return in_zone((add_months(day, months) + days) * DAY_NS + clock, zone)
 
@@ -65,13 +65,13 @@ def _split(first: DateTime, second: DateTime, zone: Zone, group: str) -> Duratio
         months = _whole_months(first.ns // DAY_NS, _last_full_day(first, second))
     days = 0
     if group in ("between", "days"):
-        moved = reach(months, 0)
+        moved = advance(months, 0)
         days = _last_full_day(moved, second) - moved.ns // DAY_NS
     if group == "months":
         return Duration(months)
     if group == "days":
         return Duration(0, days)
-    return Duration.of(months, days, second.instant - reach(months, days).instant)
+    return Duration.of(months, days, second.instant - advance(months, days).instant)
 
 
 def between(a: Any, b: Any, group: str) -> Duration | None:

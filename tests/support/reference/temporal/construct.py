@@ -108,8 +108,8 @@ _CLOCK_FIELDS = ("hour", "minute", "second", *_FRACTIONS)
 
 def _require_larger_fields(fields: Mapping[str, Any], *names: str) -> None:
     """A field requires all larger fields."""
-    non_null_fields = [name in fields for name in names]
-    if not non_null_fields[0] or non_null_fields != sorted(non_null_fields, reverse=True):
+    present = [name in fields for name in names]
+    if not present[0] or present != sorted(present, reverse=True):
         _invalid(f"{' and '.join(names)} must be specified from largest to smallest")
 
 

@@ -95,8 +95,8 @@ def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None)
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
     truncated = (clock or 0) // _CLOCKS[unit] * _CLOCKS[unit] if is_clock_unit else 0
     truncated = _override_fields(fields, truncated, _CLOCKS.get(unit, DAY_NS))
-    expected = _requested_zone(fields)
-    zone = zone_of(value) if expected is None else expected
+    requested = _requested_zone(fields)
+    zone = zone_of(value) if requested is None else requested
     if kind == "localtime":
         return LocalTime(truncated)
     if kind == "time":

@@ -48,10 +48,10 @@ def format_offset(offset: int) -> str:
 def _zone(name: str) -> zoneinfo.ZoneInfo | None:
     if not re.fullmatch(r"[A-Za-z][\w+\-/]*", name):
         return None
-    position = importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/"))
-    if not position.is_file():
+    resource = importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/"))
+    if not resource.is_file():
         return None
-    with position.open("rb") as file:
+    with resource.open("rb") as file:
         return zoneinfo.ZoneInfo.from_file(file, key=name)
 
 

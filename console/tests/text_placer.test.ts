@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SceneNode } from "../src/graph/scene.ts";
-import { TextPlacer } from "../src/graph/texts.ts";
+import { TextPlacer } from "../src/graph/text_placer.ts";
 
 /** The side of a node at (0, 0) that gets its caption, given the positions of other nodes. */
 function side(...others: [number, number][]): number[] | undefined {
