@@ -325,7 +325,7 @@ ERROR_CODES = (
         "Access entities in a consistent order.",
     ),
     ErrorCode(
-        "ClientError.Transaction.HistoryNotKept",
+        "ClientError.Transaction.HistoryNotRetained",
         "22N52",
         "`samyama.as_of` is outside the retained history, or a later transaction was too large to retain.",
         "Restore from the archive, or raise `history.bytes_max` and `history.retention_ms`.",

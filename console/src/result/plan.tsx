@@ -29,7 +29,7 @@ interface Consensus {
   index: bigint;
   term: bigint;
   proposed_us: bigint;
-  on_disk_here_us?: bigint;
+  on_local_disk_us?: bigint;
   on_disk_of_followers_us: Record<string, bigint>;
   on_quorum_us: bigint;
   applied_us: bigint;
@@ -40,7 +40,7 @@ function stagesOf(timeline: Consensus): { title: string; us: number }[] {
   const followers = Object.entries(timeline.on_disk_of_followers_us);
   return [
     { title: "proposed", us: timeline.proposed_us },
-    { title: "on the leader's disk", us: timeline.on_disk_here_us },
+    { title: "on the leader's disk", us: timeline.on_local_disk_us },
     ...followers.map(([node, us]) => ({ title: `on the disk of node ${node}`, us })),
     { title: "on the disks of a majority", us: timeline.on_quorum_us },
     { title: "applied", us: timeline.applied_us },

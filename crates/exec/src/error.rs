@@ -332,7 +332,7 @@ impl ExecError {
             kind: ErrorKind::BudgetExceeded,
             code: codes::EXECUTION_FAILED,
             gql_status: gql::UNEXPECTED_ERROR,
-            error_type: "BudgetSpent",
+            error_type: "BudgetExceeded",
             detail: "",
             message: "the statement exhausted its time slice on the writer".to_owned(),
         }

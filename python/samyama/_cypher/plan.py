@@ -1188,7 +1188,7 @@ class Chunks(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The number of rows of a full chunk.
     rows: int
     #: When spare cores are used: never, if the work turns out to be large, or from the start.
-    threads: Lit["one", "if_large", "at_once"]
+    threads: Lit["one", "if_large", "always"]
 
 
 class NamesRead(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -34,7 +34,7 @@ _BOUNDS = {"first_id", "end_id"}
 _DATABASE_ID = "CALL db.info() YIELD id"
 _READ_SCOPE = "CALL samyama.seesEverything() YIELD readScope"
 #: Another member may still have the database, or a longer history.
-_MEMBER_SPECIFIC = (codes.HISTORY_NOT_KEPT, codes.DATABASE_NOT_FOUND)
+_MEMBER_SPECIFIC = (codes.HISTORY_NOT_RETAINED, codes.DATABASE_NOT_FOUND)
 
 
 class Partition(NamedTuple):

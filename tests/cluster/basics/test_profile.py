@@ -20,7 +20,7 @@ def test_a_write_profile_shows_when_each_node_persisted_it() -> None:
             timeline = profile["args"]["Consensus"]
             assert timeline["term"] == leader.status().term
             on_disk = [
-                timeline.get("on_disk_here_us"),
+                timeline.get("on_local_disk_us"),
                 *timeline["on_disk_of_followers_us"].values(),
             ]
             known = sorted(us for us in on_disk if us is not None)

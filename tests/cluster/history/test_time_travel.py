@@ -163,7 +163,7 @@ def test_the_history_is_bounded_and_an_open_reader_keeps_its_snapshot() -> None:
             samyama.SamyamaError, match="history begins after transaction"
         ) as caught:
             read_as_of(db, 2, "RETURN 1")
-        assert caught.value.code == "Neo.ClientError.Transaction.HistoryNotKept"
+        assert caught.value.code == "Neo.ClientError.Transaction.HistoryNotRetained"
         db.execute("MATCH (a:A) SET a.text = $text", text="x" * 30_000)
         db.execute("MATCH (a:A) DELETE a")
         with pytest.raises(samyama.SamyamaError, match="too large for the history"):

@@ -63,7 +63,7 @@ def test_a_write_reports_its_consensus_timeline(tmp_path: Path) -> None:
         timeline = profile(db, "CREATE (:N)")["args"]["Consensus"]
         assert timeline["index"] > 0
         assert timeline["term"] > 0
-        assert timeline["proposed_us"] == 0 < timeline["on_disk_here_us"] <= timeline["applied_us"]
+        assert timeline["proposed_us"] == 0 < timeline["on_local_disk_us"] <= timeline["applied_us"]
         assert timeline["on_quorum_us"] <= timeline["applied_us"]
         assert timeline["on_disk_of_followers_us"] == {}
 

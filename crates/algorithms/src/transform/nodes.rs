@@ -32,12 +32,12 @@ input! {
     pub struct FindPositions<'a> {
         /// Sorted.
         ids: &'a [i64],
-        wanted: Vec<i64>,
+        targets: Vec<i64>,
     }
 }
 
 pub fn find(input: FindPositions<'_>) -> OutputList<Option<usize>> {
-    input.wanted.iter().map(|id| input.ids.binary_search(id).ok()).collect()
+    input.targets.iter().map(|id| input.ids.binary_search(id).ok()).collect()
 }
 
 input! {

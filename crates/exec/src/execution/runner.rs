@@ -41,7 +41,7 @@ fn open_preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runti
     let (Some(chunks), &Access::Read(graph)) = (plan.chunks(), &context.access) else {
         return rows(plan, context);
     };
-    context.move_to_pool_if(|| chunks.threads == Parallelism::AtOnce)?;
+    context.move_to_pool_if(|| chunks.threads == Parallelism::Always)?;
     match Columns::open(plan, chunks, graph, context) {
         Err(error) if should_retry_by_row(&error) => rows(plan, context),
         opened => Ok(Runtime::Columns(Box::new(opened?))),

@@ -96,7 +96,7 @@ pub struct ChunkOptions {
 pub enum Parallelism {
     One,
     IfLarge,
-    AtOnce,
+    Always,
 }
 
 /// The column runtime takes plans up to this depth, which fit on the stack of any thread.

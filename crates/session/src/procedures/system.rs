@@ -25,9 +25,9 @@ pub const PROCEDURES: &[SessionNative] = &[
         signature: "engine.systemNodes(label :: STRING) :: (properties :: MAP, roles :: LIST<STRING>)",
         ..SessionNative::internal(system_nodes)
     },
-    SessionNative { signature: "engine.demand(action :: STRING)", ..SessionNative::internal(require) },
+    SessionNative { signature: "engine.require(action :: STRING)", ..SessionNative::internal(require) },
     SessionNative {
-        signature: "engine.noteChange(json :: STRING, isPermanent :: BOOLEAN)",
+        signature: "engine.recordChange(json :: STRING, isPermanent :: BOOLEAN)",
         ..SessionNative::internal(record_change)
     },
     SessionNative {

@@ -27,7 +27,7 @@ pub(super) fn with_timeline(profile: Value, trace: &EntryTrace) -> Value {
         ("applied_us", us(trace.applied_us.unwrap_or(now))),
     ]);
     if let Some(flushed) = trace.flushed_us {
-        timings.insert(Arc::from("on_disk_here_us"), us(flushed));
+        timings.insert(Arc::from("on_local_disk_us"), us(flushed));
     }
     let followers = trace.followers_us.iter().map(|(node, at)| (Arc::from(node.to_string()), us(*at)));
     timings.insert(Arc::from("on_disk_of_followers_us"), Map::from_pairs(followers).into());

@@ -55,13 +55,13 @@ def print_plan(console: Console, plan: dict[str, Any]) -> None:
 def _timeline(stages: dict[str, Any]) -> str:
     """
     >>> _timeline(
-    ...     {"index": 7, "term": 2, "proposed_us": 0, "on_disk_here_us": 310, "on_quorum_us": 420, "applied_us": 460}
+    ...     {"index": 7, "term": 2, "proposed_us": 0, "on_local_disk_us": 310, "on_quorum_us": 420, "applied_us": 460}
     ... )
     'log entry 7, term 2: proposed 0 us, on local disk 310 us, on a quorum 420 us, applied 460 us'
     """
     names = {
         "proposed_us": "proposed",
-        "on_disk_here_us": "on local disk",
+        "on_local_disk_us": "on local disk",
         "on_quorum_us": "on a quorum",
         "applied_us": "applied",
     }

@@ -43,7 +43,7 @@ def choose(context: Context, source: p.Operator, requested: str) -> p.Chunks | N
     if any(isinstance(operator, p.Sort) and operator.presorted for operator in operators):
         return None
     if requested in ("pipelined", "parallel"):
-        return p.Chunks(CHUNK_ROWS, "one" if requested == "pipelined" else "at_once")
+        return p.Chunks(CHUNK_ROWS, "one" if requested == "pipelined" else "always")
     is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
     if (
         is_small

@@ -67,7 +67,7 @@ def _record_change(context: Context, name: str, arguments: dict[str, object]) ->
     masked = dict.fromkeys(arguments.keys() & {"password", "old_password"}, "******")
     fields = msgspec.json.encode({"command": name} | arguments | masked, enc_hook=str)
     context.call(
-        "engine.noteChange", fields.decode(), name not in ("SetOwnPassword", "RunDatabase")
+        "engine.recordChange", fields.decode(), name not in ("SetOwnPassword", "RunDatabase")
     )
 
 

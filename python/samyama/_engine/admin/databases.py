@@ -93,7 +93,7 @@ def _copy(
 ) -> str:
     """Returns the id of a seed with the graph of ``source``. The copy gets its DENYs, since GRANTs on ``*`` apply."""
     for action in ("server_management", "backup"):
-        context.call("engine.demand", action)
+        context.call("engine.require", action)
     if source not in cluster.databases or cluster.is_composite(source):
         raise operation.failed(f"There is no standard database '{source}'.", NOT_FOUND)
     homes = [DEFAULT_DATABASE, *(user.get("home", "") for user in nodes(context, "User"))]
@@ -108,9 +108,9 @@ def _drop(context: Context, cluster: Cluster, name: str, aliases: list[str]) -> 
     The syntax does not reveal whether a composite database or alias is affected, so those privileges are checked here.
     """
     if cluster.is_composite(name):
-        context.call("engine.demand", "drop_composite_database")
+        context.call("engine.require", "drop_composite_database")
     if names := aliases + cluster.constituents(name):
-        context.call("engine.demand", "drop_alias")
+        context.call("engine.require", "drop_alias")
         context.run(_DROP_ALIASES, names=names)
     context.run("MATCH (privilege:Privilege {graph: $name}) DETACH DELETE privilege", name=name)
     del cluster.databases[name]
@@ -149,7 +149,7 @@ def define_database(
             raise operation.failed("An alias has this name.", ALIAS_EXISTS)
         if seed is not None:
             # With an unknown seed the database never opens, and no node is ready until it is dropped.
-            context.call("engine.demand", "server_management")
+            context.call("engine.require", "server_management")
             seed = _unused_id(operation, cluster, "seed", seed)
         if copy_of is not None:
             seed = _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)

@@ -109,7 +109,7 @@ def get_node_property(caller: Caller, name: str, node: object, key: str, label: 
         if (
             found
             and label_name in found.labels
-            and engine.compute(ops.FindPositions(ids=positions, wanted=(position,)), 0) != (None,)
+            and engine.compute(ops.FindPositions(ids=positions, targets=(position,)), 0) != (None,)
         ):
             engine.emit(found.values, first=position, end=position + 1)
             return

@@ -197,7 +197,7 @@ class SortedUnion(Operation[Array], kw_only=True):
 
 class FindPositions(Operation[tuple[int | None, ...]], kw_only=True):
     ids: Array
-    wanted: tuple[int, ...]
+    targets: tuple[int, ...]
 
 
 class Gather(Operation[Array], kw_only=True):

@@ -199,7 +199,7 @@ class Subgraph:
     def find(self, ids: Iterable[int], what: str) -> tuple[int, ...]:
         """Returns the positions of nodes."""
         requested = tuple(ids)
-        positions = self.engine.compute(ops.FindPositions(ids=self.ids, wanted=requested), 0)
+        positions = self.engine.compute(ops.FindPositions(ids=self.ids, targets=requested), 0)
         if missing := [
             node_id
             for node_id, position in zip(requested, positions, strict=True)

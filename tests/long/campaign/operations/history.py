@@ -172,7 +172,7 @@ def _graph_at(run: Run, name: str, number: int) -> Any:
         tx_metadata={"samyama.read": "linearizable", "samyama.as_of": number},
     )
     if (
-        outcome := run.send(read, expected="HistoryNotKept" if _may_be_evicted(run) else None)
+        outcome := run.send(read, expected="HistoryNotRetained" if _may_be_evicted(run) else None)
     ).status != "acknowledged":
         raise Skip
     return entities(outcome.value)
@@ -250,7 +250,7 @@ def copy_a_checkpoint(run: Run) -> None:
         db="system",
     )
     if (
-        run.send(create, expected="HistoryNotKept" if _may_be_evicted(run) else None).status
+        run.send(create, expected="HistoryNotRetained" if _may_be_evicted(run) else None).status
         != "acknowledged"
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=parameters["name"])
@@ -331,7 +331,7 @@ def _follow(run: Run, database: Database) -> None:
         except (SamyamaError, OSError) as error:
             run.trace(f"the feed of {database.name}: {error}")
             code_name = getattr(error, "code", "").rpartition(".")[2]
-            if code_name in ("ScanFailure", "HistoryNotKept") and _may_be_evicted(run):
+            if code_name in ("ScanFailure", "HistoryNotRetained") and _may_be_evicted(run):
                 mirrors.pop(database, None)
             elif code_name in ("ScanFailure", "InvalidIdentifier") or not (
                 run.has_fault or code_name in run.allowed_rejections()

@@ -37,7 +37,7 @@ def server_for(run: Run, database: Database) -> Iterator[Server]:
     except (SamyamaError, OSError, ValueError) as error:
         run.trace(repr(error))
         code_name = getattr(error, "code", "").rpartition(".")[2]
-        if run.has_fault or code_name in ("HistoryNotKept", *run.allowed_rejections()):
+        if run.has_fault or code_name in ("HistoryNotRetained", *run.allowed_rejections()):
             raise Skip from None
         raise Finding(f"unexpected {code_name or type(error).__name__}", str(error)) from None
 

@@ -184,7 +184,7 @@ impl<'a> Round<'_, 'a> {
     ) -> Result<()> {
         let (started, count, mut at) = (Instant::now(), self.morsels.len(), 0);
         while at < count {
-            let is_large = pipeline.config.chunks.threads == Parallelism::AtOnce
+            let is_large = pipeline.config.chunks.threads == Parallelism::Always
                 || (started.elapsed() > WORK_MIN / 8
                     && started.elapsed() * (count - at) as u32 > WORK_MIN * at as u32);
             if is_large && let helpers @ 1.. = self.cores.free().min(count - at - 1) {

@@ -1,5 +1,5 @@
 //! Index and constraint errors. They use Neo4j 5.26's wording because libraries match on it (see
-//! `tests/long/libraries/words.toml`). Extra detail is appended.
+//! `tests/long/libraries/messages.toml`). Extra detail is appended.
 
 use std::sync::Arc;
 

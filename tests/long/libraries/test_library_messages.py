@@ -1,4 +1,4 @@
-"""Errors contain the codes and phrases that libraries match on, as listed in ``words.toml``."""
+"""Errors contain the codes and phrases that libraries match on, as listed in ``messages.toml``."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from samyama.errors import SamyamaError
 
 
 def test_errors_have_the_messages_that_libraries_match() -> None:
-    cases = tomllib.loads(Path(__file__).with_name("words.toml").read_text("utf-8"))["case"]
+    cases = tomllib.loads(Path(__file__).with_name("messages.toml").read_text("utf-8"))["case"]
     problems = []
     with samyama.open() as db:
         for case in cases:
