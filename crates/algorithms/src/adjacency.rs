@@ -57,7 +57,7 @@ impl Adjacency {
     }
 
     /// Ends the relationships of the next node.
-    pub(crate) fn end_node(&mut self) {
+    pub(crate) fn finish_node(&mut self) {
         self.offsets.push(self.targets.len());
     }
 }
@@ -197,12 +197,11 @@ impl<'a> Topology<'a> {
 }
 
 impl OwnedTopology {
-    /// Appends a node with its relationships.
     pub fn push_node(&mut self, edges: impl Iterator<Item = (usize, f64)>) {
         for (target, weight) in edges {
             self.adjacency.targets.push(target as u32);
             self.weights.iter_mut().for_each(|weights| weights.push(weight));
         }
-        self.adjacency.end_node();
+        self.adjacency.finish_node();
     }
 }

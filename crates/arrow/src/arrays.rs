@@ -159,7 +159,7 @@ impl<'m> ArrayBuilder<'m> {
 }
 
 impl<'a> Cells<'a> {
-    /// Converts each value, and gives the default for null. `convert` returns None for a value that does not fit.
+    /// Converts each value, using the default for null. `convert` returns None for a value that does not fit.
     fn convert<T: Default>(
         self,
         convert: impl Fn(&'a Value) -> Option<T>,

@@ -27,7 +27,6 @@ pub const TLS_ALERT: [u8; 7] = [0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x28];
 /// Maximum length of the capabilities field. All known capabilities fit.
 const VARINT_BYTES_MAX: usize = 5;
 
-/// The protocol of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientKind {
     Bolt,

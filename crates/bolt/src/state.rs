@@ -22,16 +22,6 @@ pub enum ConnectionState {
 }
 
 impl ConnectionState {
-    pub const ALL: [ConnectionState; 7] = [
-        ConnectionState::Negotiation,
-        ConnectionState::Authentication,
-        ConnectionState::Ready,
-        ConnectionState::Streaming,
-        ConnectionState::TxReady,
-        ConnectionState::TxStreaming,
-        ConnectionState::Failed,
-    ];
-
     pub fn in_transaction(self) -> bool {
         matches!(self, ConnectionState::TxReady | ConnectionState::TxStreaming)
     }
@@ -59,22 +49,6 @@ pub enum RequestKind {
 }
 
 impl RequestKind {
-    pub const ALL: [RequestKind; 13] = [
-        RequestKind::Hello,
-        RequestKind::Logon,
-        RequestKind::Logoff,
-        RequestKind::Telemetry,
-        RequestKind::Goodbye,
-        RequestKind::Reset,
-        RequestKind::Run,
-        RequestKind::Pull,
-        RequestKind::Discard,
-        RequestKind::Begin,
-        RequestKind::Commit,
-        RequestKind::Rollback,
-        RequestKind::Route,
-    ];
-
     pub fn name(self) -> &'static str {
         match self {
             RequestKind::Hello => "HELLO",
@@ -107,11 +81,9 @@ impl RequestKind {
     }
 }
 
-/// How the server handles a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Disposition {
     Execute,
-    /// Send IGNORED.
     Ignore,
     /// Send FAILURE and close.
     Reject,

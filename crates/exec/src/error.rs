@@ -146,7 +146,6 @@ impl ExecError {
         ))
     }
 
-    /// The feature requires a composite database.
     pub fn requires_composite(feature: &str) -> Self {
         let message = format!("{feature} is only supported on composite databases.");
         Self::query("SemanticError", "", codes::SEMANTIC_ERROR, gql::GRAPH_FUNCTION_NEEDS_COMPOSITE, message)

@@ -33,8 +33,9 @@ pub fn parts(context: &dyn ProcedureContext) -> Result<(Value, Value), ExecError
     for type_id in (0..types).map(|id| TypeId(id as u16)) {
         context.check()?;
         let labels_for = |direction| {
-            let count = move |label: &&LabelId| graph.pattern_count(**label, direction, Some(type_id)) > 0;
-            labels.iter().filter(count)
+            let has_pattern =
+                move |label: &&LabelId| graph.pattern_count(**label, direction, Some(type_id)) > 0;
+            labels.iter().filter(has_pattern)
         };
         let ends: Vec<_> = labels_for(Direction::Incoming).copied().collect();
         for start in labels_for(Direction::Outgoing) {

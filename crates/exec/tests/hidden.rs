@@ -215,15 +215,17 @@ fn a_constraint_violation_does_not_reveal_the_hidden_node() {
         ConstraintDefinition { name: "unique".into(), kind, entity, keys: vec![NAME], index: index_id };
     apply(&mut draft, [Effect::CreateConstraint { constraint, index: Some(index) }]);
     let rights = rights();
-    let (_, plan) =
-        queries().into_iter().find(|(text, _)| text.contains("'Eve'}) RETURN")).expect("the entity exists");
+    let (_, plan) = queries()
+        .into_iter()
+        .find(|(text, _)| text.contains("'Eve'}) RETURN"))
+        .expect("the query is in the fixture");
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), ["2"]);
     draft.set_actor(Some(&rights));
     assert_eq!(run(&plan, Access::Write(&mut draft)).expect("a read"), [] as [&str; 0]);
     let (_, create) = queries()
         .into_iter()
         .find(|(text, _)| text.starts_with("CREATE (n:Person {name: 'Eve'})"))
-        .expect("the entity exists");
+        .expect("the query is in the fixture");
     let error = run(&create, Access::Write(&mut draft)).expect_err("the name is in use");
     assert_eq!(error.message, "Constraint `unique` requires unique values, and these are already in use");
 }

@@ -311,10 +311,7 @@ pub fn identical(a: &Value, b: &Value) -> bool {
             x.len() == y.len() && x.iter().zip(y.iter()).all(|((k, x), (l, y))| k == l && identical(x, y))
         }
         (Value::Point(x), Value::Point(y)) => {
-            let z = match (x.z, y.z) {
-                (Some(x), Some(y)) => same(x, y),
-                (x, y) => x.is_none() && y.is_none(),
-            };
+            let z = x.z.map(f64::to_bits) == y.z.map(f64::to_bits);
             x.srid == y.srid && same(x.x, y.x) && same(x.y, y.y) && z
         }
         (Value::Time(x), Value::Time(y)) => x == y,

@@ -117,7 +117,6 @@ impl FactHasher {
         }
     }
 
-    /// Hashes a copied entity.
     fn copied(&mut self, copied: &Copied) -> &mut Self {
         if let Copied::Path(parts) = copied {
             return parts.iter().fold(self, |hasher, part| hasher.copied(part));

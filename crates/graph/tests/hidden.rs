@@ -12,7 +12,6 @@ use samyama_graph::*;
 const CASES: u64 = 2_000;
 const NAMES: [&str; 3] = ["A", "B", "C"];
 
-/// A small deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -142,7 +141,7 @@ impl VisibilityModel<'_> {
         !found.is_empty() && found.iter().all(|row| !row.is_denied)
     }
 
-    fn finds(&self, kind: &str, names: &[&str]) -> bool {
+    fn can_traverse(&self, kind: &str, names: &[&str]) -> bool {
         self.allows(kind, names, |row| match row.action {
             Action::Traverse | Action::GraphActions | Action::Merge => true,
             Action::Match => !row.is_denied || row.resource == Resource::All,
@@ -150,7 +149,7 @@ impl VisibilityModel<'_> {
         })
     }
 
-    fn reads(&self, kind: &str, names: &[&str], key: &str) -> bool {
+    fn can_read(&self, kind: &str, names: &[&str], key: &str) -> bool {
         self.allows(kind, names, |row| match row.action {
             Action::GraphActions => true,
             Action::Read | Action::Match | Action::Merge => {
@@ -164,17 +163,20 @@ impl VisibilityModel<'_> {
     fn remove_hidden(&self, full: &Draft) -> Draft {
         let mut pruned = full.clone();
         let labels = |id| -> Vec<&str> { full.labels(id).map(|l| full.label_name(l).as_ref()).collect() };
-        let is_visible = |id: NodeId| self.finds("NODE", &labels(id));
+        let is_visible = |id: NodeId| self.can_traverse("NODE", &labels(id));
         let mut effects = Vec::new();
         for id in (0..full.next_relationship_id().0).map(RelationshipId) {
             let ends = full.relationship(id).expect("it was created");
             let type_name: &[&str] = &[full.relationship_type_name(ends.type_id)];
-            if !(self.finds("RELATIONSHIP", type_name) && is_visible(ends.start) && is_visible(ends.end)) {
+            if !(self.can_traverse("RELATIONSHIP", type_name)
+                && is_visible(ends.start)
+                && is_visible(ends.end))
+            {
                 effects.push(Effect::DeleteRelationship { id });
                 continue;
             }
             for (key, _) in full.relationship_properties(id) {
-                if !self.reads("RELATIONSHIP", type_name, full.property_key_name(key)) {
+                if !self.can_read("RELATIONSHIP", type_name, full.property_key_name(key)) {
                     effects.push(Effect::SetRelationshipProperty { id, key, value: Value::Null });
                 }
             }
@@ -185,7 +187,7 @@ impl VisibilityModel<'_> {
                 continue;
             }
             for (key, _) in full.node_properties(id) {
-                if !self.reads("NODE", &labels(id), full.property_key_name(key)) {
+                if !self.can_read("NODE", &labels(id), full.property_key_name(key)) {
                     effects.push(Effect::SetNodeProperty { id, key, value: Value::Null });
                 }
             }

@@ -20,7 +20,7 @@ pub struct EncodedRows<'a> {
     pub count: usize,
     /// The distinct sets of labels, or the distinct types, as sorted token ids.
     pub names: Vec<Vec<u16>>,
-    /// For each row the position in `names`. None if all rows have the first.
+    /// Each row's index into `names`. None if all rows use the first entry.
     pub name_positions: Option<Column<'a>>,
     /// For nodes, all keys by which they can be found. For relationships, the keys of the start and of the end.
     pub keys: Vec<KeyColumn<'a>>,
@@ -39,7 +39,8 @@ pub struct KeyColumn<'a> {
 /// The positions of rejected rows, each with the reason.
 pub type RejectedRows = Vec<(usize, RejectReason)>;
 
-/// Why a row is not imported. Each variant holds the message. The first two can be skipped by an option.
+/// Why a row is not imported. Each variant holds the message. An option skips rows rejected for the first two
+/// reasons.
 pub enum RejectReason {
     /// An earlier node has the same id.
     DuplicateNode(String),

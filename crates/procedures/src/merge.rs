@@ -31,7 +31,7 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.create.addLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE)",
         description: "Add dynamic labels.",
-        ..Native::write(create_labels)
+        ..Native::write(add_labels)
     },
     Native {
         signature: "db.create.setNodeVectorProperty(node :: NODE, key :: STRING, vector :: LIST<FLOAT> | VECTOR)",
@@ -221,11 +221,11 @@ fn find_relationships(
     for relationship in candidates {
         context.step()?;
         let graph = context.graph_for(Read::Content(Entity::Relationship(relationship)));
-        let fits = ident.iter().all(|(key, value)| {
+        let is_match = ident.iter().all(|(key, value)| {
             let stored = graph.property_key(key).map(|key| graph.relationship_property(relationship, key));
             stored.is_some_and(|stored| equals(&stored, value) == Some(true))
         });
-        if fits {
+        if is_match {
             found.push(relationship);
         }
     }
@@ -233,7 +233,7 @@ fn find_relationships(
 }
 
 /// `apoc.create.addLabels`: adds labels to nodes and returns the nodes.
-fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
+fn add_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let [nodes, labels] = arguments else { return Err(wrong_argument_count()) };
     let labels = names_in(labels)?;
     let ids = crate::entities::nodes_in(nodes, context)?;

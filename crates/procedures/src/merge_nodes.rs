@@ -28,15 +28,15 @@ const MOVE_RELATIONSHIPS: &str = "
     DELETE old CREATE (start)-[new:$(type)]->(end) SET new = properties";
 const LABELS: &str = "UNWIND $others AS other UNWIND labels(other) AS label RETURN DISTINCT label";
 const PARALLEL_RELATIONSHIPS: &str = "
-    WITH $node AS node MATCH (node)-[one]-() WHERE NOT one IN $loops
-    WITH DISTINCT one ORDER BY id(one)
-    WITH startNode(one) AS start, endNode(one) AS end, type(one) AS type, collect(one) AS same WHERE size(same) > 1
+    WITH $node AS node MATCH (node)-[rel]-() WHERE NOT rel IN $loops
+    WITH DISTINCT rel ORDER BY id(rel)
+    WITH startNode(rel) AS start, endNode(rel) AS end, type(rel) AS type, collect(rel) AS same WHERE size(same) > 1
     RETURN same";
 /// Delete the others first to avoid a transient uniqueness violation.
 const REPLACE: &str = "FOREACH (other IN $others | DELETE other) WITH $kept AS kept SET kept += $properties";
 const COMBINE: &str = "
     WITH reduce(seen = [], value IN $values |
-      CASE WHEN any(one IN seen WHERE one = value AND valueType(one) = valueType(value)) THEN seen ELSE seen +
+      CASE WHEN any(old IN seen WHERE old = value AND valueType(old) = valueType(value)) THEN seen ELSE seen +
       [value] END
     ) AS found
     RETURN CASE WHEN size(found) = 1 THEN found[0]
@@ -104,8 +104,7 @@ fn as_list(value: &Value) -> &[Value] {
 
 fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let options = MergeOptions::read(&arguments[1]);
-    let options = options
-        .map_err(|reason| ExecError::call_failed("procedure", &context.declaration().name, &reason))?;
+    let options = options.map_err(|reason| failed(context, &reason))?;
     if context.graph_for(Read::Names).is_restricted() {
         return Err(failed(
             context,

@@ -299,7 +299,7 @@ fn caller(
         return Err(ExecError::call_failed("procedure", &context.declaration().name, reason));
     }
     let scope = AlgorithmReply::Scope(ReadScope(security.read_scope()));
-    let facts = [
+    let fields = [
         Value::String(Arc::clone(&session.database.name)),
         Value::String(security.user_id.clone().unwrap_or_default()),
         Value::String(security.user.clone().unwrap_or_default()),
@@ -309,7 +309,7 @@ fn caller(
     Ok(AlgorithmReply::List(
         [AlgorithmReply::Shared(catalog), scope]
             .into_iter()
-            .chain(facts.map(AlgorithmReply::Value))
+            .chain(fields.map(AlgorithmReply::Value))
             .collect(),
     ))
 }

@@ -159,16 +159,16 @@ impl Connection {
         Ok(())
     }
 
-    /// Returns the final response to the oldest pending request, passing any preceding records to `take`.
+    /// Returns the final response to the oldest pending request, passing any preceding records to `on_record`.
     async fn read_response(
         &mut self,
-        mut take: Option<&mut (dyn FnMut(Vec<Value>) + Send)>,
+        mut on_record: Option<&mut (dyn FnMut(Vec<Value>) + Send)>,
     ) -> Result<Map, CallError> {
         loop {
             let response = match self.client.response().await? {
                 Response::Record(record) => {
-                    if let Some(take) = &mut take {
-                        take(
+                    if let Some(on_record) = &mut on_record {
+                        on_record(
                             self.records
                                 .read(record, &mut OutputMemory::default())
                                 .map_err(ClientError::from)?,
@@ -227,28 +227,26 @@ impl Client {
         py: Python<'_>,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, CallError> + Send,
     ) -> PyResult<T> {
-        let done = detached(py, || {
+        let result = detached(py, || {
             let mut guard = self.connection.lock();
             let (connection, runtime) = guard.as_mut()?;
             let work = async {
                 tokio::select! {
                     biased;
-                    done = work(connection) => done,
+                    result = work(connection) => result,
                     () = self.interrupted.notified() => Err(CallError::Interrupted),
                 }
             };
-            let done = unless_interrupted(runtime, work)
+            let result = unless_interrupted(runtime, work)
                 .unwrap_or_else(|exception| Err(CallError::Raised(exception)));
-            if matches!(done, Err(CallError::Connection(_) | CallError::TimedOut(_))) {
+            if matches!(result, Err(CallError::Connection(_) | CallError::TimedOut(_))) {
                 *guard = None;
             }
-            Some(done)
+            Some(result)
         })?;
-        match done {
-            Some(Ok(done)) => Ok(done),
-            Some(Err(failed)) => Err(failed.raise(py)),
-            None => Err(PyConnectionError::new_err("the connection is closed")),
-        }
+        result
+            .ok_or_else(|| PyConnectionError::new_err("the connection is closed"))?
+            .map_err(|error| error.raise(py))
     }
 }
 
@@ -349,11 +347,11 @@ impl Client {
             let mut collected = Collected::default();
             connection.client.send_pull((qid >= 0).then_some(qid), n, discard);
             connection.send().await?;
-            let mut take = |row: Vec<Value>| match into {
+            let mut on_record = |row: Vec<Value>| match into {
                 Some(encoder) => encoder.push(&row),
                 None => collected.rows.push(row),
             };
-            let success = connection.read_response(Some(&mut take)).await?;
+            let success = connection.read_response(Some(&mut on_record)).await?;
             Ok((collected, success))
         })?;
         let rows = convert::rows_to_python(py, &collected)?;

@@ -64,7 +64,7 @@ impl Opaque {
     pub fn new(value: &Value, held_bytes: &Arc<AtomicUsize>) -> Self {
         let bytes = value_bytes(value) + size_of::<Self>();
         held_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // The thread of the procedure frees the value.
+        // The procedure's thread frees the value.
         Self {
             value: samyama_exec::expression::transfer::export(value),
             bytes,
@@ -82,7 +82,8 @@ impl Drop for Opaque {
 /// Converts a value whose type is not built into Python.
 type OtherToRust = fn(&Bound<'_, PyAny>) -> PyResult<Value>;
 
-/// Converts a value of a Python procedure. Unlike a parameter of a client, it may contain nodes, relationships and paths.
+/// Converts a value from a Python procedure. Unlike a client parameter, it may contain nodes, relationships
+/// and paths.
 pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
     to_rust(value, 0, |value| {
         if let Ok(opaque) = value.cast::<Opaque>() {
@@ -185,7 +186,8 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
         }
         "duration" => {
             let (months, days, seconds, nanoseconds) = parts.extract()?;
-            let duration = Some(Duration { months, days, seconds, nanoseconds }).filter(Duration::has_length);
+            let duration =
+                Some(Duration { months, days, seconds, nanoseconds }).filter(Duration::is_in_range);
             let too_long =
                 || PyValueError::new_err("a duration is too long: its seconds do not fit in 64 bits");
             Ok(Value::Duration(Arc::new(duration.ok_or_else(too_long)?)))
@@ -405,7 +407,6 @@ impl<'a, 'py> Converter<'a, 'py> {
     }
 }
 
-/// Collects the detached nodes in a value.
 fn collect_copied_nodes<'a>(value: &'a Value, copies: &mut HashMap<(&'a str, i64), &'a CopiedNode>) {
     match value {
         Value::Copied(copied) => {

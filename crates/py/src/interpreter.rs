@@ -20,7 +20,8 @@ static IS_CLOSED: AtomicBool = AtomicBool::new(false);
 static ACTIVE_CALLS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    /// Whether this thread is counted in [`ACTIVE_CALLS`] already, or is the one that shuts the interpreter down.
+    /// Whether this thread is already counted in [`ACTIVE_CALLS`], or is the one that shuts the interpreter
+    /// down.
     static IS_ADMITTED: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -51,12 +52,11 @@ fn with_admission<T>(work: impl FnOnce() -> T) -> Option<T> {
     (!is_closed()).then(work)
 }
 
-/// Returns whether the interpreter is shutting down.
 pub fn is_closed() -> bool {
     IS_CLOSED.load(Ordering::SeqCst)
 }
 
-/// Runs `work` with the GIL on a thread of the engine. Returns None if the interpreter is shutting down.
+/// Runs `work` with the GIL on an engine thread. Returns None if the interpreter is shutting down.
 pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
     with_admission(|| Python::try_attach(work)).flatten()
 }
@@ -64,8 +64,8 @@ pub fn attach<T>(work: impl FnOnce(Python<'_>) -> T) -> Option<T> {
 /// Runs `work`, which calls Python code, on an application thread. If the interpreter is shutting down, this
 /// is a daemon thread. It then sleeps until the process exits, as it would in Python 3.14.
 pub fn call_back<T>(py: Python<'_>, work: impl FnOnce() -> T) -> T {
-    if let Some(done) = with_admission(work) {
-        return done;
+    if let Some(result) = with_admission(work) {
+        return result;
     }
     loop {
         py.detach(thread::park);

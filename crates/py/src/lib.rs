@@ -81,14 +81,13 @@ fn meter_process(pid: u32) {
     samyama_session::memory::meter::include_process(pid);
 }
 
-/// Returns the log stores that this build supports.
 #[pyfunction]
 fn log_stores() -> Vec<&'static str> {
     if cfg!(feature = "rocksdb") { vec!["files", "rocksdb"] } else { vec!["files"] }
 }
 
-/// Moves the log in a data directory into another kind of store, `files` or `rocksdb`. Returns the number of entries,
-/// or None if the log is there already.
+/// Moves the log in a data directory into another kind of store, `files` or `rocksdb`. Returns the number of
+/// entries, or None if the log is already there.
 #[pyfunction]
 fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64>> {
     let to = to.parse::<LogStore>().map_err(PyValueError::new_err)?;
@@ -116,39 +115,26 @@ mod _core {
     #[pymodule_export]
     use super::backup::{HistoryRun, LoadedGraph};
     #[pymodule_export]
-    use super::built_in_procedures;
-    #[pymodule_export]
     use super::certificates::{make_ca, make_certificate};
     #[pymodule_export]
     use super::client::Client;
     #[pymodule_export]
     use super::convert::Opaque;
     #[pymodule_export]
-    use super::functions;
-    #[pymodule_export]
     use super::import::GraphEncoder;
     #[pymodule_export]
     use super::interpreter::close_interpreter;
     #[pymodule_export]
-    use super::is_optimized;
-    #[pymodule_export]
     use super::load::load;
     #[pymodule_export]
-    use super::log_stores;
-    #[pymodule_export]
-    use super::meter_process;
-    #[pymodule_export]
-    use super::move_log;
-    #[pymodule_export]
     use super::node::Node;
-    #[pymodule_export]
-    use super::reserve_standard_streams;
     #[pymodule_export]
     use super::salvage::{copy_snapshot, encode_catalog_repair, encode_sole_voter, write_data_directory};
     #[pymodule_export]
     use super::session::Session;
     #[pymodule_export]
-    use super::version;
-    #[pymodule_export]
-    use super::{flush_stderr, prepare_thread, write_stderr};
+    use super::{
+        built_in_procedures, flush_stderr, functions, is_optimized, log_stores, meter_process, move_log,
+        prepare_thread, reserve_standard_streams, version, write_stderr,
+    };
 }

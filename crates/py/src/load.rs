@@ -15,7 +15,6 @@ use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::panics::detached;
 
-/// Opens connections with TLS.
 struct Encrypted(TlsConnector);
 
 impl Encrypted {

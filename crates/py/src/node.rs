@@ -138,7 +138,6 @@ impl Node {
         })
     }
 
-    /// Returns the ids of the known members.
     fn members(&self) -> PyResult<Vec<u64>> {
         self.check_process()?;
         Ok(self.inner.node_context().system().raft.status().members.iter().map(|member| member.id).collect())

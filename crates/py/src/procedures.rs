@@ -150,8 +150,8 @@ fn in_python<T>(
     context: &dyn ProcedureContext,
     work: impl FnOnce(Python<'_>) -> PyResult<T>,
 ) -> Result<T, ExecError> {
-    let done = interpreter::attach(|py| work(py).map_err(|error| failed(context, &error.to_string())));
-    done.unwrap_or_else(|| Err(failed(context, "the Python interpreter is shutting down")))
+    let result = interpreter::attach(|py| work(py).map_err(|error| failed(context, &error.to_string())));
+    result.unwrap_or_else(|| Err(failed(context, "the Python interpreter is shutting down")))
 }
 
 impl SessionProcedure for PythonProcedure {

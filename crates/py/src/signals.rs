@@ -23,12 +23,12 @@ pub fn run_interruptible<T>(
     interrupt: impl Fn(),
 ) -> (Option<T>, Option<PyErr>) {
     let mut exception = None;
-    let done = node.block_on(work, POLL_INTERVAL, || {
+    let result = node.block_on(work, POLL_INTERVAL, || {
         if exception.is_none() {
             exception = poll_signals().inspect(|_| interrupt());
         }
     });
-    (done, exception)
+    (result, exception)
 }
 
 /// Runs `work`. If a signal's handler raises an exception, drops `work` and returns the exception.
@@ -38,7 +38,7 @@ pub fn unless_interrupted<T>(runtime: &Runtime, work: impl Future<Output = T>) -
     let mut work = pin!(work);
     loop {
         match runtime.block_on(async { tokio::time::timeout(POLL_INTERVAL, work.as_mut()).await }) {
-            Ok(done) => return Ok(done),
+            Ok(result) => return Ok(result),
             Err(_) => poll_signals().map_or(Ok(()), Err)?,
         }
     }

@@ -18,10 +18,9 @@ input! {
 
 pub fn weak(input: WeakComponents<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
     let (graph, seeds) = (input.graph, Seeds::new(input.seeds, job)?);
-    let threshold = input.threshold;
     let parents = seeds.map_or_else(|| (0..graph.node_count() as u32).collect(), Seeds::partition);
     let components =
-        union_find(graph, parents, |_, _, weight| threshold.is_none_or(|min| weight > min), job)?;
+        union_find(graph, parents, |_, _, weight| input.threshold.is_none_or(|min| weight > min), job)?;
     Ok(community_ids(&components, seeds))
 }
 

@@ -39,10 +39,10 @@ pub fn propagate(
             .map(|(seed, new)| if *seed == NO_INTEGER { new } else { *seed })
             .collect(),
     };
-    let mut names = initial.clone();
-    names.sort_unstable();
+    let mut sorted_labels = initial.clone();
+    sorted_labels.sort_unstable();
     let mut labels: Vec<_> =
-        initial.iter().map(|label| names.partition_point(|name| name < label) as u32).collect();
+        initial.iter().map(|label| sorted_labels.partition_point(|name| name < label) as u32).collect();
     let (mut votes, mut round, mut has_changed) = (Votes::new(labels.len()), 0, true);
     while has_changed && round < rounds {
         job.begin_round(round, rounds)?;
@@ -58,5 +58,5 @@ pub fn propagate(
             }
         }
     }
-    Ok((labels.into_iter().map(|label| names[label as usize]).collect(), round, !has_changed))
+    Ok((labels.into_iter().map(|label| sorted_labels[label as usize]).collect(), round, !has_changed))
 }

@@ -36,7 +36,7 @@ pub fn triangles(
             degree as usize <= degree_max && (degree, *target as usize) > (degrees[node], node)
         };
         upward.targets.extend(distinct(node).filter(is_above));
-        upward.end_node();
+        upward.finish_node();
     }
     let new_state = || (vec![false; count], vec![0i64; count]);
     let states = job.in_parallel(

@@ -48,11 +48,12 @@ impl<'a> DijkstraSearch<'a> {
         self.heap.push(HeapEntry(cost, source));
     }
 
-    /// Returns the next node whose cheapest path is known. `is_open` gets the index and the target of a relationship.
+    /// Returns the next node whose cheapest path is known. `is_allowed` receives a relationship's index and
+    /// target.
     #[inline]
     pub fn settle(
         &mut self,
-        is_open: impl Fn(usize, usize) -> bool,
+        is_allowed: impl Fn(usize, usize) -> bool,
         estimate: impl Fn(usize) -> f64,
         job: &Computation<'_>,
     ) -> Result<Option<usize>, ExecError> {
@@ -64,7 +65,7 @@ impl<'a> DijkstraSearch<'a> {
         let base_cost = self.states[node].cost;
         for ((target, weight), edge) in self.graph.edges(node).zip(self.graph.adjacency.range(node)) {
             let (state, cost) = (&mut self.states[target], base_cost + weight);
-            if cost < state.cost && !state.is_final && is_open(edge, target) {
+            if cost < state.cost && !state.is_final && is_allowed(edge, target) {
                 self.touched.extend(state.cost.is_infinite().then_some(target as u32));
                 *state = NodeState { cost, from: node as u32, edge, is_final: false };
                 self.heap.push(HeapEntry(cost + estimate(target), target));
@@ -110,16 +111,16 @@ pub fn dijkstra(input: Dijkstra<'_>, job: &Computation<'_>) -> Result<ForestOutp
             }
         })
     };
-    let mut missing: Option<FxHashSet<usize>> = targets.map(FxHashSet::from_iter);
+    let mut remaining: Option<FxHashSet<usize>> = targets.map(FxHashSet::from_iter);
     let (mut search, mut forest) = (DijkstraSearch::new(graph), PathForest::default());
     let mut steps = vec![0; graph.node_count()];
     search.start(input.source, 0.0);
-    while missing.as_ref().is_none_or(|missing| !missing.is_empty())
+    while remaining.as_ref().is_none_or(|remaining| !remaining.is_empty())
         && let Some(node) = search.settle(|_, _| true, estimate, job)?
     {
         let NodeState { cost, from, .. } = search.states[node];
         steps[node] = forest.add_step(node, steps.get(from as usize).copied().unwrap_or(-1), cost);
-        if missing.as_mut().is_none_or(|missing| missing.remove(&node)) {
+        if remaining.as_mut().is_none_or(|remaining| remaining.remove(&node)) {
             forest.ends.push(steps[node]);
         }
     }

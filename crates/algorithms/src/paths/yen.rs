@@ -44,9 +44,9 @@ pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecEr
         job.step(start.len())?;
         start.iter().for_each(|step| is_used[step.node] = true);
         search.start(spur.node, spur.cost);
-        let is_open = |edge: usize, node: usize| !is_used[node] && !excluded.contains(&edge);
+        let is_allowed = |edge: usize, node: usize| !is_used[node] && !excluded.contains(&edge);
         let is_found = loop {
-            match search.settle(is_open, |_| 0.0, job)? {
+            match search.settle(is_allowed, |_| 0.0, job)? {
                 Some(node) if node != target => {}
                 last => break last.is_some(),
             }
@@ -69,14 +69,14 @@ pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecEr
         job.grow_by(2 * size_of_val(&steps[..]))?;
         let end = steps.iter().fold(-1, |previous, step| forest.add_step(step.node, previous, step.cost));
         forest.ends.push(end);
-        let missing = k - forest.ends.len();
-        for length in (fixed..steps.len()).filter(|_| missing > 0) {
+        let remaining = k - forest.ends.len();
+        for length in (fixed..steps.len()).filter(|_| remaining > 0) {
             let inherited = excluded.iter().copied().filter(|_| length == fixed);
             let Some(found) = complete(&steps[..length], inherited.chain([steps[length].edge]).collect())?
             else {
                 continue;
             };
-            if candidates.len() < missing {
+            if candidates.len() < remaining {
                 job.grow_by(
                     2 * (size_of_val(&found.steps[..])
                         + size_of_val(&found.excluded[..])
@@ -88,11 +88,11 @@ pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecEr
                 (found.steps[found.steps.len() - 1].cost.to_bits(), found.steps.len(), serial),
                 found,
             );
-            if candidates.len() > missing {
+            if candidates.len() > remaining {
                 candidates.pop_last();
             }
         }
-        next = candidates.pop_first().filter(|_| missing > 0).map(|(_, candidate)| candidate);
+        next = candidates.pop_first().filter(|_| remaining > 0).map(|(_, candidate)| candidate);
     }
     Ok(forest.into_output())
 }

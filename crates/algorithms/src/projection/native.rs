@@ -94,14 +94,14 @@ impl<'a> PositionIndex<'a> {
 
     #[inline]
     fn find(&self, id: i64) -> Option<u32> {
-        let distance = usize::try_from(id - self.ids.first()?).ok()?;
+        let slot = usize::try_from(id - self.ids.first()?).ok()?;
         let last = self.ids.len() - 1;
         if self.ids[last] - self.ids[0] == last as i64 {
-            (distance <= last).then_some(distance as u32)
+            (slot <= last).then_some(slot as u32)
         } else if self.table.is_empty() {
             self.ids.binary_search(&id).ok().map(|position| position as u32)
         } else {
-            self.table.get(distance).copied().filter(|position| *position != u32::MAX)
+            self.table.get(slot).copied().filter(|position| *position != u32::MAX)
         }
     }
 }
@@ -219,7 +219,7 @@ fn concat(
         let before = adjacency.targets.len();
         adjacency.offsets.extend(chunk.adjacency.offsets[1..].iter().map(|offset| before + offset));
         adjacency.targets.extend(chunk.adjacency.targets);
-        properties.iter_mut().zip(chunk.properties).for_each(|(all, members)| all.extend(members));
+        properties.iter_mut().zip(chunk.properties).for_each(|(all, values)| all.extend(values));
     }
     Ok(RelationshipArrays { adjacency, properties })
 }

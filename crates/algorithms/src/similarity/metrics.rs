@@ -39,26 +39,26 @@ impl ComparedProperty {
         let (mut offsets, mut numbers) = (vec![0], Vec::new());
         for node in 0..values.len() {
             values.append_numbers(node, &mut numbers);
-            let current = &mut numbers[offsets[node]..];
-            job.step(current.len())?;
-            job.grow_by(2 * size_of_val(current))?;
+            let vector = &mut numbers[offsets[node]..];
+            job.step(vector.len())?;
+            job.grow_by(2 * size_of_val(vector))?;
             let length_differs =
-                current.is_empty() || offsets.get(1).is_some_and(|first| *first != current.len());
-            if current.iter().any(|number| !number.is_finite()) || (!is_set && length_differs) {
+                vector.is_empty() || offsets.get(1).is_some_and(|first| *first != vector.len());
+            if vector.iter().any(|number| !number.is_finite()) || (!is_set && length_differs) {
                 return Err(
                     job.failed(&format!("each node needs `{name}`, with finite numbers and the same length"))
                 );
             }
             if is_set {
-                current.sort_unstable_by(f64::total_cmp);
+                vector.sort_unstable_by(f64::total_cmp);
             } else if metric == PropertyMetric::Cosine {
                 let mean = if metric_name == "PEARSON" {
-                    current.iter().sum::<f64>() / current.len() as f64
+                    vector.iter().sum::<f64>() / vector.len() as f64
                 } else {
                     0.0
                 };
-                let norm = current.iter().map(|number| (number - mean).powi(2)).sum::<f64>().sqrt();
-                current.iter_mut().for_each(|number| *number = (*number - mean) / norm);
+                let norm = vector.iter().map(|number| (number - mean).powi(2)).sum::<f64>().sqrt();
+                vector.iter_mut().for_each(|number| *number = (*number - mean) / norm);
             }
             offsets.push(numbers.len());
         }
@@ -81,7 +81,7 @@ impl ComparedProperty {
         let ends = nodes
             .iter()
             .map(|node| self.numbers_of(*node as usize))
-            .flat_map(|current| current.first().zip(current.last()));
+            .flat_map(|vector| vector.first().zip(vector.last()));
         std::hint::black_box(ends.fold(0, |bits, (first, last)| bits ^ first.to_bits() ^ last.to_bits()));
     }
 

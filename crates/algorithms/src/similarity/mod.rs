@@ -6,7 +6,6 @@ pub mod neighborhoods;
 
 use std::cmp::Ordering;
 
-/// Another node, with its similarity.
 #[derive(Clone, Copy)]
 struct ScoredNode {
     node: u32,

@@ -9,7 +9,6 @@ use crate::operands::{OutputList, input};
 /// Folds the value of another parallel relationship into the accumulator.
 type Combine = fn(f64, f64) -> f64;
 
-/// How parallel relationships are merged.
 #[derive(Default)]
 pub struct ParallelMerge {
     /// For each property, whether its values are counts of relationships, and how it combines values. None keeps parallel
@@ -60,7 +59,7 @@ impl RelationshipArrays {
     ) -> Result<(), E> {
         let runs = || found.chunk_by(|a, b| merge.properties.is_some() && a.0 == b.0);
         self.adjacency.targets.extend(runs().map(|run| run[0].0));
-        self.adjacency.end_node();
+        self.adjacency.finish_node();
         for (property, values) in self.properties.iter_mut().enumerate() {
             let combine =
                 merge.properties.as_ref().map_or((|first, _| first) as Combine, |all| all[property].1);

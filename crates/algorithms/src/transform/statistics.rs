@@ -39,12 +39,12 @@ pub fn scale(input: Scale<'_>) -> Vec<f64> {
     let values = input.values;
     let (mean, deviation) = mean_and_deviation(values);
     let min = values.iter().copied().fold(f64::INFINITY, f64::min);
-    let greatest = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
+    let max = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
     let (shift, divisor) = match input.scaler {
         "LOG" => return values.iter().map(|value| value.ln()).collect(),
-        "MINMAX" => (min, greatest - min),
-        "MAX" => (0.0, greatest.abs().max(min.abs())),
-        "MEAN" => (mean, greatest - min),
+        "MINMAX" => (min, max - min),
+        "MAX" => (0.0, max.abs().max(min.abs())),
+        "MEAN" => (mean, max - min),
         "STDSCORE" => (mean, deviation),
         "CENTER" => (mean, 1.0),
         "L1NORM" => (0.0, values.iter().map(|value| value.abs()).sum()),
@@ -73,10 +73,9 @@ pub fn group(input: GroupCommunities<'_>) -> (Vec<i64>, Vec<i64>, Vec<i64>) {
         number as i64
     };
     let consecutive: Vec<_> = input.communities.iter().map(renumber).collect();
-    let size_min = input.size_min;
     let selected: Vec<i64> = (0..)
         .zip(&consecutive)
-        .filter(|(_, number)| sizes[**number as usize] >= size_min)
+        .filter(|(_, number)| sizes[**number as usize] >= input.size_min)
         .map(|(at, _)| at)
         .collect();
     (consecutive, sizes, selected)

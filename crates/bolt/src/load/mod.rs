@@ -47,7 +47,6 @@ pub enum LoadError {
     Io(#[from] io::Error),
 }
 
-/// The measurement window.
 #[derive(Clone, Copy, Debug)]
 struct Window {
     from: Instant,
@@ -99,7 +98,7 @@ fn run_thread<C: Connect>(
     let window = Window { from, until: from + Duration::from_millis(spec.duration_ms) };
     let streams = connected?;
     let local = LocalSet::new();
-    let counters = local.block_on(&runtime, async move {
+    local.block_on(&runtime, async move {
         let counters = counters::shared(window, spec.duration_ms);
         let drivers: Vec<_> = streams
             .into_iter()
@@ -125,8 +124,7 @@ fn run_thread<C: Connect>(
             counters.cpu_ns = counters::thread_cpu_ns().saturating_sub(cpu_before_ns);
         }
         Ok(counters)
-    })?;
-    Ok(counters)
+    })
 }
 
 /// Opens one thread's connections and returns them with their global indexes.

@@ -60,7 +60,7 @@ impl Requests {
         let mut options = TransactionOptions { read_only: spec.read_only, ..TransactionOptions::default() };
         if let Some(level) = &spec.read_level {
             let level = Value::from(level.as_str());
-            options.metadata = Arc::new(Map::from_pairs([(Arc::from("samyama.read"), level)]));
+            options.metadata = Arc::new(Map::from([("samyama.read", level)]));
         }
         let (mut suffixes, mut pull) = (Vec::new(), Vec::new());
         let dialect = Dialect::new(VERSION, false);

@@ -72,7 +72,6 @@ fn one() -> usize {
 }
 
 impl Spec {
-    /// Returns the login credentials.
     pub(super) fn auth(&self) -> Auth {
         match &self.user {
             None => Auth::none(),
@@ -84,7 +83,6 @@ impl Spec {
         }
     }
 
-    /// Checks that everything is within its limits.
     pub(super) fn check(&self) -> Result<(), String> {
         let within = |name: &str, value: usize, maximum: usize| match value {
             value if (1..=maximum).contains(&value) => Ok(()),

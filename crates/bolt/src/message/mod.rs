@@ -9,7 +9,6 @@ pub(crate) use options::FORWARD;
 pub use request::{Rejected, Request};
 pub(crate) use write::{Summary, write_options, write_request_run};
 
-/// The tag bytes of messages.
 pub mod tag {
     pub const HELLO: u8 = 0x01;
     pub const GOODBYE: u8 = 0x02;

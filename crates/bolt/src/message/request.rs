@@ -12,7 +12,6 @@ use crate::packstream::{DecodeError, Decoder};
 use crate::state::RequestKind;
 use crate::version::Version;
 
-/// A message from a client.
 #[derive(Clone, Debug)]
 pub enum Request {
     Hello(Map),

@@ -23,12 +23,10 @@ impl Interner {
         Self::default()
     }
 
-    /// Returns the shared copy of a dictionary key.
     pub fn key(&mut self, text: &str) -> Arc<str> {
         intern(&mut self.keys, KEY_SLOTS, KEY_BYTES_MAX, text)
     }
 
-    /// Returns the shared copy of a query's text.
     pub fn text(&mut self, text: &str) -> Arc<str> {
         intern(&mut self.texts, TEXT_SLOTS, TEXT_BYTES_MAX, text)
     }
@@ -44,11 +42,7 @@ fn intern(slots: &mut Vec<Option<Arc<str>>>, slot_count: usize, bytes_max: usize
     let slot = &mut slots[fingerprint(text.as_bytes()) as usize % slot_count];
     match slot {
         Some(existing) if existing.as_ref() == text => Arc::clone(existing),
-        _ => {
-            let fresh: Arc<str> = Arc::from(text);
-            *slot = Some(Arc::clone(&fresh));
-            fresh
-        }
+        _ => Arc::clone(slot.insert(Arc::from(text))),
     }
 }
 

@@ -24,7 +24,7 @@ impl Decoder<'_, '_> {
     pub(super) fn structure_value(&mut self, tag: u8, fields: usize) -> Result<Value, DecodeError> {
         Ok(match (tag, fields) {
             (tag::DATE, 1) => {
-                let days = self.check_range("a date's days", -DAYS_MAX..=DAYS_MAX)?;
+                let days = self.integer_in("a date's days", -DAYS_MAX..=DAYS_MAX)?;
                 Value::Date(Date { days })
             }
             (tag::TIME, 2) => {
@@ -86,7 +86,7 @@ impl Decoder<'_, '_> {
             .ok_or_else(|| DecodeError::InvalidValue("a duration's seconds are out of range".to_owned()))?;
         let nanoseconds = nanoseconds.rem_euclid(NANOSECONDS_PER_SECOND) as i32;
         let duration = Duration { months, days, seconds, nanoseconds };
-        if !duration.has_length() {
+        if !duration.is_in_range() {
             let text = "a duration is too long: its seconds do not fit in 64 bits";
             return Err(DecodeError::InvalidValue(text.to_owned()));
         }
@@ -214,25 +214,25 @@ impl Decoder<'_, '_> {
     }
 
     fn time_of_day(&mut self) -> Result<u64, DecodeError> {
-        let nanoseconds = self.check_range("the nanoseconds of a time", 0..=NANOSECONDS_PER_DAY - 1)?;
+        let nanoseconds = self.integer_in("the nanoseconds of a time", 0..=NANOSECONDS_PER_DAY - 1)?;
         Ok(nanoseconds.unsigned_abs())
     }
 
     fn nanoseconds(&mut self) -> Result<u32, DecodeError> {
-        let nanoseconds = self.check_range("nanoseconds", 0..=NANOSECONDS_PER_SECOND - 1)?;
+        let nanoseconds = self.integer_in("nanoseconds", 0..=NANOSECONDS_PER_SECOND - 1)?;
         Ok(nanoseconds as u32)
     }
 
     fn seconds(&mut self) -> Result<i64, DecodeError> {
-        self.check_range("the seconds of a datetime", -DAYS_MAX * 86_400..=DAYS_MAX * 86_400)
+        self.integer_in("the seconds of a datetime", -DAYS_MAX * 86_400..=DAYS_MAX * 86_400)
     }
 
     fn offset(&mut self) -> Result<i32, DecodeError> {
-        let offset = self.check_range("an offset from UTC", -OFFSET_SECONDS_MAX..=OFFSET_SECONDS_MAX)?;
+        let offset = self.integer_in("an offset from UTC", -OFFSET_SECONDS_MAX..=OFFSET_SECONDS_MAX)?;
         Ok(offset as i32)
     }
 
-    fn check_range(&mut self, what: &str, range: std::ops::RangeInclusive<i64>) -> Result<i64, DecodeError> {
+    fn integer_in(&mut self, what: &str, range: std::ops::RangeInclusive<i64>) -> Result<i64, DecodeError> {
         let number = self.integer()?;
         if !range.contains(&number) {
             let text = format!("{what} must be from {} to {}, not {number}", range.start(), range.end());
@@ -242,7 +242,6 @@ impl Decoder<'_, '_> {
     }
 }
 
-/// Completes a relationship with the ids of its nodes.
 fn with_endpoints(relationship: CopiedRelationship, (start, end): (i64, i64)) -> Copied {
     Copied::Relationship(CopiedRelationship { start, end, ..relationship })
 }
@@ -314,10 +313,13 @@ mod tests {
         let step = |forward, node| PathStep { relationship: RelationshipId(7), forward, node: NodeId(node) };
         let path = Path { start: NodeId(2), steps: vec![step(false, 1), step(true, 2)] };
         let Ok(Value::Copied(read)) = round_trip(&Value::Path(Arc::new(path))) else { panic!("not a path") };
-        let two = r#"4:uuid:2 ["A"] Some([("n", Integer(2))])"#;
-        let seven = r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#;
+        let second_node = r#"4:uuid:2 ["A"] Some([("n", Integer(2))])"#;
+        let relationship = r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#;
         let first_node = r#"4:uuid:1 ["A"] Some([("n", Integer(1))])"#;
-        assert_eq!(describe(&read), [two, seven, first_node, seven, two].join("; "));
+        assert_eq!(
+            describe(&read),
+            [second_node, relationship, first_node, relationship, second_node].join("; ")
+        );
     }
 
     #[test]

@@ -202,8 +202,7 @@ where
                     tokio::task::yield_now().await;
                     slice_start = std::time::Instant::now();
                 }
-                let keep_open = self.handle_request(request).await?;
-                if !keep_open {
+                if !self.handle_request(request).await? {
                     return self.flush().await;
                 }
                 if self.output.lock().len() + self.messages.len() >= FLUSH_BYTES {

@@ -20,7 +20,6 @@ const FLUSH_DELAY: Duration = Duration::from_millis(5);
 /// How often the output is checked during a long wait.
 const TICK: Duration = Duration::from_millis(500);
 
-/// Options for waiting on a backend call.
 pub(super) struct WaitOptions<'a> {
     /// Interrupts the running call. None if only the client can end the wait.
     pub interrupter: Option<&'a (dyn Fn() + Send + Sync)>,

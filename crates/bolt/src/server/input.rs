@@ -24,7 +24,6 @@ use crate::version::Version;
 /// The read size when draining input.
 const DRAIN_BYTES: usize = 8 * 1024;
 
-/// Why the input ended.
 pub(super) enum End {
     /// The client closed the connection.
     Closed,
@@ -236,7 +235,6 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         self.authenticated || self.dechunker.pending_bytes() < maximum
     }
 
-    /// See [`discard`].
     pub async fn discard(&mut self, bytes_max: usize, time_max: Duration) {
         discard(&mut self.reader, bytes_max, time_max).await;
     }
@@ -299,10 +297,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                     self.queue.push_back(Queued { request, bytes, decoded_bytes });
                 }
                 Err(DecodeError::OutOfMemory) if self.authenticated => self.end = Some(End::OutOfMemory),
-                Err(error) => {
-                    self.end = Some(End::Violation(error.to_string()));
-                    return;
-                }
+                Err(error) => self.end = Some(End::Violation(error.to_string())),
             }
         }
     }

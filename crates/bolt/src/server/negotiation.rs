@@ -13,7 +13,6 @@ use crate::handshake::{
 use crate::limits::{LINGER_BYTES_MAX, LINGER_TIME_MAX};
 use crate::version::Version;
 
-/// The result of the handshake.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Negotiated {
     pub version: Version,
@@ -63,7 +62,7 @@ async fn accept_web_socket(
     stream.write_all(&response).await?;
     stream.flush().await?;
     let mut socket = Box::new(WebSocket::open(stream).await);
-    let greeting = async {
+    let handshake = async {
         let mut first = [0; 4];
         socket.read_exact(&mut first).await?;
         if first != MAGIC {
@@ -71,7 +70,7 @@ async fn accept_web_socket(
         }
         negotiate_version(&mut socket).await
     };
-    match greeting.await {
+    match handshake.await {
         Ok(negotiated) => Ok((socket, negotiated)),
         Err(error) => {
             // The close frame carries the reason. If sending it fails, the client has disconnected.
@@ -96,7 +95,7 @@ where
             stream.flush().await?;
             Ok(Negotiated { version, by_manifest: false })
         }
-        Choice::Manifest => negotiate(stream).await,
+        Choice::Manifest => negotiate_by_manifest(stream).await,
         Choice::None => {
             stream.write_all(&NO_VERSION).await?;
             stream.shutdown().await?;
@@ -105,7 +104,7 @@ where
     }
 }
 
-async fn negotiate<S>(stream: &mut S) -> Result<Negotiated, ConnectionError>
+async fn negotiate_by_manifest<S>(stream: &mut S) -> Result<Negotiated, ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {

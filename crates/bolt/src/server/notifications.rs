@@ -38,7 +38,7 @@ impl NotificationFilter {
         }
     }
 
-    fn is_open(&self) -> bool {
+    fn allows_all(&self) -> bool {
         self.minimum_severity.is_none() && self.disabled.is_empty()
     }
 
@@ -88,7 +88,7 @@ pub(super) fn write_done(
     for (key, value) in done.iter() {
         match (key.as_ref(), value) {
             ("statuses", Value::List(statuses))
-                if version.has_statuses() && statuses.len() == 1 && filter.is_open() =>
+                if version.has_statuses() && statuses.len() == 1 && filter.allows_all() =>
             {
                 status_cache.write(summary, key, statuses)?;
             }
@@ -110,7 +110,7 @@ type Class = fn(&Map) -> Option<(Option<&str>, Option<&str>)>;
 
 fn filtered(list: &Value, filter: &NotificationFilter, class: Class) -> Value {
     let Value::List(entries) = list else { return list.clone() };
-    if filter.is_open() {
+    if filter.allows_all() {
         return list.clone();
     }
     let passes = |entry: &&Value| match entry {

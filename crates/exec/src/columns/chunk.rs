@@ -131,7 +131,6 @@ impl<'a> Chunk<'a> {
         }
     }
 
-    /// Returns an empty chunk to append to.
     pub(super) fn empty(slots: SlotSet) -> Self {
         Chunk {
             columns: slots.iter().map(|slot| (slot, ChunkColumn::default())).collect(),
@@ -146,7 +145,6 @@ impl<'a> Chunk<'a> {
     }
 }
 
-/// Appends some values of one column to another.
 pub(super) fn append<'a>(target: &mut ChunkColumn<'a>, other: &ChunkColumn<'a>, rows: &[u32]) {
     rows.iter().for_each(|row| target.push_from(other, *row as usize));
 }

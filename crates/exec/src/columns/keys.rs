@@ -21,35 +21,35 @@ pub(super) struct KeyTable<'a> {
     numbers: FxHashMap<u64, u32>,
     /// The keys, by number.
     pub(super) columns: Vec<ChunkColumn<'a>>,
-    /// The common form of all keys so far, if their codes are unique.
-    exact: Option<Form>,
+    /// The common layout of all keys so far, if their codes are unique.
+    exact: Option<KeyLayout>,
 }
 
 /// The types of a key that fits into 64 bits.
-type Form = SmallVec<[Plain; 2]>;
+type KeyLayout = SmallVec<[KeyType; 2]>;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Plain {
+enum KeyType {
     Node,
     Relationship,
     Integer,
 }
 
-/// Returns the form of the keys if different keys have different codes, so that no values have to be compared.
-fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
+/// Returns the layout of the keys if different keys have different codes, so that no values have to be compared.
+fn exact_layout(columns: &[&ChunkColumn<'_>]) -> Option<KeyLayout> {
     // Two ids take half of the code each.
     let fit = |ids: &[u64]| columns.len() == 1 || ids.iter().fold(0, |bits, id| bits | id) >> 32 == 0;
-    let plain = |column: &&ChunkColumn<'_>| match column {
-        ChunkColumn::Nodes(ids) if fit(ids) => Some(Plain::Node),
-        ChunkColumn::Constant(Value::Node(id)) if fit(&[id.0]) => Some(Plain::Node),
-        ChunkColumn::Relationships(ids) if fit(ids) => Some(Plain::Relationship),
-        ChunkColumn::Constant(Value::Relationship(id)) if fit(&[id.0]) => Some(Plain::Relationship),
+    let key_type = |column: &&ChunkColumn<'_>| match column {
+        ChunkColumn::Nodes(ids) if fit(ids) => Some(KeyType::Node),
+        ChunkColumn::Constant(Value::Node(id)) if fit(&[id.0]) => Some(KeyType::Node),
+        ChunkColumn::Relationships(ids) if fit(ids) => Some(KeyType::Relationship),
+        ChunkColumn::Constant(Value::Relationship(id)) if fit(&[id.0]) => Some(KeyType::Relationship),
         ChunkColumn::Integers(_) | ChunkColumn::Constant(Value::Integer(_)) if columns.len() == 1 => {
-            Some(Plain::Integer)
+            Some(KeyType::Integer)
         }
         _ => None,
     };
-    if columns.len() <= 2 { columns.iter().map(plain).collect() } else { None }
+    if columns.len() <= 2 { columns.iter().map(key_type).collect() } else { None }
 }
 
 fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
@@ -108,7 +108,6 @@ fn is_same(keys: &[ChunkColumn<'_>], number: u32, columns: &[&ChunkColumn<'_>], 
     true
 }
 
-/// The result of [`KeyTable::insert`].
 pub(super) struct Inserted {
     /// The number of the key of each row.
     pub(super) numbers: Vec<u32>,
@@ -122,12 +121,12 @@ impl<'a> KeyTable<'a> {
     }
 
     pub(super) fn insert(&mut self, columns: &[&ChunkColumn<'a>], rows: usize) -> Result<Inserted> {
-        let form = exact_form(columns);
+        let layout = exact_layout(columns);
         if self.numbers.is_empty() {
             self.columns.resize_with(columns.len(), ChunkColumn::default);
             self.numbers.reserve(rows.min(256));
-            self.exact = form;
-        } else if self.exact != form {
+            self.exact = layout;
+        } else if self.exact != layout {
             self.exact = None;
         }
         let is_exact = self.exact.is_some();
@@ -157,7 +156,7 @@ impl<'a> KeyTable<'a> {
 
     /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.
     pub(super) fn find(&self, columns: &[&ChunkColumn<'a>], rows: usize) -> Result<Vec<u32>> {
-        let is_exact = self.exact.is_some() && self.exact == exact_form(columns);
+        let is_exact = self.exact.is_some() && self.exact == exact_layout(columns);
         let number = |(row, mut code)| {
             let mut probes = 0;
             Ok(loop {

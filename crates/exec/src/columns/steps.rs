@@ -145,7 +145,7 @@ pub(super) fn chain<'a>(
         }
         _ => Vec::with_capacity(8),
     };
-    if let Some((at, first)) = counted_pair(&steps, &step) {
+    if let Some((at, first)) = fusable_expand(&steps, &step) {
         steps.truncate(at);
         step.fused_expand = Some(first);
     }
@@ -155,7 +155,7 @@ pub(super) fn chain<'a>(
 
 /// Returns the last nontrivial step and its position, if it and `step` are consecutive expansions whose rows
 /// are only counted.
-fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usize, &'a Expand)> {
+fn fusable_expand<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usize, &'a Expand)> {
     let Operator::Expand(second) = step.operator else { return None };
     let at = steps.iter().rposition(|candidate| {
         !(matches!(candidate.operator, Operator::Filter(_)) && candidate.conditions.is_empty())

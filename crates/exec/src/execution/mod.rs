@@ -186,11 +186,9 @@ impl<'a> Execution<'a> {
 
     /// Runs a statement without result columns to completion.
     fn run_to_completion(&mut self) -> Result<Option<Batch>, ExecError> {
-        while self.runner.next(&mut self.row, &mut self.context)? {
+        while self.next_row()? {
             self.rows += 1;
         }
-        self.is_finished = true;
-        self.context.finish_statement()?;
         Ok(None)
     }
 

@@ -20,7 +20,6 @@ use crate::{Access, ErrorKind, ExecError, Plan, PlanMode};
 pub(crate) struct Runner<'a> {
     plan: &'a Plan,
     runtime: Runtime<'a>,
-    /// How many rows were returned.
     returned: u64,
 }
 

@@ -100,16 +100,13 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
 }
 
 /// Returns whether `toString` accepts the value.
-fn has_text(value: &Value) -> bool {
+pub(super) fn has_text(value: &Value) -> bool {
     is_simple(value) && !matches!(value, Value::Bytes(_))
 }
 
 fn concatenate(x: &str, y: &str, context: &Context<'_>) -> Result<Value, ExecError> {
     context.memory.ensure_string(x.len() + y.len())?;
-    let mut text = String::with_capacity(x.len() + y.len());
-    text.push_str(x);
-    text.push_str(y);
-    Ok(Value::from(text))
+    Ok(Value::from([x, y].concat()))
 }
 
 /// Appends elements to a list. If nothing else refers to the list, for example because it is the result of
@@ -121,10 +118,7 @@ fn extend_list(mut list: Arc<Vec<Value>>, tail: &[Value], context: &Context<'_>)
         items.extend_from_slice(tail);
         return Ok(Value::List(list));
     }
-    let mut items = Vec::with_capacity(length);
-    items.extend_from_slice(&list);
-    items.extend_from_slice(tail);
-    Ok(Value::from(items))
+    Ok(Value::from([&list[..], tail].concat()))
 }
 
 pub(super) fn negate(value: &Value) -> Result<Value, ExecError> {

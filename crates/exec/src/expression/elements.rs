@@ -15,7 +15,6 @@ use super::functions::{Range, SplitIter, range_of};
 use super::{Context, Expression, ExpressionNode};
 use crate::ExecError;
 
-/// An iterator over the elements of a value.
 pub(crate) enum Elements {
     List {
         items: Arc<Vec<Value>>,
@@ -102,7 +101,6 @@ impl ExpressionNode {
 }
 
 impl Expression {
-    /// Evaluates the expression and returns its elements. Returns None if the value is null.
     pub(crate) fn elements(
         &self,
         row: &mut [Value],

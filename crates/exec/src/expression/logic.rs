@@ -31,7 +31,6 @@ pub fn is_true(value: &Value) -> Result<bool, ExecError> {
     Ok(truth(value)? == Some(true))
 }
 
-/// Converts a truth value to a Cypher value. None becomes null.
 pub(super) fn from_truth(truth: Option<bool>) -> Value {
     truth.map_or(Value::Null, Value::Boolean)
 }

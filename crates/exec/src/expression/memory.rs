@@ -17,7 +17,6 @@ use super::shared_memory::{BudgetReservation, UNTRACKED_BYTES};
 use crate::ExecError;
 use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX};
 
-/// The memory of one execution.
 pub struct Memory<'a> {
     /// The thread's net allocation, excluding this execution.
     base_bytes: Cell<isize>,
@@ -29,7 +28,7 @@ pub struct Memory<'a> {
     operators: Vec<OperatorMemory>,
     /// The running operator, when profiling.
     running: Option<usize>,
-    share: Option<BudgetReservation<'a>>,
+    reservation: Option<BudgetReservation<'a>>,
     /// Usage covered by the current shared memory reservation.
     covered_bytes: Cell<usize>,
     /// Rows retained by the caller, and graph changes. They use shared memory but have separate limits.
@@ -38,7 +37,6 @@ pub struct Memory<'a> {
     spare_bytes: usize,
 }
 
-/// An operator's current and peak memory.
 #[derive(Clone, Copy, Debug, Default)]
 struct OperatorMemory {
     bytes: usize,
@@ -54,7 +52,7 @@ impl<'a> Memory<'a> {
             max_bytes,
             operators: Vec::new(),
             running: None,
-            share: None,
+            reservation: None,
             covered_bytes: Cell::new(usize::MAX),
             retained_bytes: 0,
             spare_bytes: 0,
@@ -62,15 +60,15 @@ impl<'a> Memory<'a> {
     }
 
     /// Attaches this execution to the shared memory budget.
-    pub(crate) fn join(&mut self, share: BudgetReservation<'a>) {
-        self.share = Some(share);
+    pub(crate) fn join(&mut self, reservation: BudgetReservation<'a>) {
+        self.reservation = Some(reservation);
         self.covered_bytes.set(UNTRACKED_BYTES);
     }
 
     /// Reserves shared memory for `bytes` in addition to the retained rows.
     fn cover(&self, bytes: usize) -> Result<(), ExecError> {
-        if let Some(share) = &self.share {
-            let covered = share.cover(bytes + self.retained_bytes)?;
+        if let Some(reservation) = &self.reservation {
+            let covered = reservation.cover(bytes + self.retained_bytes)?;
             self.covered_bytes.set(covered - self.retained_bytes);
         }
         Ok(())
@@ -111,22 +109,22 @@ impl<'a> Memory<'a> {
         bytes: usize,
         index_bytes: usize,
     ) -> Result<(), ExecError> {
-        self.share.as_ref().map_or(Ok(()), |share| share.grow(graph, bytes, index_bytes))
+        self.reservation.as_ref().map_or(Ok(()), |reservation| reservation.grow(graph, bytes, index_bytes))
     }
 
     /// See [`SharedMemory::may_overwrite`](crate::SharedMemory::may_overwrite).
     pub(crate) fn may_overwrite(&self, graph: &Graph) -> bool {
-        self.share.as_ref().is_none_or(|share| share.may_overwrite(graph))
+        self.reservation.as_ref().is_none_or(|reservation| reservation.may_overwrite(graph))
     }
 
     /// Releases the reservation made by [`Memory::ensure_growth`] and returns its size.
     pub(crate) fn release_growth(&self) -> usize {
-        self.share.as_ref().map_or(0, BudgetReservation::release_growth)
+        self.reservation.as_ref().map_or(0, BudgetReservation::release_growth)
     }
 
     /// Subtracts `bytes` from the growth counted by [`Memory::ensure_growth`].
     pub(crate) fn undo_growth(&self, bytes: usize) {
-        self.share.iter().for_each(|share| share.shrink(bytes));
+        self.reservation.iter().for_each(|reservation| reservation.shrink(bytes));
     }
 
     /// Attributes the next calls of `track` to `operator`. Returns the operator that was set before, so that

@@ -66,7 +66,6 @@ pub(crate) enum Labels {
     Or(Vec<Labels>),
 }
 
-/// A compiled expression.
 #[derive(Clone, Debug)]
 pub struct Expression(pub(crate) ExpressionNode);
 

@@ -161,7 +161,6 @@ fn translate(java: &str, mode: MatchMode, ending: LineEnding) -> Result<Translat
     if outer.is_empty() { Ok(translator) } else { Err("unclosed group".to_owned()) }
 }
 
-/// The state of a translation.
 #[derive(Debug)]
 pub(super) struct Translator<'p> {
     pub rest: Peekable<Chars<'p>>,
@@ -249,10 +248,7 @@ impl Translator<'_> {
     fn quantifier(&mut self, c: char) -> Result<(), String> {
         self.out.push(c);
         if c == '{' {
-            let mut bounds = String::new();
-            while let Some(c) = self.rest.next_if(|c| *c != '}') {
-                bounds.push(c);
-            }
+            let bounds: String = std::iter::from_fn(|| self.rest.next_if(|c| *c != '}')).collect();
             let (min, max) = bounds.split_once(',').unwrap_or((&bounds, ""));
             let is_number = |text: &str| text.bytes().all(|digit| digit.is_ascii_digit());
             if !self.take('}') || min.is_empty() || !is_number(min) || !is_number(max) {

@@ -47,7 +47,6 @@ pub struct Statement<'a> {
     pub touched_relationships: BTreeSet<RelationshipId>,
     /// The number of virtual relationships created so far.
     pub virtual_relationships: u64,
-    /// Whether the plan may change the graph.
     pub(crate) writes: bool,
     /// The nesting depth of procedure queries.
     pub(crate) depth: u32,

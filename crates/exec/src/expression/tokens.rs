@@ -104,7 +104,6 @@ impl TokenCache {
         &self.types.ids[type_ref.0 as usize].0
     }
 
-    /// Looks up all ids again if the schema has changed.
     #[inline]
     fn refresh(&mut self, graph: &Graph) {
         if self.epoch != Some(graph.schema_epoch()) {

@@ -113,7 +113,6 @@ impl RowCursor for ProcedureRows {
 /// Reads are recorded for conflict detection. A procedure must propagate every error from these methods,
 /// because the graph may be partially modified.
 pub trait ProcedureContext {
-    /// Returns the running procedure's declaration.
     fn declaration(&self) -> &Declaration;
 
     fn caller(&self) -> Caller<'_>;

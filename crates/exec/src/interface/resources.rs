@@ -126,7 +126,6 @@ pub struct GraphQuery {
     pub copied_bytes: usize,
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
-    /// Whether the statement changes the graph.
     pub writes: bool,
 }
 
@@ -168,7 +167,8 @@ pub trait SpareCores: Sync {
 pub trait Scheduler: Send + Sync {
     /// Starts measuring this thread's CPU time for a statement.
     fn begin_run(&self);
-    /// Charges the time that this thread has used since the last call. Returns how long the statement should pause.
+    /// Charges the time that this thread used since the last call. Returns how long the statement should
+    /// pause.
     fn checkpoint(&self) -> Duration;
     /// Charges the rest of the time.
     fn end_run(&self);
@@ -242,8 +242,9 @@ pub trait SharedMemory: Send + Sync {
     /// # Errors
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
-    /// Returns whether a value may be replaced by one that is not larger, although the graph may not grow. That can still take
-    /// memory, because other entities or older views may share the old value, and pages of indexes split.
+    /// Returns whether a value may be replaced by one that is not larger, even though the graph may not grow.
+    /// That can still take memory, because other entities or older views may share the old value, and index
+    /// pages may split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
     /// Counts a failed reservation and returns the error for it.
     fn rejection(&self) -> ExecError;

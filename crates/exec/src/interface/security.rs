@@ -79,7 +79,6 @@ impl SecurityContext {
         !self.is_on_system && self.rights.as_ref().is_none_or(|rights| rights.may_change_all())
     }
 
-    /// Returns whether the user may see all of a graph.
     pub fn can_read_all(&self, graph: &Graph) -> bool {
         self.rights.as_ref().is_none_or(|rights| rights.can_read_all(graph))
     }
@@ -158,7 +157,7 @@ impl SecurityContext {
     pub fn require_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
         let denied = both
             .into_iter()
-            .find(|required| self.rights.as_ref().is_some_and(|rights| rights.deny(required)));
+            .find(|required| self.rights.as_ref().is_some_and(|rights| rights.denies(required)));
         denied.map_or_else(
             || self.require(both[0]).or_else(|_| self.require(both[1])),
             |required| self.require(required),

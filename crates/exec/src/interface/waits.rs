@@ -57,14 +57,13 @@ impl CompletedWaits {
         (remaining > 0).then(|| Duration::from_millis(remaining))
     }
 
-    /// Returns the sleep of earlier runs that this run will skip. Its clocks are behind by as much until then.
+    /// Returns the sleep of earlier runs that this run will skip. Until then, its clocks lag by that amount.
     pub fn sleep_credit_ns(&self) -> i128 {
         let credit_ms =
             self.slept_ms.load(Ordering::Relaxed).saturating_sub(self.requested_ms.load(Ordering::Relaxed));
         i128::from(credit_ms) * 1_000_000
     }
 
-    /// Records that the statement has slept for this time.
     pub fn add_sleep(&self, slept: Duration) {
         self.slept_ms.fetch_add(slept.as_millis() as u64, Ordering::Relaxed);
     }

@@ -6,7 +6,6 @@ use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::Context;
 
-/// Which rows the operator returns.
 pub(super) enum ApplyMode {
     /// Every row of the right side.
     Rows,

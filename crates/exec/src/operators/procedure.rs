@@ -72,7 +72,6 @@ impl Callee {
     }
 }
 
-/// Drains a cursor.
 pub(crate) fn all_rows(
     mut cursor: Box<dyn RowCursor>,
     call: &mut CallContext<'_, '_>,

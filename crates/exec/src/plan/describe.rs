@@ -31,9 +31,8 @@ impl Plan {
     /// Operators are numbered in pre-order: the root is 0, and each operator is followed by its
     /// [`Operator::children`], each with everything below it.
     pub fn describe_with(&self, extra: &mut dyn FnMut(usize) -> ProfileFields) -> Value {
-        let mut number = 0;
         let ProduceResults { info, input, .. } = self.root();
-        let mut root_fields = extra(number);
+        let mut root_fields = extra(0);
         for (key, value) in
             [("planner", "COST"), ("runtime", runtime_name(self.chunks.is_some())), ("version", "5")]
         {
@@ -41,7 +40,7 @@ impl Plan {
             root_fields.arguments.insert(0, (Arc::from(key), Value::from(value)));
         }
         let mut map = entry("ProduceResults", info, root_fields);
-        number += 1;
+        let mut number = 1;
         map.insert(Arc::from("children"), Value::from(vec![operator(input, &mut number, extra)]));
         Value::from(map)
     }
@@ -65,20 +64,17 @@ fn operator(this: &Operator, number: &mut usize, extra: &mut dyn FnMut(usize) ->
 }
 
 fn entry(name: &str, info: &super::Info, extra: ProfileFields) -> Map {
-    let mut arguments = Map::from_pairs([
-        (Arc::from("Details"), Value::String(info.details.clone())),
-        (Arc::from("EstimatedRows"), Value::Float(info.rows)),
+    let mut arguments = Map::from([
+        ("Details", Value::String(info.details.clone())),
+        ("EstimatedRows", Value::Float(info.rows)),
     ]);
     for (key, value) in extra.arguments {
         arguments.insert(key, value);
     }
-    let mut map = Map::from_pairs([
-        (Arc::from("operatorType"), Value::from(name)),
-        (
-            Arc::from("identifiers"),
-            Vec::from_iter(info.identifiers.iter().cloned().map(Value::String)).into(),
-        ),
-        (Arc::from("args"), Value::from(arguments)),
+    let mut map = Map::from([
+        ("operatorType", Value::from(name)),
+        ("identifiers", Vec::from_iter(info.identifiers.iter().cloned().map(Value::String)).into()),
+        ("args", Value::from(arguments)),
     ]);
     for (key, value) in extra.entries {
         map.insert(key, value);

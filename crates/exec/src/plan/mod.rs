@@ -99,7 +99,7 @@ pub enum Parallelism {
     Always,
 }
 
-/// The column runtime takes plans up to this depth, which fit on the stack of any thread.
+/// The column runtime accepts plans up to this depth, which fit on the stack of any thread.
 const CHUNKS_LEVELS_MAX: usize = if cfg!(debug_assertions) { 24 } else { 100 };
 
 /// Part of a column name: fixed text, or the index of an extracted literal whose source text goes here.
@@ -262,9 +262,7 @@ impl Batched {
     pub fn retry_time(&self, parameters: &Parameters) -> Result<Duration, ExecError> {
         let seconds = match self.retry_seconds.as_ref().map(|seconds| seconds.constant_value(parameters)) {
             None => 0.0,
-            Some(Some(samyama_graph::Value::Integer(seconds))) => *seconds as f64,
-            Some(Some(samyama_graph::Value::Float(seconds))) => *seconds,
-            Some(_) => f64::NAN,
+            Some(value) => value.and_then(samyama_graph::Value::as_f64).unwrap_or(f64::NAN),
         };
         Duration::try_from_secs_f64(seconds).map_err(|_| {
             ExecError::syntax_error(
@@ -307,7 +305,6 @@ pub struct Plan {
     parameters: Vec<Arc<str>>,
     root: Box<ProduceResults>,
     notifications: Vec<Notification>,
-    /// Whether the plan cache may keep this plan.
     cacheable: bool,
     fits_other_literals: bool,
     requirements: Vec<Requirement>,
@@ -468,18 +465,15 @@ impl Plan {
     pub fn mode(&self) -> PlanMode {
         self.mode
     }
-    /// Returns the number of slots of a row.
     pub fn slots(&self) -> usize {
         self.slots
     }
     pub fn root(&self) -> &ProduceResults {
         &self.root
     }
-    /// Returns each column name as a list of parts.
     pub fn columns(&self) -> &[Vec<TextPart>] {
         &self.columns
     }
-    /// Returns the names of the required parameters.
     pub fn parameters(&self) -> &[Arc<str>] {
         &self.parameters
     }

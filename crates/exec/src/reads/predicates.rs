@@ -210,7 +210,7 @@ impl PredicateSet {
         None
     }
 
-    /// Adds numbers that two sets share if they have looked up the same values.
+    /// Adds lock keys, which two sets share if they looked up the same values.
     pub(super) fn add_hashes_to(&self, hashes: &mut IdBitmap, entries_max: usize) {
         hashes.extend(&self.whole_domains, entries_max);
         for group in &self.groups {

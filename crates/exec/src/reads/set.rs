@@ -28,10 +28,10 @@ pub(super) struct Reads {
     pub(super) properties: ByName,
     /// [`side_key`] by relationship type.
     pub(super) sides: ByName,
-    /// The hashes of start and end nodes by relationship type.
+    /// Endpoint pair hashes, by relationship type.
     pub(super) pairs: ByName,
     pub(super) predicates: PredicateSet,
-    /// Holds [`kind_key`], and the hashes of the names of indexes.
+    /// Holds [`kind_key`] and index name hashes.
     pub(super) schema_of: IdBitmap,
     /// The hashes of the names.
     pub(super) label_changes: IdBitmap,

@@ -22,9 +22,9 @@ fn ids() -> impl Strategy<Value = Vec<u64>> {
 proptest! {
     #[test]
     fn a_bitmap_is_exact_within_its_limit(left in ids(), right in ids()) {
-        let (set, iterated) = (bitmap(&left, 60), BTreeSet::from_iter(&left));
-        prop_assert!(right.iter().all(|id| set.contains(*id) == iterated.contains(id)));
-        let common = right.iter().copied().filter(|id| iterated.contains(id)).min();
+        let (set, model) = (bitmap(&left, 60), BTreeSet::from_iter(&left));
+        prop_assert!(right.iter().all(|id| set.contains(*id) == model.contains(id)));
+        let common = right.iter().copied().filter(|id| model.contains(id)).min();
         prop_assert_eq!(set.first_common(&bitmap(&right, 60)), common);
     }
 

@@ -22,7 +22,7 @@ pub struct SnapshotBuilder {
     fingerprint: u128,
     /// The records of the section that is being filled.
     records: Vec<u8>,
-    /// The finished sections that were not taken yet.
+    /// Finished sections that have not been taken yet.
     sections: Vec<u8>,
 }
 
@@ -107,7 +107,6 @@ impl SnapshotBuilder {
         (out, fingerprint)
     }
 
-    /// Returns the snapshot trailer.
     pub fn end() -> Vec<u8> {
         section_header(END, &[])
     }

@@ -167,7 +167,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         11 => Value::Path(Arc::new(decode_path(bytes)?)),
         12 => Value::Date(Date { days: bytes.take_int()? }),
         13 => Value::LocalTime(LocalTime { nanoseconds: bytes.take_uint()? }),
-        14 => Value::Time(Time { nanoseconds: bytes.take_uint()?, offset_seconds: take_offset(bytes)? }),
+        14 => Value::Time(Time { nanoseconds: bytes.take_uint()?, offset_seconds: take_i32(bytes)? }),
         15 => Value::LocalDateTime(LocalDateTime {
             seconds: bytes.take_int()?,
             nanoseconds: bytes.take_uint_as()?,
@@ -177,7 +177,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
             months: bytes.take_int()?,
             days: bytes.take_int()?,
             seconds: bytes.take_int()?,
-            nanoseconds: take_offset(bytes)?,
+            nanoseconds: take_i32(bytes)?,
         })),
         18 => Value::Point(Arc::new(decode_point(bytes)?)),
         19 => Value::VirtualRelationship(Arc::new(decode_virtual(bytes, depth)?)),
@@ -213,7 +213,7 @@ fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship
     Ok(VirtualRelationship { id, start, end, type_name, properties })
 }
 
-fn take_offset(bytes: &mut &[u8]) -> Result<i32, FormatError> {
+fn take_i32(bytes: &mut &[u8]) -> Result<i32, FormatError> {
     let value = bytes.take_int()?;
     i32::try_from(value).or_else(|_| malformed(format!("{value} is out of range")))
 }
@@ -234,8 +234,8 @@ fn decode_path(bytes: &mut &[u8]) -> Result<Path, FormatError> {
 fn decode_date_time(bytes: &mut &[u8]) -> Result<DateTime, FormatError> {
     let (seconds, nanoseconds) = (bytes.take_int()?, bytes.take_uint_as()?);
     let zone = match bytes.take_u8()? {
-        0 => Zone::Offset(take_offset(bytes)?),
-        1 => Zone::Named { name: bytes.take_str()?.into(), offset_seconds: take_offset(bytes)? },
+        0 => Zone::Offset(take_i32(bytes)?),
+        1 => Zone::Named { name: bytes.take_str()?.into(), offset_seconds: take_i32(bytes)? },
         tag => return malformed(format!("unknown zone tag {tag}")),
     };
     Ok(DateTime { seconds, nanoseconds, zone })

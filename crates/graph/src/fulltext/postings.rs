@@ -10,9 +10,9 @@ use samyama_bytes::{ReadBytes, WriteBytes};
 /// A change copies one block, so these bound its cost. The last posting of a block may have any number of positions.
 const POSTINGS_MAX: usize = 96;
 const POSITION_BYTES_MAX: usize = 1_024;
-/// A greater frequency is found by counting the positions.
+/// Higher frequencies are computed by counting the positions.
 const STORED_FREQUENCY_MAX: u8 = u8::MAX;
-/// Lengths up to this one are their own norms.
+/// Norms represent lengths up to this exactly.
 const EXACT_LENGTHS: u32 = 24;
 
 /// The lower half of the id, the norm, the frequency, and the offset of the positions as a u16.

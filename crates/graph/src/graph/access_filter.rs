@@ -72,13 +72,11 @@ impl Graph {
         self.filter.as_ref().filter(hides)
     }
 
-    /// Returns the node if it exists and is not hidden.
     #[inline]
     pub(crate) fn visible_node(&self, id: NodeId) -> Option<&NodeRecord> {
         self.node(id).filter(|node| self.filter.as_ref().is_none_or(|filter| filter.can_see_node(id.0, node)))
     }
 
-    /// Returns the relationship if it exists and is not hidden.
     #[inline]
     pub(crate) fn visible_relationship(&self, id: RelationshipId) -> Option<RelationshipEnds> {
         let record = self.relationships.get(id.0)?;
@@ -216,7 +214,6 @@ impl Graph {
 }
 
 impl Rights {
-    /// Returns whether the user may see all of a graph.
     pub fn can_read_all(&self, graph: &Graph) -> bool {
         !self.resolved(&graph.tokens).hides()
     }

@@ -181,7 +181,7 @@ impl Graph {
         value: &Value,
     ) -> Result<(), ApplyError> {
         self.check_key(key)?;
-        let value = interned::shared(value);
+        let value = interned::intern(value);
         indexes.retain(|number| {
             self.indexes.get(*number).is_some_and(|index| index.definition.keys.contains(&key))
         });
@@ -333,7 +333,7 @@ impl Graph {
 
     fn check_properties(&self, properties: &[(KeyId, Value)]) -> Result<PropertyList, ApplyError> {
         let mut list = PropertyList::with_capacity(properties.len());
-        properties.iter().for_each(|(key, value)| list.push((*key, interned::shared(value))));
+        properties.iter().for_each(|(key, value)| list.push((*key, interned::intern(value))));
         list.sort_by_key(|(key, _)| *key);
         for (key, value) in &list {
             self.check_key(*key)?;

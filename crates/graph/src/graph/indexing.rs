@@ -95,10 +95,10 @@ impl Graph {
         index: Option<&IndexDefinition>,
     ) -> Result<(), ApplyError> {
         self.check_name(&constraint.name)?;
-        let fits = constraint.kind.has_index() == index.is_some()
+        let is_consistent = constraint.kind.has_index() == index.is_some()
             && constraint.index == index.map(|index| index.id)
             && !constraint.keys.is_empty();
-        if !fits {
+        if !is_consistent {
             let name = &constraint.name;
             return Err(ApplyError::Inconsistent(format!("constraint `{name}` and its index disagree")));
         }
@@ -121,14 +121,11 @@ impl Graph {
     }
 
     pub(crate) fn drop_index(&mut self, name: &Arc<str>) -> Result<(), ApplyError> {
-        let Some(index) = self.index_named(name) else {
-            return Err(ApplyError::NameUnknown(Arc::clone(name)));
-        };
+        let index = self.index_named(name).ok_or_else(|| ApplyError::NameUnknown(Arc::clone(name)))?;
         if let Some(owner) = &index.owner {
             return Err(ApplyError::IndexOwned { index: Arc::clone(name), constraint: Arc::clone(owner) });
         }
-        let id = index.id;
-        self.remove_index(id);
+        self.remove_index(index.id);
         Ok(())
     }
 

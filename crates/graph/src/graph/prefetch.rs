@@ -3,7 +3,6 @@
 use crate::{Direction, Graph, IndexId, TypeId, Value};
 
 impl Graph {
-    /// Prefetches the adjacency of these nodes.
     pub fn prefetch_adjacency(&self, ids: &[u64], direction: Direction, type_id: Option<TypeId>) {
         self.sides[direction as usize].prefetch(ids, type_id);
     }

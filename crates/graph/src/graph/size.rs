@@ -169,7 +169,6 @@ impl Graph {
 }
 
 impl Effect {
-    /// Returns whether it creates or drops an index or constraint.
     pub fn changes_schema(&self) -> bool {
         matches!(
             self,

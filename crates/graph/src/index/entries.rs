@@ -12,7 +12,7 @@ use crate::compare::{Equivalent, order};
 use crate::store::sorted_set::SortedSet;
 use crate::{NodeId, Value};
 
-/// The sizes of the leaves are chosen so that they fill allocations of 1,024 bytes.
+/// Leaves are sized to fill 1,024-byte allocations.
 #[derive(Clone, Default)]
 pub(crate) struct Entries {
     integers: SortedSet<IntegerEntry, 63>,
@@ -166,18 +166,18 @@ impl Entries {
 
     /// Prefetches the entries for these keys. Returns entities that probably have the keys.
     pub(crate) fn prefetch(&self, keys: &[&Value]) -> Vec<NodeId> {
-        let (mut integers, mut heads) = (Vec::with_capacity(keys.len()), Vec::new());
+        let (mut integers, mut strings) = (Vec::with_capacity(keys.len()), Vec::new());
         for key in keys {
             match key {
                 Value::Integer(number) => integers.push(*number),
-                Value::String(text) => heads.push((KeyPrefix::new(text), Some(&**text))),
+                Value::String(text) => strings.push((KeyPrefix::new(text), Some(&**text))),
                 _ => {}
             }
         }
         let by_integer =
             self.integers.prefetch(&integers, |entry, key| entry.key < *key).map(|entry| entry.id);
         let by_string =
-            self.strings.prefetch(&heads, |entry, key| (entry.prefix, entry.key.as_deref()) < *key);
+            self.strings.prefetch(&strings, |entry, key| (entry.prefix, entry.key.as_deref()) < *key);
         by_integer.chain(by_string.map(|entry| entry.id)).map(NodeId).collect()
     }
 

@@ -226,7 +226,6 @@ impl Index {
         (self.len, self.distinct)
     }
 
-    /// Visits every entry in order.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(&[Equivalent], u64)) {
         self.entries.scan(&[], |key, id| {
             visit(key, id);

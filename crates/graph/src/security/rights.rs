@@ -53,7 +53,7 @@ impl Rights {
         covering.peek().is_some() && covering.all(|privilege| !privilege.is_denied)
     }
 
-    pub fn deny(&self, requirement: &Requirement) -> bool {
+    pub fn denies(&self, requirement: &Requirement) -> bool {
         self.privileges.iter().any(|privilege| privilege.is_denied && applies_to(privilege, requirement))
     }
 
@@ -111,11 +111,7 @@ impl Rights {
         let mut cached = self.resolved.lock().unwrap_or_else(PoisonError::into_inner);
         match &*cached {
             Some(resolved) if resolved.matches(tokens) => Arc::clone(resolved),
-            _ => {
-                let resolved = Arc::new(ResolvedPrivileges::new(self, tokens));
-                *cached = Some(Arc::clone(&resolved));
-                resolved
-            }
+            _ => Arc::clone(cached.insert(Arc::new(ResolvedPrivileges::new(self, tokens)))),
         }
     }
 }

@@ -39,14 +39,12 @@ impl Labels {
     }
 
     pub(crate) fn from_sorted(ids: &[LabelId]) -> Self {
-        match ids {
-            [] | [_] | [_, _] | [_, _, _] => {
-                let mut few = [LabelId(0); 3];
-                few[..ids.len()].copy_from_slice(ids);
-                Labels::Few(ids.len() as u8, few)
-            }
-            _ => Labels::Many(Arc::new(ids.to_vec())),
+        if ids.len() > 3 {
+            return Labels::Many(Arc::new(ids.to_vec()));
         }
+        let mut few = [LabelId(0); 3];
+        few[..ids.len()].copy_from_slice(ids);
+        Labels::Few(ids.len() as u8, few)
     }
 
     #[inline]

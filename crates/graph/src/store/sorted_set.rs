@@ -17,7 +17,7 @@ pub(crate) struct SortedSet<T, const N: usize> {
 enum Tree<T, const N: usize> {
     #[default]
     Empty,
-    Leaf(Arc<Row<T, N>>),
+    Leaf(Arc<NodeItems<T, N>>),
     Inner(Arc<InnerNode<T, N>>),
 }
 
@@ -26,7 +26,7 @@ impl<T, const N: usize> RefCounted for Tree<T, N> {
     fn prefetch_count(&self) {
         match self {
             Tree::Empty => {}
-            Tree::Leaf(row) => row.prefetch_count(),
+            Tree::Leaf(node) => node.prefetch_count(),
             Tree::Inner(inner) => inner.prefetch_count(),
         }
     }
@@ -34,8 +34,8 @@ impl<T, const N: usize> RefCounted for Tree<T, N> {
 
 struct InnerNode<T, const N: usize> {
     /// `bounds[i]` is above all items of child `i - 1`, and not above any of child `i`. `bounds[0]` is not used.
-    bounds: Row<T, N>,
-    children: Row<Tree<T, N>, N>,
+    bounds: NodeItems<T, N>,
+    children: NodeItems<Tree<T, N>, N>,
 }
 
 impl<T: Clone, const N: usize> Clone for InnerNode<T, N> {
@@ -48,17 +48,17 @@ impl<T: Clone, const N: usize> Clone for InnerNode<T, N> {
 /// Up to `N` items, stored inline.
 #[derive(Clone)]
 #[repr(C)]
-struct Row<T, const N: usize> {
+struct NodeItems<T, const N: usize> {
     len: usize,
     items: [T; N],
 }
 
-impl<T: Default, const N: usize> Row<T, N> {
+impl<T: Default, const N: usize> NodeItems<T, N> {
     /// Takes up to `N` items from an iterator.
     fn new(items: impl IntoIterator<Item = T>) -> Self {
-        let mut row = Row { len: 0, items: std::array::from_fn(|_| T::default()) };
-        items.into_iter().take(N).for_each(|item| row.insert(row.len, item));
-        row
+        let mut node = NodeItems { len: 0, items: std::array::from_fn(|_| T::default()) };
+        items.into_iter().take(N).for_each(|item| node.insert(node.len, item));
+        node
     }
 
     fn all(&self) -> &[T] {
@@ -71,7 +71,7 @@ impl<T: Default, const N: usize> Row<T, N> {
         self.len += 1;
     }
 
-    /// Inserts an item. A full row is split, and its right part is returned. At the end of the whole set, the left
+    /// Inserts an item. A full node is split, and its right part is returned. At the end of the whole set, the left
     /// part stays full, because keys often ascend.
     fn insert_or_split(&mut self, at: usize, item: T, is_last: bool) -> Option<Self> {
         if self.len < N {
@@ -79,7 +79,7 @@ impl<T: Default, const N: usize> Row<T, N> {
             return None;
         }
         self.len = if is_last && at == N { N } else { N / 2 };
-        let mut right = Row::new(self.items[self.len..].iter_mut().map(std::mem::take));
+        let mut right = NodeItems::new(self.items[self.len..].iter_mut().map(std::mem::take));
         match at.checked_sub(self.len) {
             Some(at) => right.insert(at, item),
             None => self.insert(at, item),
@@ -114,7 +114,8 @@ fn insertion_point<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool
 }
 
 impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
-    /// Drops a child that is empty, and joins a leaf with its neighbor if both together are at most half full.
+    /// Drops a child that is empty, and merges a leaf with its neighbor if both together are at most half
+    /// full.
     fn compact_child(&mut self, at: usize) {
         let right = at.max(1);
         let removed = if matches!(self.children.items[at], Tree::Empty) {
@@ -122,7 +123,7 @@ impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
         } else if let [Tree::Leaf(lhs), Tree::Leaf(rhs)] = &mut self.children.items[right - 1..=right]
             && lhs.len + rhs.len <= N / 2
         {
-            *lhs = Arc::new(Row::new(lhs.all().iter().chain(rhs.all()).cloned()));
+            *lhs = Arc::new(NodeItems::new(lhs.all().iter().chain(rhs.all()).cloned()));
             right
         } else {
             return;
@@ -134,12 +135,12 @@ impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
 
 impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
     /// Returns a leaf with its lower bound.
-    fn leaf(row: Row<T, N>) -> (T, Self) {
-        (row.items[0].clone(), Tree::Leaf(Arc::new(row)))
+    fn leaf(node: NodeItems<T, N>) -> (T, Self) {
+        (node.items[0].clone(), Tree::Leaf(Arc::new(node)))
     }
 
     /// Returns an inner node with its lower bound.
-    fn inner(bounds: Row<T, N>, children: Row<Self, N>) -> (T, Self) {
+    fn inner(bounds: NodeItems<T, N>, children: NodeItems<Self, N>) -> (T, Self) {
         (bounds.items[0].clone(), Tree::Inner(Arc::new(InnerNode { bounds, children })))
     }
 
@@ -147,13 +148,13 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
     fn insert(&mut self, item: T, is_last: bool) -> Option<(T, Self)> {
         match self {
             Tree::Empty => {
-                *self = Tree::Leaf(Arc::new(Row::new([item])));
+                *self = Tree::Leaf(Arc::new(NodeItems::new([item])));
                 None
             }
-            Tree::Leaf(row) => {
-                let at = insertion_point(row.all(), is_last, |other| *other < item);
-                assert!(row.all().get(at) != Some(&item), "an entry was added to an index twice");
-                make_mut(row).insert_or_split(at, item, is_last).map(Self::leaf)
+            Tree::Leaf(node) => {
+                let at = insertion_point(node.all(), is_last, |other| *other < item);
+                assert!(node.all().get(at) != Some(&item), "an entry was added to an index twice");
+                make_mut(node).insert_or_split(at, item, is_last).map(Self::leaf)
             }
             Tree::Inner(inner) => {
                 let InnerNode { bounds, children } = make_mut(inner);
@@ -167,12 +168,12 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
     }
 
     fn remove(&mut self, item: &T) -> bool {
-        let left = match self {
+        let remaining = match self {
             Tree::Empty => return false,
-            Tree::Leaf(row) => {
-                let Ok(at) = row.all().binary_search(item) else { return false };
-                make_mut(row).remove(at);
-                row.len
+            Tree::Leaf(node) => {
+                let Ok(at) = node.all().binary_search(item) else { return false };
+                make_mut(node).remove(at);
+                node.len
             }
             Tree::Inner(inner) => {
                 let inner = make_mut(inner);
@@ -184,7 +185,7 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
                 inner.children.len
             }
         };
-        if left == 0 {
+        if remaining == 0 {
             *self = Tree::Empty;
         }
         true
@@ -194,7 +195,7 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
     fn before<'t>(&'t self, is_before: &'t dyn Fn(&T) -> bool) -> Box<dyn Iterator<Item = &'t T> + 't> {
         match self {
             Tree::Empty => Box::new(std::iter::empty()),
-            Tree::Leaf(row) => Box::new(row.all()[..count_before(row.all(), is_before)].iter().rev()),
+            Tree::Leaf(node) => Box::new(node.all()[..count_before(node.all(), is_before)].iter().rev()),
             Tree::Inner(inner) => {
                 let children = &inner.children.all()[..=count_before(&inner.bounds.all()[1..], is_before)];
                 Box::new(children.iter().rev().flat_map(move |child| child.before(is_before)))
@@ -211,7 +212,7 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
             let at = count_before(bounds, &is_before);
             (tree, next) = (&inner.children.items[at], bounds.get(at).or(next));
         }
-        (if let Tree::Leaf(row) = tree { row.all() } else { &[] }, next)
+        (if let Tree::Leaf(node) = tree { node.all() } else { &[] }, next)
     }
 }
 
@@ -220,12 +221,12 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
     pub(crate) fn from_sorted(items: Vec<T>) -> Self {
         let mut items = items.into_iter();
         let mut level: Vec<_> =
-            (0..items.len().div_ceil(N)).map(|_| Tree::leaf(Row::new(&mut items))).collect();
+            (0..items.len().div_ceil(N)).map(|_| Tree::leaf(NodeItems::new(&mut items))).collect();
         while level.len() > 1 {
             let parents = level.chunks(N).map(|all| {
                 Tree::inner(
-                    Row::new(all.iter().map(|entry| entry.0.clone())),
-                    Row::new(all.iter().map(|entry| entry.1.clone())),
+                    NodeItems::new(all.iter().map(|entry| entry.0.clone())),
+                    NodeItems::new(all.iter().map(|entry| entry.1.clone())),
                 )
             });
             level = parents.collect();
@@ -234,11 +235,11 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
     }
 
     /// # Panics
-    /// If the item is in the set already.
+    /// If the item is already in the set.
     pub(crate) fn insert(&mut self, item: T) {
         if let Some((bound, right)) = self.root.insert(item, true) {
-            let children = Row::new([std::mem::take(&mut self.root), right]);
-            self.root = Tree::inner(Row::new([T::default(), bound]), children).1;
+            let children = NodeItems::new([std::mem::take(&mut self.root), right]);
+            self.root = Tree::inner(NodeItems::new([T::default(), bound]), children).1;
         }
     }
 
@@ -247,13 +248,12 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
         self.root.remove(item)
     }
 
-    /// Returns the greatest item.
     pub(crate) fn last(&self) -> Option<&T> {
         let mut tree = &self.root;
         while let Tree::Inner(inner) = tree {
             tree = inner.children.all().last()?;
         }
-        if let Tree::Leaf(row) = tree { row.all().last() } else { None }
+        if let Tree::Leaf(node) = tree { node.all().last() } else { None }
     }
 
     /// Yields the items in descending order, from the last one for which `is_before` is true.
@@ -284,14 +284,14 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
                     [count_before(&inner.bounds.all()[1..], |bound| is_before(bound, key))];
                 match tree {
                     Tree::Empty => {}
-                    Tree::Leaf(row) => prefetch(&**row),
+                    Tree::Leaf(node) => prefetch(&**node),
                     Tree::Inner(inner) => prefetch(&**inner),
                 }
             }
         }
         trees.into_iter().zip(keys).filter_map(move |(tree, key)| {
-            let Tree::Leaf(row) = tree else { return None };
-            row.all().get(count_before(row.all(), |item| is_before(item, key)))
+            let Tree::Leaf(node) = tree else { return None };
+            node.all().get(count_before(node.all(), |item| is_before(item, key)))
         })
     }
 }

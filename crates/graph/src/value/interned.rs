@@ -21,13 +21,13 @@ static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new())
 
 /// Returns an equal value for storage, interned if possible.
 #[inline]
-pub(crate) fn shared(value: &Value) -> Value {
+pub(crate) fn intern(value: &Value) -> Value {
     // A thread never waits for the table: it stores its own copy instead.
     if let Value::String(text) = value
         && text.len() <= LENGTH_BYTES_MAX
         && let Ok(mut table) = TABLE.try_lock()
     {
-        return Value::String(table.shared(text));
+        return Value::String(table.intern(text));
     }
     value.clone()
 }
@@ -37,7 +37,7 @@ struct Table {
     seen: Vec<[u16; 16]>,
     /// For each set, the strings that have repeated. The newest comes first.
     interned: Vec<[Option<Arc<str>>; WAYS]>,
-    /// Parts of the hashes of the strings in `interned`.
+    /// Partial hashes of the strings in `interned`.
     tags: Vec<[u16; WAYS]>,
 }
 
@@ -50,7 +50,7 @@ impl Table {
         }
     }
 
-    fn shared(&mut self, text: &Arc<str>) -> Arc<str> {
+    fn intern(&mut self, text: &Arc<str>) -> Arc<str> {
         let hash = FxBuildHasher.hash_one(text);
         let (set, tag) = (hash as usize % SETS, (hash >> 16) as u16);
         let (seen, interned, tags) = (&mut self.seen[set], &mut self.interned[set], &mut self.tags[set]);
@@ -82,8 +82,8 @@ mod tests {
         let (mut table, mut cities) = (Table::new(), Vec::new());
         for number in 0..200_000 {
             let [city, name] = [format!("city {}", number % 1_000), format!("name {number}")].map(Arc::from);
-            assert_eq!(table.shared(&name), name);
-            cities.push(table.shared(&city));
+            assert_eq!(table.intern(&name), name);
+            cities.push(table.intern(&city));
             assert_eq!(cities[number], city);
         }
         let allocations: BTreeSet<_> = cities.iter().map(|city| city.as_ptr()).collect();

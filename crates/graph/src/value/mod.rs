@@ -205,9 +205,9 @@ pub struct Duration {
 }
 
 impl Duration {
-    /// Returns true if the whole length in seconds fits into 64 bits, with 2,629,746 seconds in a month and
+    /// Returns true if the total length in seconds fits into 64 bits, with 2,629,746 seconds in a month and
     /// 86,400 in a day. Drivers reject longer durations.
-    pub fn has_length(&self) -> bool {
+    pub fn is_in_range(&self) -> bool {
         let days = i128::from(self.months) * 2_629_746 + i128::from(self.days) * 86_400;
         i64::try_from(days + i128::from(self.seconds)).is_ok()
     }

@@ -1,4 +1,5 @@
-//! Points, and the rules for their coordinates. Cypher's `point()`, Bolt and Python all make points with [`Point::new`].
+//! Points, and the rules for their coordinates. Cypher's `point()`, Bolt and Python all create points with
+//! [`Point::new`].
 
 /// A point. Only the three-dimensional coordinate systems have a `z`.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -131,11 +131,7 @@ impl TypedVector {
     }
 
     pub fn floats(&self) -> impl Iterator<Item = f64> {
-        self.coordinates().map(|coordinate| match coordinate {
-            Value::Integer(integer) => integer as f64,
-            Value::Float(float) => float,
-            _ => f64::NAN,
-        })
+        self.coordinates().map(|coordinate| coordinate.as_f64().unwrap_or(f64::NAN))
     }
 
     /// Orders by the type of the coordinates, the dimension, and the coordinates. As in Neo4j, -0.0 is less than 0.0.

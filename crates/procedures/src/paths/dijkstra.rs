@@ -26,8 +26,8 @@ pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
     let filter = RelationshipFilter::parse(if let Value::String(text) = filter { text } else { "" });
     let mut best_paths = FxHashMap::<NodeId, BestPath>::from_iter([(*start, (0.0, None))]);
     // Nonnegative floats sort like their bit patterns.
-    let mut waiting = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
-    while let Some(Reverse((bits, node))) = waiting.pop() {
+    let mut heap = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
+    while let Some(Reverse((bits, node))) = heap.pop() {
         let weight = f64::from_bits(bits);
         if weight > best_paths[&node].0 {
             continue;
@@ -40,7 +40,7 @@ pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
             let sum = weight + weight_of(step.relationship, key, default, context)?;
             if best_paths.get(&step.node).is_none_or(|(best, _)| sum < *best) {
                 best_paths.insert(step.node, (sum, Some((step, node))));
-                waiting.push(Reverse((sum.to_bits(), step.node)));
+                heap.push(Reverse((sum.to_bits(), step.node)));
             }
         }
     }

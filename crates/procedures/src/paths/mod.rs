@@ -33,12 +33,12 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.path.spanningTree(startNode :: ANY, config :: MAP) :: (path :: PATH)",
         description: "One path to each reachable node; `config` as for apoc.path.expandConfig.",
-        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, ResultKind::Paths, context)?)))
+        ..Native::read(|a, context| Ok(Box::new(node_global_traversal(a, ResultKind::Paths, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphNodes(startNode :: ANY, config :: MAP) :: (node :: NODE)",
         description: "All reachable nodes, nearest first.",
-        ..Native::read(|a, context| Ok(Box::new(each_node_once(a, ResultKind::Ends, context)?)))
+        ..Native::read(|a, context| Ok(Box::new(node_global_traversal(a, ResultKind::Ends, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphAll(startNode :: ANY, config :: MAP) :: (nodes :: LIST<NODE>, \
@@ -65,18 +65,18 @@ fn expand(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult
 fn traversal(
     start: &Value,
     config: &Value,
-    returned: ResultKind,
+    result_kind: ResultKind,
     context: &dyn ProcedureContext,
 ) -> Result<Traversal, ExecError> {
-    Ok(Traversal::new(&nodes_in(start, context)?, TraversalOptions::read(config, context)?, returned))
+    Ok(Traversal::new(&nodes_in(start, context)?, TraversalOptions::read(config, context)?, result_kind))
 }
 
-fn each_node_once(
+fn node_global_traversal(
     arguments: &[Value],
-    returned: ResultKind,
+    result_kind: ResultKind,
     context: &dyn ProcedureContext,
 ) -> Result<Traversal, ExecError> {
-    let mut traversal = traversal(&arguments[0], &arguments[1], returned, context)?;
+    let mut traversal = traversal(&arguments[0], &arguments[1], result_kind, context)?;
     if traversal.options.depth_min > 1 {
         return Err(failed(context, "minLevel can only be 0 or 1 in a subgraph"));
     }
@@ -87,7 +87,8 @@ fn each_node_once(
 
 /// Returns the reachable nodes, and every relationship between two of them.
 fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
-    let (mut traversal, mut nodes) = (each_node_once(arguments, ResultKind::Ends, context)?, Vec::new());
+    let (mut traversal, mut nodes) =
+        (node_global_traversal(arguments, ResultKind::Ends, context)?, Vec::new());
     while let Some(node) = traversal.next_end(context)? {
         nodes.push(node);
     }

@@ -22,7 +22,6 @@ impl RelationshipFilter {
         Self(relationship_filter(text).map(|(sides, name)| (sides, name.map(Arc::from))).collect())
     }
 
-    /// Returns the steps from a node that the filter allows.
     pub fn steps(
         &self,
         node: NodeId,
@@ -112,7 +111,7 @@ const UNIQUENESSES: [(&str, Uniqueness); 7] = [
 /// Whether to return a path and whether to extend it.
 pub struct Evaluation {
     pub is_result: bool,
-    pub has_more: bool,
+    pub should_expand: bool,
 }
 
 pub struct TraversalOptions {
@@ -234,16 +233,16 @@ impl TraversalOptions {
 
     /// Evaluates a path with `depth` relationships that ends at `node`.
     pub fn evaluate(&self, graph: &Graph, node: NodeId, depth: usize) -> Evaluation {
-        let (is_free, is_short) = (depth == 0 && !self.filters_start, depth < self.depth_min);
+        let (is_exempt, is_short) = (depth == 0 && !self.filters_start, depth < self.depth_min);
         let by_labels = self.evaluate_labels(graph, node, depth);
         let is_named_end = self.ends.contains(&node) || self.terminators.contains(&node);
         let is_allowed = self.allowed.is_empty() || is_named_end || self.allowed.contains(&node);
-        let is_entered = is_free || (is_allowed && !self.denied.contains(&node));
-        let is_end = (self.ends.is_empty() && self.terminators.is_empty()) || (is_named_end && !is_free);
-        let is_terminator = !is_free && !is_short && self.terminators.contains(&node);
+        let is_admitted = is_exempt || (is_allowed && !self.denied.contains(&node));
+        let is_end = (self.ends.is_empty() && self.terminators.is_empty()) || (is_named_end && !is_exempt);
+        let is_terminator = !is_exempt && !is_short && self.terminators.contains(&node);
         Evaluation {
-            is_result: by_labels.is_result && is_entered && is_end && !is_short,
-            has_more: by_labels.has_more && is_entered && !is_terminator && depth < self.depth_max,
+            is_result: by_labels.is_result && is_admitted && is_end && !is_short,
+            should_expand: by_labels.should_expand && is_admitted && !is_terminator && depth < self.depth_max,
         }
     }
 
@@ -251,23 +250,23 @@ impl TraversalOptions {
         let are_ends_named =
             self.labels.iter().any(|filter| !filter.ends.is_empty() || !filter.terminators.is_empty());
         if depth == 0 && !(self.filters_start && self.begins_at_start) {
-            return Evaluation { is_result: !are_ends_named, has_more: true };
+            return Evaluation { is_result: !are_ends_named, should_expand: true };
         }
         let filter = &self.labels[(depth - usize::from(!self.begins_at_start)) % self.labels.len()];
         let has_label = |name: &String| {
             name == "*" || graph.label(name).is_some_and(|label| graph.has_label(node, label))
         };
         let has = |sets: &LabelSets| sets.iter().any(|names| names.iter().all(has_label));
-        let (is_result, has_more) = if has(&filter.denied) {
+        let (is_result, should_expand) = if has(&filter.denied) {
             (false, false)
         } else if has(&filter.terminators) {
             (true, depth < self.depth_min)
         } else if has(&filter.ends) {
             (true, true)
         } else {
-            let is_entered = filter.allowed.is_empty() || has(&filter.allowed);
-            (is_entered && !are_ends_named, is_entered)
+            let is_admitted = filter.allowed.is_empty() || has(&filter.allowed);
+            (is_admitted && !are_ends_named, is_admitted)
         };
-        Evaluation { is_result, has_more }
+        Evaluation { is_result, should_expand }
     }
 }

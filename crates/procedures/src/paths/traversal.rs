@@ -98,7 +98,7 @@ impl Traversal {
             }
             let evaluation =
                 self.options.evaluate(context.graph_for(Read::Node(branch.node)), branch.node, branch.depth);
-            if evaluation.has_more {
+            if evaluation.should_expand {
                 let mut children = Vec::new();
                 for step in self.options.relationships_at(branch.depth).steps(branch.node, context)? {
                     context.step()?;

@@ -28,7 +28,6 @@ pub(super) trait Sink<'a>: Sized {
         context: &mut Context<'a>,
     ) -> Result<Self>;
 
-    /// Returns the sink's input requirements.
     fn requirements(step: &PlanStep<'a>) -> Requirements;
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()>;
@@ -38,7 +37,6 @@ pub(super) trait Sink<'a>: Sized {
     /// Equivalent to adding the rows that produced the partial result.
     fn merge(&mut self, part: Self::Part, context: &mut Context<'a>) -> Result<()>;
 
-    /// Returns all rows of the result.
     fn finish(self, context: &Context<'a>) -> Result<Chunk<'a>>;
 }
 

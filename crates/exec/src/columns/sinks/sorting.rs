@@ -17,7 +17,7 @@ use crate::interruptible::{Checkpoint, interruptibly};
 use crate::plan::{Operator, SlotSet};
 
 pub(in crate::columns) struct Sorting<'a> {
-    compiled_arguments: Vec<VectorizedExpression<'a>>,
+    key_expressions: Vec<VectorizedExpression<'a>>,
     descending: &'a [bool],
     limit: usize,
     slots: SlotSet,
@@ -116,7 +116,7 @@ impl<'a> Sink<'a> for Sorting<'a> {
         let Operator::Sort(plan) = step.operator else { unreachable!("only a Sort sorts rows") };
         let slots = step.slots_from(&plan.input);
         Ok(Sorting {
-            compiled_arguments: VectorizedExpression::compile_all(&plan.keys, config, context)?,
+            key_expressions: VectorizedExpression::compile_all(&plan.keys, config, context)?,
             descending: &plan.descending,
             limit: plan
                 .limit
@@ -137,8 +137,8 @@ impl<'a> Sink<'a> for Sorting<'a> {
     }
 
     fn add(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
-        let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.compiled_arguments[..]) else {
-            let keys = VectorizedExpression::evaluate_short(&mut self.compiled_arguments, chunk, context)?;
+        let (Some(bound), [first, others @ ..]) = (&self.bound, &mut self.key_expressions[..]) else {
+            let keys = VectorizedExpression::evaluate_short(&mut self.key_expressions, chunk, context)?;
             return self.retain_top(chunk, &keys, context);
         };
         let first = first.evaluate(chunk, context)?;

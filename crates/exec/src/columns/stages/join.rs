@@ -20,7 +20,7 @@ struct JoinStage<'a> {
     keys: KeyTable<'a>,
     /// Hash chains: the first build row of each key, and each row's successor.
     first: Vec<u32>,
-    after: Vec<u32>,
+    successors: Vec<u32>,
     left_keys: Vec<VectorizedExpression<'a>>,
     passed: SlotSet,
     input: Chunk<'a>,
@@ -46,7 +46,7 @@ pub(super) fn build<'a>(
         build_rows: Chunk::empty(written),
         keys: KeyTable::default(),
         first: Vec::new(),
-        after: Vec::new(),
+        successors: Vec::new(),
         left_keys: VectorizedExpression::compile_all(left_keys, config, context)?,
         passed: step.required.slots - written,
         input: Chunk::default(),
@@ -67,20 +67,20 @@ fn equals_itself(cell: Cell<'_>) -> bool {
 
 impl<'a> JoinStage<'a> {
     fn read_right(&mut self, context: &mut Context<'a>) -> Result<()> {
-        let Some((mut right, mut compiled_arguments)) = self.right.take() else { return Ok(()) };
+        let Some((mut right, mut key_expressions)) = self.right.take() else { return Ok(()) };
         right.feed(Chunk::new(1));
         let mut numbers = Vec::new();
         while let Some(chunk) = right.next_full(context)? {
-            let keys = VectorizedExpression::evaluate_short(&mut compiled_arguments, &chunk, context)?;
+            let keys = VectorizedExpression::evaluate_short(&mut key_expressions, &chunk, context)?;
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
             let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows)?;
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
             self.build_rows.append(&chunk, &rows);
             context.memory.track()?;
         }
-        (self.first, self.after) = (vec![NONE; self.keys.len()], vec![NONE; numbers.len()]);
+        (self.first, self.successors) = (vec![NONE; self.keys.len()], vec![NONE; numbers.len()]);
         for (row, number) in numbers.into_iter().enumerate().rev() {
-            self.after[row] = std::mem::replace(&mut self.first[number as usize], row as u32);
+            self.successors[row] = std::mem::replace(&mut self.first[number as usize], row as u32);
         }
         Ok(())
     }
@@ -106,7 +106,7 @@ impl<'a> Stage<'a> for JoinStage<'a> {
                 self.at += 1;
             } else {
                 left_rows.push(self.at as u32);
-                right_rows.push(std::mem::replace(right, self.after[*right as usize]));
+                right_rows.push(std::mem::replace(right, self.successors[*right as usize]));
             }
         }
         let mut chunk = self.input.repeat(&left_rows, self.passed);

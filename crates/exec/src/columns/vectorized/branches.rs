@@ -15,12 +15,12 @@ pub(super) fn connective<'a>(
 ) -> Result<ChunkColumn<'a>> {
     let mut result = vec![Some(!short_circuit); chunk.rows];
     for operand in operands {
-        let open = select(chunk.rows, |row| result[row] != Some(short_circuit));
-        if open.is_empty() {
+        let undecided = select(chunk.rows, |row| result[row] != Some(short_circuit));
+        if undecided.is_empty() {
             break;
         }
-        let column = operand.evaluate_for(chunk, &open, context)?;
-        for (row, truth) in open.iter().zip(column.booleans(open.len())?.iter()) {
+        let column = operand.evaluate_for(chunk, &undecided, context)?;
+        for (row, truth) in undecided.iter().zip(column.booleans(undecided.len())?.iter()) {
             let current = &mut result[*row as usize];
             *current = if *truth == Some(!short_circuit) { *current } else { *truth };
         }
@@ -63,13 +63,13 @@ pub(super) fn case<'a>(
     chunk: &Chunk<'a>,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let (mut output, mut open) = (Branches::new(chunk.rows), positions(0..chunk.rows));
+    let (mut output, mut undecided) = (Branches::new(chunk.rows), positions(0..chunk.rows));
     for (branch, result) in results.iter_mut().enumerate() {
-        let mut matched = std::mem::take(&mut open);
+        let mut matched = std::mem::take(&mut undecided);
         if let Some(condition) = conditions.get_mut(branch).filter(|_| !matched.is_empty()) {
             let column = condition.evaluate_for(chunk, &matched, context)?;
             let booleans = column.booleans(matched.len())?;
-            open = pick(&matched, &select(matched.len(), |at| booleans[at] != Some(true)));
+            undecided = pick(&matched, &select(matched.len(), |at| booleans[at] != Some(true)));
             matched = pick(&matched, &select(matched.len(), |at| booleans[at] == Some(true)));
         }
         if !matched.is_empty() {
@@ -84,13 +84,13 @@ pub(super) fn coalesce<'a>(
     chunk: &Chunk<'a>,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    let (mut output, mut open) = (Branches::new(chunk.rows), positions(0..chunk.rows));
+    let (mut output, mut undecided) = (Branches::new(chunk.rows), positions(0..chunk.rows));
     for argument in arguments {
-        let column = argument.evaluate_for(chunk, &open, context)?;
-        let nulls = pick(&open, &select(open.len(), |at| column.cell(at).is_null()));
-        output.set(&open, column);
-        open = nulls;
-        if open.is_empty() {
+        let column = argument.evaluate_for(chunk, &undecided, context)?;
+        let nulls = pick(&undecided, &select(undecided.len(), |at| column.cell(at).is_null()));
+        output.set(&undecided, column);
+        undecided = nulls;
+        if undecided.is_empty() {
             break;
         }
     }

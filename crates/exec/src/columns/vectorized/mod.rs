@@ -25,7 +25,6 @@ use crate::plan::{BinaryOperator, ComparisonOperator, SlotSet, SubplanKind};
 
 const EXISTS_FAN_OUT_MAX: usize = 64;
 
-/// An expression that is compiled for chunks.
 pub(super) struct VectorizedExpression<'a> {
     kind: ExpressionKind<'a>,
     used: SlotSet,
@@ -138,28 +137,24 @@ impl<'a> VectorizedExpression<'a> {
     }
 
     pub(super) fn evaluate_all(
-        compiled_arguments: &mut [Self],
+        expressions: &mut [Self],
         chunk: &Chunk<'a>,
         context: &mut Context<'a>,
     ) -> Result<Vec<ChunkColumn<'a>>> {
-        compiled_arguments
-            .iter_mut()
-            .map(|compiled| Ok(compiled.evaluate(chunk, context)?.into_owned()))
-            .collect()
+        expressions.iter_mut().map(|compiled| Ok(compiled.evaluate(chunk, context)?.into_owned())).collect()
     }
 
     /// Like `evaluate_all` for values that are compared or hashed; see [`ChunkColumn::check_short`].
     pub(super) fn evaluate_short(
-        compiled_arguments: &mut [Self],
+        expressions: &mut [Self],
         chunk: &Chunk<'a>,
         context: &mut Context<'a>,
     ) -> Result<Vec<ChunkColumn<'a>>> {
-        let columns = Self::evaluate_all(compiled_arguments, chunk, context)?;
+        let columns = Self::evaluate_all(expressions, chunk, context)?;
         columns.iter().try_for_each(ChunkColumn::check_short)?;
         Ok(columns)
     }
 
-    /// Evaluates the expression as a condition.
     pub(super) fn booleans(
         &mut self,
         chunk: &Chunk<'a>,

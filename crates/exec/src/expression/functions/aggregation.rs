@@ -13,7 +13,6 @@ use crate::ExecError;
 use crate::expression::{Context, checked};
 use crate::plan::AggregateFunction;
 
-/// The state of one aggregate over one group.
 #[derive(Debug)]
 pub struct Accumulator {
     state: AggregateState,
@@ -53,11 +52,9 @@ impl Accumulator {
             F::Min => AggregateState::Extreme(Ordering::Less, None),
             F::Max => AggregateState::Extreme(Ordering::Greater, None),
             F::Collect => AggregateState::Collect(Vec::new()),
-            F::PercentileCont => {
-                AggregateState::Percentile { values: Vec::new(), percentile: None, continuous: true }
-            }
-            F::PercentileDisc => {
-                AggregateState::Percentile { values: Vec::new(), percentile: None, continuous: false }
+            F::PercentileCont | F::PercentileDisc => {
+                let continuous = matches!(function, F::PercentileCont);
+                AggregateState::Percentile { values: Vec::new(), percentile: None, continuous }
             }
             F::StDev => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: false },
             F::StDevP => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: true },
@@ -81,7 +78,7 @@ impl Accumulator {
         {
             *percentile = Some(checked_percentile(arguments.get(1))?);
         }
-        if self.seen.is_some() && !self.is_new(value, context)? {
+        if !self.is_new(value, context)? {
             return Ok(());
         }
         match &mut self.state {
@@ -146,11 +143,7 @@ impl Accumulator {
 }
 
 fn number(function: &str, value: &Value) -> Result<f64, ExecError> {
-    match value {
-        Value::Integer(i) => Ok(*i as f64),
-        Value::Float(f) => Ok(*f),
-        other => Err(aggregate_type_error(function, other)),
-    }
+    value.as_f64().ok_or_else(|| aggregate_type_error(function, value))
 }
 
 pub(super) fn aggregate_type_error(function: &str, value: &Value) -> ExecError {
@@ -161,16 +154,9 @@ pub(super) fn aggregate_type_error(function: &str, value: &Value) -> ExecError {
 }
 
 fn checked_percentile(value: Option<&Value>) -> Result<f64, ExecError> {
-    let percentile = match value {
-        Some(Value::Integer(i)) => *i as f64,
-        Some(Value::Float(f)) => *f,
-        _ => {
-            return Err(ExecError::argument_error(
-                "InvalidArgumentType",
-                "a percentile must be a number from 0 to 1",
-            ));
-        }
-    };
+    let percentile = value.and_then(Value::as_f64).ok_or_else(|| {
+        ExecError::argument_error("InvalidArgumentType", "a percentile must be a number from 0 to 1")
+    })?;
     if (0.0..=1.0).contains(&percentile) {
         return Ok(percentile);
     }
@@ -195,12 +181,8 @@ fn percentile_of(mut values: Vec<Value>, percentile: Option<f64>, continuous: bo
     if low == high {
         return values.swap_remove(low);
     }
-    let float = |value: &Value| match value {
-        Value::Integer(i) => *i as f64,
-        Value::Float(f) => *f,
-        _ => f64::NAN,
-    };
+    let float = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
     let (a, b) = (float(&values[low]), float(&values[high]));
-    let share = at - low as f64;
-    Value::Float(a * (1.0 - share) + b * share)
+    let fraction = at - low as f64;
+    Value::Float(a * (1.0 - fraction) + b * fraction)
 }

@@ -5,10 +5,11 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use samyama_graph::compare::{Comparison, compare, order};
+use samyama_graph::compare::{Comparison, compare, equivalent, order};
 use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
 
 use super::json::scalar_text;
+use super::list::list;
 use super::text::to_unquoted;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
 use crate::expression::statement::is_simple;
@@ -31,14 +32,19 @@ pub(super) static FUNCTIONS: &[Function] = &[
         items.sort_by(order);
         Ok(items.into())
     }),
+    strict("apoc.coll.toset", 1..=1, |a, c| {
+        let items = list("apoc.coll.toSet", &a[0])?;
+        c.memory.ensure_list(items.len())?;
+        Ok(Vec::from_iter(distinct(items).into_iter().cloned()).into())
+    }),
     lenient("apoc.coll.contains", 2..=2, |a, _| {
         let is_present = !a[1].is_null()
-            && or_empty("apoc.coll.contains", &a[0])?.iter().any(|item| is_equivalent(item, &a[1]));
+            && or_empty("apoc.coll.contains", &a[0])?.iter().any(|item| equivalent(item, &a[1]));
         Ok(Value::Boolean(is_present))
     }),
     lenient("apoc.coll.indexof", 2..=2, |a, _| {
         let items = or_empty("apoc.coll.indexOf", &a[0])?;
-        let position = items.iter().position(|item| !a[1].is_null() && is_equivalent(item, &a[1]));
+        let position = items.iter().position(|item| !a[1].is_null() && equivalent(item, &a[1]));
         Ok(Value::Integer(position.map_or(-1, |position| position as i64)))
     }),
     lenient("apoc.coll.removeall", 2..=2, |a, c| {
@@ -148,10 +154,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
 
 const BOTH: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
 
-fn list<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
-    if let Value::List(items) = value { Ok(items) } else { Err(wrong_type(function, "a List", value)) }
-}
-
 /// Returns the elements of a list. Null counts as an empty list.
 fn or_empty<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
     if value.is_null() { Ok(&[]) } else { list(function, value) }
@@ -173,11 +175,6 @@ fn extreme(items: &[Value], ordering: Ordering) -> Value {
     best.cloned().unwrap_or_default()
 }
 
-/// Compares two values as DISTINCT does: 1 equals 1.0, and null equals null.
-fn is_equivalent(left: &Value, right: &Value) -> bool {
-    order(left, right).is_eq()
-}
-
 /// Sorts the elements for [`sorted_contains`].
 fn sorted(items: &[Value]) -> Vec<&Value> {
     let mut sorted: Vec<_> = items.iter().collect();
@@ -193,7 +190,7 @@ fn sorted_contains(sorted: &[&Value], value: &Value) -> bool {
 fn distinct(items: &[Value]) -> Vec<&Value> {
     let mut positions: Vec<usize> = (0..items.len()).collect();
     positions.sort_by(|left, right| order(&items[*left], &items[*right]));
-    positions.dedup_by(|index, previous| is_equivalent(&items[*index], &items[*previous]));
+    positions.dedup_by(|index, previous| equivalent(&items[*index], &items[*previous]));
     positions.sort_unstable();
     positions.into_iter().map(|position| &items[position]).collect()
 }
@@ -312,7 +309,7 @@ fn group_by_keys(items: &[Value], keys: &[Value]) -> Value {
     let mut positions: Vec<usize> = (0..items.len().min(keys.len())).collect();
     positions.sort_by(|left, right| order(&keys[*left], &keys[*right]));
     let mut groups: Vec<_> =
-        positions.chunk_by(|left, right| is_equivalent(&keys[*left], &keys[*right])).collect();
+        positions.chunk_by(|left, right| equivalent(&keys[*left], &keys[*right])).collect();
     groups.sort_unstable_by_key(|group| group[0]);
     let members =
         |group: &[usize]| Value::from(Vec::from_iter(group.iter().map(|position| items[*position].clone())));

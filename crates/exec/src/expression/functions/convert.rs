@@ -9,6 +9,7 @@ use samyama_graph::fulltext::is_java_whitespace;
 use super::{Function, strict, text, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
+use crate::expression::arithmetic::has_text;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("tointeger", 1..=1, |a, _| {
@@ -178,14 +179,7 @@ fn to_boolean(value: &Value) -> Result<Value, ()> {
 fn to_string(value: &Value) -> Result<Value, ()> {
     match value {
         Value::String(_) | Value::Null => Ok(value.clone()),
-        Value::List(_)
-        | Value::Map(_)
-        | Value::Node(_)
-        | Value::Relationship(_)
-        | Value::VirtualRelationship(_)
-        | Value::Path(_)
-        | Value::Copied(_)
-        | Value::Bytes(_) => Err(()),
-        scalar => Ok(Value::from(text::to_unquoted(scalar))),
+        scalar if has_text(scalar) => Ok(Value::from(text::to_unquoted(scalar))),
+        _ => Err(()),
     }
 }

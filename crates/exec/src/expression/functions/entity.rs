@@ -25,8 +25,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
             .ok_or_else(|| wrong_type("elementId", "a Node or Relationship", &a[0]))
     }),
     strict("labels", 1..=1, labels),
-    // `n:$all(names)` and `n:$any(names)` compare the names with the labels of a node or with
-    // the type of a relationship.
     strict("relationships by id", 1..=1, |a, c| {
         let mut ids: Vec<_> = ids_in(&a[0]).map(RelationshipId).collect();
         ids.iter().for_each(|id| c.record_read(|| Read::Relationship(*id)));
@@ -38,6 +36,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         c.record_read(|| Read::Node(id));
         Ok(if c.graph().node_exists(id) { Value::Node(id) } else { Value::Null })
     }),
+    // `n:$all(names)` and `n:$any(names)` test a node's labels or a relationship's type.
     lenient("has all labels", 2..=2, |a, c| has_labels(a, c, |mut names, matches| names.all(matches))),
     lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, matches| names.any(matches))),
     strict("apoc.any.property", 2..=2, |a, c| {
@@ -67,18 +66,18 @@ pub(super) static FUNCTIONS: &[Function] = &[
         other => Err(wrong_type("type", "a Relationship", other)),
     }),
     strict("startnode", 1..=1, |a, c| match &a[0] {
-        Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.start, c)),
+        Value::Relationship(id) => ends(*id, c).map(|ends| read_endpoint(ends.start, c)),
         Value::VirtualRelationship(relationship) => Ok(Value::Node(relationship.start)),
         Value::Copied(copied) if let Copied::Relationship(relationship) = &**copied => {
-            end_of_copy(&relationship.graph, relationship.start, c)
+            copied_endpoint(&relationship.graph, relationship.start, c)
         }
         other => Err(wrong_type("startNode", "a Relationship", other)),
     }),
     strict("endnode", 1..=1, |a, c| match &a[0] {
-        Value::Relationship(id) => ends(*id, c).map(|ends| end_node(ends.end, c)),
+        Value::Relationship(id) => ends(*id, c).map(|ends| read_endpoint(ends.end, c)),
         Value::VirtualRelationship(relationship) => Ok(Value::Node(relationship.end)),
         Value::Copied(copied) if let Copied::Relationship(relationship) = &**copied => {
-            end_of_copy(&relationship.graph, relationship.end, c)
+            copied_endpoint(&relationship.graph, relationship.end, c)
         }
         other => Err(wrong_type("endNode", "a Relationship", other)),
     }),
@@ -146,10 +145,9 @@ fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value,
 /// Returns the alternating nodes and relationships of a path from another graph.
 fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
     match value {
-        Value::Copied(copied) => match &**copied {
-            Copied::Path(parts) if !parts.is_empty() => Some(parts),
-            _ => None,
-        },
+        Value::Copied(copied) if let Copied::Path(parts) = &**copied => {
+            (!parts.is_empty()).then_some(&parts[..])
+        }
         _ => None,
     }
 }
@@ -174,7 +172,7 @@ fn every_other(parts: &[Arc<Copied>]) -> Value {
 }
 
 /// A copied relationship has only its endpoint ids. They can be resolved if it came from a graph algorithm.
-fn end_of_copy(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Result<Value, ExecError> {
+fn copied_endpoint(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Result<Value, ExecError> {
     if *graph != context.caller.resources.database_uuid {
         return Err(ExecError::no_graph_selected());
     }
@@ -201,7 +199,7 @@ fn ends(id: RelationshipId, context: &Context<'_>) -> Result<RelationshipEnds, E
 
 /// Returns an end node and records it in the read set. The query may not have read the node before, for
 /// example if the relationship is in the middle of a path.
-fn end_node(id: NodeId, context: &mut Context<'_>) -> Value {
+fn read_endpoint(id: NodeId, context: &mut Context<'_>) -> Value {
     context.depend_on(|| Read::Node(id));
     Value::Node(id)
 }

@@ -1,7 +1,6 @@
 //! Functions on lists. Some of them also work on strings: `size`, `reverse`, `isEmpty`.
 
 use samyama_graph::Value;
-use samyama_graph::compare::order;
 
 use super::{Function, lenient, strict, wrong_type};
 use crate::ExecError;
@@ -52,16 +51,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
     // The front end substitutes this for `range` when an argument is statically a float, so that the call
     // fails.
     lenient("range of integers", 2..=3, |a, c| range(a, false, c)),
-    strict("apoc.coll.toset", 1..=1, |a, c| {
-        let items = list("apoc.coll.toSet", &a[0])?;
-        c.memory.ensure_list(items.len())?;
-        // Keep the first occurrence of each element.
-        let mut positions: Vec<usize> = (0..items.len()).collect();
-        positions.sort_by(|left, right| order(&items[*left], &items[*right]));
-        positions.dedup_by(|index, previous| order(&items[*index], &items[*previous]).is_eq());
-        positions.sort_unstable();
-        Ok(Value::from(positions.into_iter().map(|position| items[position].clone()).collect::<Vec<_>>()))
-    }),
     strict("apoc.coll.flatten", 1..=2, |a, _| {
         let is_deep = match a.get(1) {
             None => false,
@@ -103,7 +92,7 @@ fn flatten(item: &Value, levels: usize, flat: &mut Vec<Value>) {
     }
 }
 
-fn list<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
+pub(super) fn list<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
     if let Value::List(items) = value { Ok(items) } else { Err(wrong_type(function, "a List", value)) }
 }
 

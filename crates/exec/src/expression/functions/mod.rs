@@ -53,7 +53,6 @@ type Body = fn(&[Value], &mut Context<'_>) -> Result<Value, ExecError>;
 pub(crate) struct Function {
     /// In lower case.
     name: &'static str,
-    /// How many arguments the function takes.
     pub(crate) arity: RangeInclusive<usize>,
     /// If an argument is null, the result is null, and the body is not called.
     strict: bool,
@@ -84,7 +83,7 @@ impl Function {
         match argument {
             _ if !self.copies_arguments => Ok(()),
             Value::String(text) if text.len() > UNTRACKED_BYTES => {
-                // Changing the case can triple the length of other characters.
+                // Changing the case can triple the length of non-ASCII characters.
                 context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
             }
             Value::List(_) => context.memory.ensure_scratch(argument),
@@ -150,7 +149,6 @@ static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::n
     families.into_iter().flatten().map(|function| (function.name, function)).collect()
 });
 
-/// Returns the function with this lower-case name.
 pub(crate) fn lookup(name: &str) -> Option<&'static Function> {
     TABLE.get(name).copied()
 }
@@ -198,9 +196,5 @@ fn truncated_integer(function: &str, value: &Value) -> Result<i64, ExecError> {
 }
 
 fn float_argument(function: &str, value: &Value) -> Result<f64, ExecError> {
-    match value {
-        Value::Integer(integer) => Ok(*integer as f64),
-        Value::Float(float) => Ok(*float),
-        other => Err(wrong_type(function, "a number", other)),
-    }
+    value.as_f64().ok_or_else(|| wrong_type(function, "a number", value))
 }

@@ -49,16 +49,8 @@ fn format_message(message: &str, parameters: &[Value]) -> String {
             Some(b's' | b'd' | b'b' | b'f') => parameters.next().map(to_unquoted),
             _ => None,
         };
-        match value {
-            Some(value) => {
-                text.push_str(&value);
-                rest = &after[1..];
-            }
-            None => {
-                text.push('%');
-                rest = after;
-            }
-        }
+        text.push_str(value.as_deref().unwrap_or("%"));
+        rest = if value.is_some() { &after[1..] } else { after };
     }
     text.push_str(rest);
     text

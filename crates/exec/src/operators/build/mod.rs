@@ -167,7 +167,6 @@ impl<'p> OperatorBuilder<'p> {
         Types::new(types, &mut self.tokens)
     }
 
-    /// Builds an operator and its subtree.
     pub(crate) fn build(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         let number = self.number;
         if self.external_input.is_some_and(|external_input| std::ptr::eq(external_input, operator)) {

@@ -32,18 +32,15 @@ pub(crate) struct HopConditions<'a> {
 }
 
 impl HopConditions<'_> {
-    /// Returns the conditions of `some` that the search considers.
     fn conditions(&self) -> &[Expression] {
         &self.some[..self.some.len().min(CONDITIONS_MAX)]
     }
 
-    /// Returns the set of all these conditions.
     fn all(&self) -> ConditionMask {
         (1 << self.conditions().len()) - 1
     }
 }
 
-/// The state of the search.
 pub(crate) struct PathEnumerator {
     from: NodeId,
     to: NodeId,
@@ -89,7 +86,7 @@ impl PathEnumerator {
     /// Returns the next path, or None if there are no more.
     pub(crate) fn next(
         &mut self,
-        requested: &HopConditions<'_>,
+        filter: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
@@ -97,11 +94,11 @@ impl PathEnumerator {
             return Ok(None);
         }
         if self.distances.is_empty() {
-            self.measure(requested, row, context)?;
+            self.compute_distances(filter, row, context)?;
         }
         loop {
             let Some(frame) = self.frames.last_mut() else {
-                if !self.begin_round(requested, context) {
+                if !self.begin_round(filter, context) {
                     return Ok(None);
                 }
                 continue;
@@ -117,11 +114,11 @@ impl PathEnumerator {
             if self.trail.contains(&step.relationship) {
                 continue;
             }
-            let Some(added) = self.satisfied_by(step.relationship, requested, row, context)? else {
+            let Some(added) = self.satisfied_by(step.relationship, filter, row, context)? else {
                 continue;
             };
             let satisfied = before | added;
-            let Some(remaining) = self.distance(step.neighbor, satisfied, requested.all()) else { continue };
+            let Some(remaining) = self.distance(step.neighbor, satisfied, filter.all()) else { continue };
             let walked = self.trail.len() as u64 + 1;
             if walked + remaining > self.length {
                 self.has_more = true;
@@ -138,8 +135,8 @@ impl PathEnumerator {
     }
 
     /// Advances to the next length. Returns false if no longer paths exist.
-    fn begin_round(&mut self, requested: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
-        let Some(nearest) = self.distance(self.from, 0, requested.all()) else { return false };
+    fn begin_round(&mut self, filter: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
+        let Some(nearest) = self.distance(self.from, 0, filter.all()) else { return false };
         self.length = (self.length + 1).max(nearest);
         if !self.has_more || self.length > self.max {
             return false;
@@ -164,9 +161,9 @@ impl PathEnumerator {
     }
 
     /// Computes `distances` by a breadth-first search backwards from the end node.
-    fn measure(
+    fn compute_distances(
         &mut self,
-        requested: &HopConditions<'_>,
+        filter: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
@@ -179,7 +176,7 @@ impl PathEnumerator {
                 backward.steps_from(node, context, &mut steps);
                 for step in &steps {
                     context.step()?;
-                    let Some(added) = self.satisfied_by(step.relationship, requested, row, context)? else {
+                    let Some(added) = self.satisfied_by(step.relationship, filter, row, context)? else {
                         continue;
                     };
                     let reached = (step.neighbor, satisfied | added);
@@ -202,17 +199,17 @@ impl PathEnumerator {
     fn satisfied_by(
         &mut self,
         relationship: RelationshipId,
-        requested: &HopConditions<'_>,
+        filter: &HopConditions<'_>,
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<Option<ConditionMask>, ExecError> {
-        if let Some(cache) = self.cache.get(&relationship) {
-            return Ok(*cache);
+        if let Some(cached) = self.cache.get(&relationship) {
+            return Ok(*cached);
         }
-        let found = if Hop::allows(requested.hop, relationship, row, context)? {
+        let found = if Hop::allows(filter.hop, relationship, row, context)? {
             // `Hop::allows` has written the relationship to its slot.
             let mut satisfied = 0;
-            for (position, condition) in requested.conditions().iter().enumerate() {
+            for (position, condition) in filter.conditions().iter().enumerate() {
                 satisfied |= u8::from(condition.holds(row, context)?) << position;
             }
             Some(satisfied)

@@ -32,7 +32,7 @@ pub(crate) struct Repeat {
 #[derive(Default)]
 pub(crate) struct RepeatSearch {
     /// The stack of pending repetitions.
-    waiting: Vec<Repetition>,
+    pending: Vec<Repetition>,
     trail: Trail,
     /// The values of the pattern's variables along the current path.
     groups: Vec<ListStack<Value>>,
@@ -47,7 +47,7 @@ struct Repetition {
     /// The repetition count including this one, or 0 for the start node.
     rounds: u64,
     /// The length of the path before it.
-    after: usize,
+    prefix_length: usize,
     relationships: Vec<RelationshipId>,
     values: Vec<Value>,
 }
@@ -55,13 +55,13 @@ struct Repetition {
 impl RepeatSearch {
     /// Extends the current path with the next repetition. Returns its node and number.
     fn advance(&mut self, mode: PathMode) -> Option<(NodeId, u64)> {
-        let next = self.waiting.pop()?;
+        let next = self.pending.pop()?;
         if mode == PathMode::Acyclic {
             self.nodes.drain(next.rounds as usize..).for_each(|node| _ = self.visited.remove(&node));
             self.nodes.push(next.node);
             self.visited.insert(next.node);
         }
-        self.trail.truncate(next.after);
+        self.trail.truncate(next.prefix_length);
         next.relationships.into_iter().for_each(|id| self.trail.push(id));
         self.groups.iter_mut().for_each(|group| group.truncate(next.rounds.saturating_sub(1) as usize));
         self.groups.iter_mut().zip(next.values).for_each(|(group, value)| group.push(value));
@@ -70,7 +70,7 @@ impl RepeatSearch {
 }
 
 impl Repeat {
-    /// Adds an entry to `waiting` for each way to repeat the pattern once more.
+    /// Adds an entry to `pending` for each way to repeat the pattern once more.
     fn extend(
         &mut self,
         node: NodeId,
@@ -80,7 +80,7 @@ impl Repeat {
     ) -> Result<(), ExecError> {
         row[self.inner_start] = Value::Node(node);
         self.body.restart(context);
-        let first = self.search.waiting.len();
+        let first = self.search.pending.len();
         while self.body.next(row, context)? {
             context.step()?;
             let Some(node) = node_at(self.inner_end, row)? else { continue };
@@ -91,20 +91,20 @@ impl Repeat {
             let repeats = self.search.visited.contains(&node)
                 || relationships.iter().any(|id| self.search.trail.contains(*id));
             if self.mode == PathMode::Walk || !repeats {
-                let (values, after) =
+                let (values, prefix_length) =
                     (self.inner.iter().map(|slot| row[*slot].clone()).collect(), self.search.trail.len());
-                self.search.waiting.push(Repetition {
+                self.search.pending.push(Repetition {
                     node,
                     rounds: rounds + 1,
-                    after,
+                    prefix_length,
                     relationships,
                     values,
                 });
                 context.memory.track()?;
             }
         }
-        // The last path in `waiting` is taken first, so reversing keeps the order in which they were found.
-        self.search.waiting[first..].reverse();
+        // The last path in `pending` is taken first, so reversing keeps the order in which they were found.
+        self.search.pending[first..].reverse();
         Ok(())
     }
 }
@@ -112,7 +112,7 @@ impl Repeat {
 impl RowOperator for Repeat {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
-        self.search.waiting.clear();
+        self.search.pending.clear();
     }
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
@@ -144,10 +144,10 @@ impl RowOperator for Repeat {
             }
             if let Some(node) = node_at(self.from, row)? {
                 self.search.groups.resize_with(self.groups.len(), ListStack::default);
-                self.search.waiting.push(Repetition {
+                self.search.pending.push(Repetition {
                     node,
                     rounds: 0,
-                    after: 0,
+                    prefix_length: 0,
                     relationships: Vec::new(),
                     values: Vec::new(),
                 });

@@ -88,7 +88,7 @@ impl Shortest {
         Ok(())
     }
 
-    fn next_other(
+    fn next_longer(
         &mut self,
         row: &mut [Value],
         context: &mut Context<'_>,
@@ -218,11 +218,11 @@ impl SearchFrontier {
         if self.layer.len().max(other.layer.len()) > MEASURED_NODES_MAX {
             return self.layer.len() <= other.layer.len();
         }
-        let [current, others] = [self, other].map(|side| {
+        let [own_cost, other_cost] = [self, other].map(|side| {
             let filter = side.walk.filter(context);
             side.layer.iter().map(|node| filter.entries(context.graph(), *node)).sum::<u64>()
         });
-        current <= others
+        own_cost <= other_cost
     }
 }
 
@@ -238,7 +238,7 @@ impl RowOperator for Shortest {
             context.step()?;
             let path = match self.paths.as_mut().and_then(MeetingPaths::next) {
                 Some(path) => Some(path),
-                None => self.next_other(row, context)?,
+                None => self.next_longer(row, context)?,
             };
             if let Some(path) = path {
                 path.iter().for_each(|id| context.depend_on(|| Read::Relationship(*id)));

@@ -72,12 +72,11 @@ fn index_exists(pattern: &str, existing: &str, detail: &str) -> ExecError {
     error(codes::INDEX_ALREADY_EXISTS, gql::EQUIVALENT_INDEX_EXISTS, message)
 }
 
-/// An equivalent index with another name exists.
-pub(crate) fn index_covers(graph: &Graph, index: &IndexDefinition) -> ExecError {
+pub(crate) fn duplicate_index(graph: &Graph, index: &IndexDefinition) -> ExecError {
     index_exists(&index_pattern(graph, index), &index.name, "")
 }
 
-/// The token lookup index exists already, because it is part of the store.
+/// The token lookup index already exists, because it is part of the store.
 pub(crate) fn lookup_index_exists(is_node: bool, name: &str) -> ExecError {
     index_exists(if is_node { "(:<any-labels>)" } else { "()-[:<any-types>]-()" }, name, "")
 }
@@ -91,7 +90,7 @@ pub(crate) fn conflicting_index(graph: &Graph, index: &IndexDefinition) -> ExecE
     }
 }
 
-/// An equivalent index exists already, because a constraint created it.
+/// An equivalent index already exists, because a constraint created it.
 pub(crate) fn constraint_has_index(graph: &Graph, constraint: &ConstraintDefinition) -> ExecError {
     let kind = if constraint.kind == ConstraintKind::Unique { "uniqueness" } else { "key" };
     let message = format!(
@@ -292,6 +291,8 @@ pub(crate) fn from_apply_error(graph: &Graph, effect: &Effect, error: ApplyError
         (error @ (ApplyError::NameTaken(_) | ApplyError::NameUnknown(_)), _) => {
             ExecError::constraint_violation(error.to_string())
         }
-        (ApplyError::Inconsistent(noun), _) => ExecError::internal(format!("an effect was rejected: {noun}")),
+        (ApplyError::Inconsistent(reason), _) => {
+            ExecError::internal(format!("an effect was rejected: {reason}"))
+        }
     }
 }

@@ -97,7 +97,7 @@ fn index_conflict(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> {
     let owner = existing.owner.as_ref().and_then(|name| graph.constraint_named(name));
     Some(match owner {
         Some(constraint) => errors::constraint_has_index(graph, constraint),
-        None => errors::index_covers(graph, existing),
+        None => errors::duplicate_index(graph, existing),
     })
 }
 
@@ -124,11 +124,8 @@ fn create_index(
         let existing = LOOKUP_NAMES[usize::from(!is_node)];
         return Err(name_error.unwrap_or_else(|| errors::lookup_index_exists(is_node, existing)));
     }
-    let mut others = Vec::new();
-    for label in &create.others {
-        others.push(entity(create.entity, label, context)?);
-    }
-    let kind = index_kind(create.kind, others, options)?;
+    let others = create.others.iter().map(|label| entity(create.entity, label, context));
+    let kind = index_kind(create.kind, others.collect::<Result<_, _>>()?, options)?;
     let entity = entity(create.entity, &create.label, context)?;
     let keys = keys_of(&create.keys, context)?;
     let graph = context.graph();

@@ -22,7 +22,6 @@ pub(crate) struct Delete {
     pub(crate) is_done: bool,
 }
 
-/// The nodes and relationships to delete.
 #[derive(Default)]
 struct PendingDeletes {
     nodes: Vec<NodeId>,

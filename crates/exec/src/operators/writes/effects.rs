@@ -65,7 +65,6 @@ impl Context<'_> {
         if fits { Ok(()) } else { Err(rejection) }
     }
 
-    /// Applies and records an effect.
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         self.adopt_indexes();
@@ -213,15 +212,10 @@ impl Context<'_> {
 
     /// Runs the checks that are only possible after all changes of the statement.
     pub(crate) fn finish_statement(&mut self) -> Result<(), ExecError> {
-        self.finish_deletes()?;
-        self.check_constraints()
-    }
-
-    /// Fails if a deleted node had relationships that the statement has not deleted.
-    fn finish_deletes(&self) -> Result<(), ExecError> {
+        // A deleted node must have no relationships that the statement did not delete.
         match self.statement.dangling.values().map(|dangling| dangling.deleted).min() {
             Some(node) => Err(ExecError::node_has_relationships(node.0)),
-            None => Ok(()),
+            None => self.check_constraints(),
         }
     }
 }

@@ -13,16 +13,16 @@ impl Context<'_> {
         entity.kinds(self.graph()).for_each(|kind| self.require(&Read::SchemaOf(kind)));
     }
 
-    /// Records what must stay true for an effect to apply. SET and REMOVE have locked their entity already.
+    /// Records what must stay true for an effect to apply. SET and REMOVE have already locked their entity.
     pub(super) fn require_for(&self, effect: &Effect) {
-        let keeps_schema = |kind| self.require(&Read::SchemaOf(kind));
+        let require_schema = |kind| self.require(&Read::SchemaOf(kind));
         match *effect {
             Effect::CreateNode { ref labels, .. } => {
-                labels.iter().copied().map(EntityKind::Node).for_each(keeps_schema)
+                labels.iter().copied().map(EntityKind::Node).for_each(require_schema)
             }
-            Effect::AddLabel { label, .. } => keeps_schema(EntityKind::Node(label)),
+            Effect::AddLabel { label, .. } => require_schema(EntityKind::Node(label)),
             Effect::CreateRelationship { start, end, type_id, .. } => {
-                keeps_schema(EntityKind::Relationship(type_id));
+                require_schema(EntityKind::Relationship(type_id));
                 self.require(&Read::Node(start));
                 self.require(&Read::Node(end));
             }

@@ -134,7 +134,6 @@ impl Cache {
     }
 }
 
-/// The outcome of a [`HnswBuilder`] step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildProgress {
     /// More work is waiting.

@@ -32,11 +32,7 @@ pub fn components(value: &Value) -> Option<Vec<f64>> {
         return Some(vector.floats().collect());
     }
     let Value::List(items) = value else { return None };
-    let number = |item: &Value| match item {
-        Value::Integer(integer) => Some(*integer as f64),
-        Value::Float(float) if float.is_finite() => Some(*float),
-        _ => None,
-    };
+    let number = |item: &Value| item.as_f64().filter(|number| number.is_finite());
     items.iter().map(number).collect::<Option<Vec<_>>>().filter(|numbers| !numbers.is_empty())
 }
 

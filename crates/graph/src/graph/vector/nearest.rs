@@ -37,7 +37,6 @@ pub struct VectorSearch<'a> {
     pub filter: &'a dyn Fn(u64) -> bool,
 }
 
-/// The nearest entities so far.
 struct Nearest<'a> {
     search: VectorSearch<'a>,
     similarity: Similarity,

@@ -89,10 +89,11 @@ pub(super) struct Quantized {
 
 impl Quantized {
     pub(super) fn new(vector: &Vector, similarity: Similarity) -> Self {
-        // The bits of positive floats sort like their values, and the compiler can compare many integers at once.
+        // The bits of positive floats sort like their values, and the compiler can vectorize integer
+        // comparisons.
         let numbers = &vector.numbers;
         let largest = f32::from_bits(
-            numbers.iter().fold(f32::MIN_POSITIVE.to_bits(), |max_count, x| max_count.max(x.abs().to_bits())),
+            numbers.iter().fold(f32::MIN_POSITIVE.to_bits(), |max, x| max.max(x.abs().to_bits())),
         );
         let (step, factor) = (f64::from(largest) / 127.0, 127.0 / f64::from(largest));
         let bytes: Arc<[i8]> =

@@ -12,7 +12,7 @@ use crate::{Adjacent, TypeId};
 
 /// The number of nodes in a page.
 pub(super) const SLOTS: usize = 32;
-/// Maximum entries per node in the common array.
+/// Maximum entries per node in the inline array.
 const INLINE_MAX: usize = 32;
 
 #[derive(Clone)]
@@ -23,13 +23,13 @@ pub(super) struct Block {
     content: Arc<Content>,
 }
 
-/// The header and the common array in one allocation. The array ends with spare capacity.
+/// The header and the inline array in one allocation. The array ends with spare capacity.
 type Content = HeaderSlice<Header, [Adjacent]>;
 
 #[derive(Clone)]
 #[repr(C)]
 struct Header {
-    /// The entries of the node in slot `i` are `starts[i]..starts[i + 1]` of the common array.
+    /// The entries of the node in slot `i` are `starts[i]..starts[i + 1]` of the inline array.
     starts: [u16; SLOTS + 1],
     /// One bit for each node that has a group.
     grouped: u32,
@@ -114,7 +114,7 @@ impl Block {
         Block { type_id, present, content: allocate(header, &entries, capacity_for(entries.len())) }
     }
 
-    /// Returns the common array starting at a node's entries.
+    /// Returns the inline array starting at a node's entries.
     #[inline]
     pub(super) fn entries_from(&self, slot: usize) -> &[Adjacent] {
         &self.content.slice[self.content.header.range(slot).start..]

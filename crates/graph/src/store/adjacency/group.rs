@@ -62,13 +62,7 @@ impl Group {
 
     pub(super) fn remove(&mut self, entry: Adjacent) -> bool {
         match self {
-            Group::Small(entries) => match without_entry(entries, entry) {
-                Some(rest) => {
-                    *entries = rest;
-                    true
-                }
-                None => false,
-            },
+            Group::Small(entries) => without_entry(entries, entry).map(|rest| *entries = rest).is_some(),
             Group::Large(tree) => tree.remove(entry),
         }
     }
@@ -85,7 +79,7 @@ fn without_entry(entries: &[Adjacent], entry: Adjacent) -> Option<Arc<[Adjacent]
 }
 
 /// A B+-tree of chunks. A removal does not rebalance the tree: it drops a chunk that has become empty, and
-/// does not join chunks that are nearly empty.
+/// does not merge chunks that are nearly empty.
 #[derive(Clone)]
 pub(super) struct GroupTree {
     root: Arc<Vec<Branch>>,

@@ -33,7 +33,7 @@ enum CsvRecords {
         cursor: Box<dyn RowCursor>,
         batch: VecDeque<Vec<Value>>,
     },
-    /// The entities that are not written yet, and the property keys of nodes and of relationships.
+    /// The entities still to be written, and the property keys of nodes and of relationships.
     Entities {
         pending: Subgraph,
         keys: [BTreeSet<Arc<str>>; 2],

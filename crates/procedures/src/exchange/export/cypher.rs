@@ -46,7 +46,7 @@ struct UniqueKey {
 }
 
 struct CypherExport {
-    /// The entities that are not written yet.
+    /// The entities still to be written.
     pending: Subgraph,
     is_done: bool,
     shell: [&'static str; 3],
@@ -207,7 +207,7 @@ impl CypherExport {
         (format!(":{}{{{}}}", name(label), entries.join(", ")), Map::from_pairs(extracted))
     }
 
-    /// Returns the clauses that make a node from `row`, and that row.
+    /// Returns the clauses that create a node from `row`, and that row.
     fn node(
         &mut self,
         id: NodeId,

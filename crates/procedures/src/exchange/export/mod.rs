@@ -97,7 +97,6 @@ pub const SCHEMA: &[Native] = &[Native {
     ..Native::read(|arguments, context| export(Selection::Schema, arguments, cypher::export, context))
 }];
 
-/// The data to export, with its arguments.
 #[derive(Clone, Copy)]
 enum Selection<'a> {
     All,

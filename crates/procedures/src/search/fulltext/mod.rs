@@ -68,7 +68,6 @@ fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) 
     Ok(Box::new(BestFirst::new(hits, skip, limit.unwrap_or(usize::MAX), nodes)))
 }
 
-/// Returns the rows of `db.index.fulltext.listAvailableAnalyzers()`.
 fn analyzers() -> Vec<Vec<Value>> {
     let row = |analyzer: &Analyzer| {
         let stop_words: Vec<_> = analyzer.stop_words.iter().map(|word| Value::from(*word)).collect();
@@ -77,7 +76,6 @@ fn analyzers() -> Vec<Vec<Value>> {
     Analyzer::all().iter().map(row).collect()
 }
 
-/// Returns the query analyzer named in the options.
 fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecError> {
     let Value::Map(options) = options else { return Ok(None) };
     match options.get("analyzer") {

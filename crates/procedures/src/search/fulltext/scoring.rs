@@ -69,16 +69,16 @@ impl<'a> Searcher<'a> {
     fn boolean(&self, clauses: &[Clause]) -> Result<Hits, ExecError> {
         let (mut required, mut optional, mut excluded) = (None, HitUnion::default(), HitUnion::default());
         // Start with the rarest required term, so the other lists are probed only for its matches.
-        let rarity = |clause: &Clause| match (&clause.occur, &clause.query) {
+        let frequency = |clause: &Clause| match (&clause.occur, &clause.query) {
             (Occur::Must, Query::Field(_, FieldQuery::Term(term))) => {
                 self.fields.iter().map(|field| field.reader.postings(term).count()).sum()
             }
             _ => usize::MAX,
         };
         let ranked =
-            clauses.iter().map(|clause| self.context.check_if_ticked().map(|()| (rarity(clause), clause)));
+            clauses.iter().map(|clause| self.context.check_if_ticked().map(|()| (frequency(clause), clause)));
         let mut ranked: Vec<_> = ranked.collect::<Result<_, _>>()?;
-        ranked.sort_by_key(|(rarity, _)| *rarity);
+        ranked.sort_by_key(|(frequency, _)| *frequency);
         for (_, clause) in ranked {
             let mut hits = self.hits(&clause.query, required.as_ref())?;
             if clause.boost != 1.0 {

@@ -124,7 +124,7 @@ pub(super) fn between(group: Group, a: &Value, b: &Value) -> Result<Value, ExecE
     let (mut a, mut b) = (parts(a)?, parts(b)?);
     let has_dates = a.days.is_some() && b.days.is_some();
     let day = a.days.or(b.days).unwrap_or(0);
-    a.days = a.days.or(b.days).or(Some(day));
+    a.days = Some(day);
     b.days = b.days.or(Some(day));
     let zone =
         a.zone.clone().or_else(|| b.zone.clone()).map_or(ZoneName::Offset(0), |zone| zone::name_of(&zone));
@@ -195,13 +195,10 @@ impl LocalInstant {
 
 /// Returns the day on which the last whole day from `a` to `b` ends: the day of `b`, or one day closer to `a`
 /// if the final day is incomplete.
-fn reached_day(a: &LocalInstant, b: &LocalInstant) -> i64 {
-    let is_short = |is_forward: bool| {
-        if is_forward { b.nanoseconds < a.nanoseconds } else { b.nanoseconds > a.nanoseconds }
-    };
+fn last_whole_day(a: &LocalInstant, b: &LocalInstant) -> i64 {
     match b.days.cmp(&a.days) {
-        Ordering::Greater => b.days - i64::from(is_short(true)),
-        Ordering::Less => b.days + i64::from(is_short(false)),
+        Ordering::Greater => b.days - i64::from(b.nanoseconds < a.nanoseconds),
+        Ordering::Less => b.days + i64::from(b.nanoseconds > a.nanoseconds),
         Ordering::Equal => b.days,
     }
 }
@@ -209,7 +206,7 @@ fn reached_day(a: &LocalInstant, b: &LocalInstant) -> i64 {
 /// Returns the whole months between the two values. A month is complete when its day is reached: from 31
 /// January to 29 February there are 29 days and no month.
 fn whole_months(a: &LocalInstant, b: &LocalInstant) -> i64 {
-    let (start, end) = (civil_from_days(a.days), civil_from_days(reached_day(a, b)));
+    let (start, end) = (civil_from_days(a.days), civil_from_days(last_whole_day(a, b)));
     let months = (end.year - start.year) * 12 + end.month - start.month;
     match months.signum() {
         1 if end.day < start.day => months - 1,
@@ -219,5 +216,5 @@ fn whole_months(a: &LocalInstant, b: &LocalInstant) -> i64 {
 }
 
 fn whole_days(a: &LocalInstant, b: &LocalInstant) -> i64 {
-    reached_day(a, b) - a.days
+    last_whole_day(a, b) - a.days
 }

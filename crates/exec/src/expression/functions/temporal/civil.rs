@@ -1,7 +1,6 @@
 //! The proleptic Gregorian calendar for the years -999,999,999 to +999,999,999, with ISO weeks and quarters.
 //! A date is a number of days since 1970-01-01.
 
-/// Years range from `-YEAR_MAX` to `YEAR_MAX`.
 pub(super) const YEAR_MAX: i64 = 999_999_999;
 pub(super) const NS_PER_SECOND: u64 = 1_000_000_000;
 pub(super) const NS_PER_DAY: u64 = 86_400 * NS_PER_SECOND;

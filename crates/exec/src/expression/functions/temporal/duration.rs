@@ -101,7 +101,6 @@ impl Amounts {
         true
     }
 
-    /// Applies `change` to each part.
     pub(super) fn map(self, change: impl Fn(Amount) -> Amount) -> Amounts {
         Amounts {
             months: change(self.months),
@@ -144,7 +143,7 @@ fn checked(months: i128, days: i128, nanoseconds: i128) -> Result<Duration, Exec
         seconds: part(nanoseconds.div_euclid(NS))?,
         nanoseconds: nanoseconds.rem_euclid(NS) as i32,
     };
-    if duration.has_length() { Ok(duration) } else { Err(too_long()) }
+    if duration.is_in_range() { Ok(duration) } else { Err(too_long()) }
 }
 
 pub(super) fn value(duration: Duration) -> Value {

@@ -59,7 +59,7 @@ pub(super) fn format(duration: &Duration, pattern: &str) -> Result<String, ExecE
 }
 
 pub(super) fn parse(text: &str, pattern: &str) -> Result<Value, ExecError> {
-    let read = read(text, &tokenize(pattern, LETTERS)?).filter(Duration::has_length);
+    let read = read(text, &tokenize(pattern, LETTERS)?).filter(Duration::is_in_range);
     read.map(duration::value).ok_or_else(|| mismatch(text, pattern, "Duration"))
 }
 

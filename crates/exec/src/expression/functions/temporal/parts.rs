@@ -30,7 +30,6 @@ impl TemporalKind {
         matches!(self, TemporalKind::Time | TemporalKind::DateTime)
     }
 
-    /// Returns Cypher's name of the type.
     pub(super) fn name(self) -> &'static str {
         match self {
             TemporalKind::Date => "Date",

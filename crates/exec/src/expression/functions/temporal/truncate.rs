@@ -26,13 +26,16 @@ pub(super) fn truncate(
     if !kind.has_date() && parts.nanoseconds.is_none() {
         return Err(wrong_type("truncate", "a value with a time", value));
     }
-    if !kind.has_time() && clock_step(unit).is_some_and(|step| step < NS_PER_DAY) {
+    if !kind.has_time() && unit_ns(unit).is_some_and(|step| step < NS_PER_DAY) {
         return Err(invalid(format!("'{unit}' is too small a unit for a {}", kind.name())));
     }
-    if parts.nanoseconds.is_none() && clock_step(unit).is_some_and(|step| step < NS_PER_DAY) {
+    if parts.nanoseconds.is_none() && unit_ns(unit).is_some_and(|step| step < NS_PER_DAY) {
         return Err(invalid(format!("a date cannot be truncated to '{unit}'")));
     }
-    let (mut days, mut nanoseconds) = truncated(unit, parts.days, parts.nanoseconds.unwrap_or(0))?;
+    let (mut days, mut nanoseconds) = match unit_ns(unit) {
+        Some(step) => (parts.days.unwrap_or(0), parts.nanoseconds.unwrap_or(0) / step * step),
+        None => (truncated_date(unit, parts.days)?, 0),
+    };
     let mut zone = zone::name_of(parts.zone.as_ref().unwrap_or(&zone::UTC));
     if let (TemporalKind::Time, Some(source_zone)) = (kind, &parts.zone) {
         zone = ZoneName::Offset(zone::offset_seconds(source_zone));
@@ -43,7 +46,7 @@ pub(super) fn truncate(
             days = date_of(map, Some(days))?;
         }
         if kind.has_time() {
-            nanoseconds = clock_of(map, nanoseconds, clock_step(unit).unwrap_or(NS_PER_DAY))?;
+            nanoseconds = override_time(map, nanoseconds, unit_ns(unit).unwrap_or(NS_PER_DAY))?;
         }
         if let Some(name) = map.get("timezone") {
             zone = zone::parse(string_argument("timezone", name)?)?;
@@ -58,7 +61,7 @@ pub(super) fn truncate(
 ///
 /// A fraction of a second below the step is added to the remaining fraction: .645876 truncated to
 /// milliseconds, with `nanosecond: 2`, gives .645000002. Other components replace the old ones.
-fn clock_of(map: &Map, truncated: u64, step: u64) -> Result<u64, ExecError> {
+fn override_time(map: &Map, truncated: u64, step: u64) -> Result<u64, ExecError> {
     let whole = time_of(&without_fraction(map), Some(truncated))?;
     let (above, below) = FRACTIONS.split_at(FRACTIONS.partition_point(|(_, factor)| *factor >= step));
     if let Some(fraction) = fraction(map, above, NS_PER_SECOND)? {
@@ -77,7 +80,7 @@ fn without_fraction(map: &Map) -> Map {
 }
 
 /// Returns the nanoseconds of a unit of time. Returns None for units of the calendar, such as months.
-fn clock_step(unit: &str) -> Option<u64> {
+fn unit_ns(unit: &str) -> Option<u64> {
     Some(match unit {
         "day" => NS_PER_DAY,
         "hour" => 3600 * NS_PER_SECOND,
@@ -87,13 +90,6 @@ fn clock_step(unit: &str) -> Option<u64> {
         "microsecond" => 1_000,
         _ => return None,
     })
-}
-
-fn truncated(unit: &str, days: Option<i64>, nanoseconds: u64) -> Result<(i64, u64), ExecError> {
-    match clock_step(unit) {
-        Some(step) => Ok((days.unwrap_or(0), nanoseconds / step * step)),
-        None => Ok((truncated_date(unit, days)?, 0)),
-    }
 }
 
 fn truncated_date(unit: &str, days: Option<i64>) -> Result<i64, ExecError> {

@@ -36,7 +36,6 @@ pub(crate) struct StatefulShortest {
     pub(crate) search: Option<SelectorSearch>,
 }
 
-/// The state of the search for one input row.
 pub(crate) struct SelectorSearch {
     graph: ProductGraph,
     count: u64,
@@ -51,7 +50,7 @@ pub(crate) struct SelectorSearch {
 struct PathTarget {
     vertex: usize,
     /// How many more paths or lengths are needed.
-    missing: u64,
+    remaining: u64,
     last_length: Option<u64>,
 }
 
@@ -86,16 +85,16 @@ impl StatefulShortest {
         let Some(search) = &mut self.search else { return Ok(None) };
         while let Some(target) = search.targets.get_mut(search.at) {
             if self.lengths_only
-                && target.missing > 0
+                && target.remaining > 0
                 && let Some((end, length)) = search.graph.shortest_trail(target.vertex)
             {
-                (target.missing, search.at) = (0, search.at + 1);
+                (target.remaining, search.at) = (0, search.at + 1);
                 context.step()?;
                 context.depend_on(|| Read::Node(end));
                 row[self.automaton.segments[0].end] = Value::Node(end);
                 return Ok(Some(length));
             }
-            let longest = if target.missing > 0 {
+            let longest = if target.remaining > 0 {
                 search.graph.horizon
             } else {
                 target.last_length.filter(|_| self.groups)
@@ -112,7 +111,7 @@ impl StatefulShortest {
                 && holds(&self.predicate, row, context)?
             {
                 let is_same_group = target.last_length.replace(length) == Some(length) && self.groups;
-                target.missing -= u64::from(!is_same_group);
+                target.remaining -= u64::from(!is_same_group);
                 return Ok(Some(length));
             }
         }
@@ -122,7 +121,7 @@ impl StatefulShortest {
     /// Extends the horizon. Returns false if no more paths are needed or possible.
     fn widen(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         let Some(search) = &mut self.search else { return Ok(false) };
-        search.targets.retain(|target| target.missing > 0);
+        search.targets.retain(|target| target.remaining > 0);
         if let Some(horizon) = search.graph.horizon {
             if horizon == search.graph.length_max || (self.to.is_some() && search.targets.is_empty()) {
                 return Ok(false);
@@ -135,7 +134,7 @@ impl StatefulShortest {
         }
         search.targets.extend(found.into_iter().map(|vertex| PathTarget {
             vertex,
-            missing: search.count,
+            remaining: search.count,
             last_length: None,
         }));
         search.at = 0;

@@ -347,7 +347,7 @@ impl ProductGraph {
     }
 
     /// Returns the length of the shortest walk from the source that ends with this edge.
-    pub(super) fn distance_over(&self, edge: usize) -> u64 {
+    pub(super) fn distance_via(&self, edge: usize) -> u64 {
         u64::from(self.vertices[self.tail(edge)].distance) + self.length(edge)
     }
 

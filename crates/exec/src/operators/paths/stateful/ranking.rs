@@ -101,7 +101,7 @@ impl RankedPaths {
         self.0.entry(length).or_default().push(candidate);
     }
 
-    /// Adds the deviation over `first` or, if `base` has that edge itself, over its sibling.
+    /// Adds the deviation via `first`, or via its sibling if `base` already uses that edge.
     fn deviate(
         &mut self,
         base: &Edges,
@@ -117,7 +117,7 @@ impl RankedPaths {
         };
         if let Some(edge) = successors(first, |edge| graph.sibling(*edge)).find(is_open) {
             self.push(
-                shared_length + graph.distance_over(edge),
+                shared_length + graph.distance_via(edge),
                 PathCandidate::Deviation { base: Rc::clone(base), shared, shared_length, edge },
             );
         }
@@ -161,12 +161,12 @@ fn complete(
     }
     let free_from = |edge| successors(edge, |edge| graph.sibling(*edge)).find(is_free);
     // Each entry has the estimate of the whole length, the length before its edge, the edge, and the edge before that.
-    let mut open = BinaryHeap::from([(Reverse(graph.distance_over(first)), 0, first, None)]);
+    let mut open = BinaryHeap::from([(Reverse(graph.distance_via(first)), 0, first, None)]);
     let mut reached = FxHashMap::default();
     while let Some((_, before, edge, previous)) = open.pop().filter(|(estimate, ..)| estimate.0 <= longest) {
         context.step()?;
         let entry = |before: u64, previous| {
-            move |edge| (Reverse(before + graph.distance_over(edge)), before, edge, previous)
+            move |edge| (Reverse(before + graph.distance_via(edge)), before, edge, previous)
         };
         open.extend(previous.and_then(|_| free_from(graph.sibling(edge))).map(entry(before, previous)));
         let Entry::Vacant(vertex) = reached.entry(graph.tail(edge)) else { continue };
