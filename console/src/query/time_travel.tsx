@@ -67,7 +67,7 @@ export function TimeTravel() {
     return () => void (isCurrent = false);
   }, [database.value, results.value]);
   return (
-    <div class="past">
+    <div class="time-travel">
       <label>
         Read as of
         <input

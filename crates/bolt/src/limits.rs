@@ -86,7 +86,7 @@ pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 pub const TIME_SLICE: Duration = Duration::from_millis(1);
 
 /// Maximum number of queued statements announced to the backend in advance.
-pub const ANNOUNCED_MAX: usize = 256;
+pub const LOOKAHEAD_MAX: usize = 256;
 
 /// Load generator limits: connections, pipeline depth, threads and duration.
 pub const LOAD_CONNECTIONS_MAX: usize = 10_000;

@@ -50,7 +50,7 @@ pub use operators::writes::effects::make_storable;
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, Notification, OnError, Plan, PlanKind, PlanMode, TextPart};
 pub use reads::{
-    ChangeSet, Conflict, Entity, Footprint, GraphChange, IdBitmap, IsolationLevel, Lookup, Read, ReadKind,
-    ReadSet, Side, Validator,
+    AdjList, ChangeSet, Conflict, Entity, Footprint, GraphChange, IdBitmap, IsolationLevel, Lookup, Read,
+    ReadKind, ReadSet, Validator,
 };
 pub use row_size::entity_bytes;

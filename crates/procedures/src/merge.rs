@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use samyama_exec::expression::functions::names_in;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{Entity, ExecError, Lookup, Read, Side};
+use samyama_exec::{AdjList, Entity, ExecError, Lookup, Read};
 use samyama_graph::compare::equals;
 use samyama_graph::{Direction, EntityKind, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value};
 
@@ -208,8 +208,8 @@ fn find_relationships(
     context: &mut dyn ProcedureContext,
 ) -> Result<Vec<RelationshipId>, ExecError> {
     let types = Some(Arc::from([Arc::from(kind)]));
-    let graph = context
-        .graph_for(Read::AdjacencyTowards(Side { node: start, direction: Direction::Outgoing, types }, end));
+    let outgoing = AdjList { node: start, direction: Direction::Outgoing, types };
+    let graph = context.graph_for(Read::AdjacencyTowards(outgoing, end));
     let Some(kind) = graph.relationship_type(kind) else { return Ok(Vec::new()) };
     let candidates: Vec<RelationshipId> = graph
         .adjacency(start, Direction::Outgoing, Some(kind))

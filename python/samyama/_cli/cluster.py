@@ -25,9 +25,9 @@ from samyama._cli.output import describe_size, echo, echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
-from samyama._ops.cluster.databases import DatabaseSurvey, by_database
+from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
-from samyama._ops.cluster.survey import NodeResponse, Survey, take_survey
+from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
 from samyama._ops.cluster.verification import Verdict, verify
 from samyama.errors import Rejected, Unreachable
 
@@ -62,16 +62,16 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     \b
     Example: samyama cluster status 10.0.0.1:7474
     """
-    survey = _survey(addresses)
-    database, findings = _database(survey, name), diagnose(survey)
+    state = _state(addresses)
+    database, findings = _database(state, name), diagnose(state)
     if as_json:
         echo_json(
-            {**_to_json(survey, database), "findings": findings, "healthy": is_healthy(findings)}
+            {**_to_json(state, database), "findings": findings, "healthy": is_healthy(findings)}
         )
     else:
         console = _console()
-        _print_replicas(console, survey, database)
-        _print_databases(console, survey)
+        _print_replicas(console, state, database)
+        _print_databases(console, state)
         _print_findings(console, findings)
     sys.exit(Exit.OK if is_healthy(findings) else Exit.FAILED)
 
@@ -85,9 +85,9 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
     \b
     Example: samyama cluster members --json 10.0.0.1:7474
     """
-    survey = _survey(addresses)
-    newest = survey.require_response()
-    versions = {status.id: status.version for status in survey.statuses}
+    state = _state(addresses)
+    newest = state.require_response()
+    versions = {status.id: status.version for status in state.statuses}
     rows = [
         {
             "id": member.id,
@@ -132,13 +132,13 @@ def transfer_leader(
         target = None
     if target is not None and not target.isdigit():
         raise click.UsageError(f"expected a node id or HOST:PORT, got {target}")
-    survey = _survey(addresses)
+    state = _state(addresses)
     leader = int(target) if target is not None else None
-    chosen = [_database(survey, name)] if name else _transferable_databases(survey, leader)
+    chosen = [_database(state, name)] if name else _transferable_databases(state, leader)
     for database in chosen:
         if database.leader is None:
             raise Rejected(f"{database.name} has no leader")
-        leader = Admin(survey.addresses[database.leader], current_login()).transfer_leadership(
+        leader = Admin(state.addresses[database.leader], current_login()).transfer_leadership(
             leader, database=database.name
         )
         if not as_json:
@@ -152,9 +152,9 @@ def transfer_leader(
         echo_json({"leader": leader, "databases": [database.name for database in chosen]})
 
 
-def _transferable_databases(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
+def _transferable_databases(state: ClusterState, target: int | None) -> list[DatabaseState]:
     """Return the running databases that the target can lead and that have no preferred leader, then ``system``."""
-    *others, system = by_database(survey)
+    *others, system = by_database(state)
     free = (db for db in others if not db.is_stopped and db.preferred_leader is None)
     return [*(db for db in free if len(db.voters) > 1 and target in (None, *db.voters)), system]
 
@@ -175,16 +175,16 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     Example: samyama cluster wait --timeout-s 120 10.0.0.1:7474
     """
     for _ in Poll(timeout_s):
-        survey = take_survey(http_addresses(addresses), current_login())
-        findings = diagnose(survey)
-        have_leaders = all(db.is_stopped or db.leader is not None for db in by_database(survey))
-        is_placed = survey.leader is not None and not survey.leader.is_placement_pending
+        state = fetch_state(http_addresses(addresses), current_login())
+        findings = diagnose(state)
+        have_leaders = all(db.is_stopped or db.leader is not None for db in by_database(state))
+        is_placed = state.leader is not None and not state.leader.is_placement_pending
         if is_placed and (have_leaders if leader_only else is_healthy(findings)):
-            echo(_leadership(_database(survey, None)))
+            echo(_leadership(_database(state, None)))
             return
     console = Console(stderr=True, highlight=False)
     try:
-        survey.require_response()
+        state.require_response()
     except Unreachable as error:
         raise TimeoutError(str(error)) from None
     _print_findings(console, findings)
@@ -206,10 +206,10 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     \b
     Example: samyama cluster verify 10.0.0.1:7474
     """
-    survey, deadline = _survey(addresses), time.monotonic() + timeout_s
-    http_by_id = {response.id: response.http for response in survey.responses}
+    state, deadline = _state(addresses), time.monotonic() + timeout_s
+    http_by_id = {response.id: response.http for response in state.responses}
     results: dict[str, dict[str, Any]] = {}
-    for database in by_database(survey):
+    for database in by_database(state):
         if database.is_stopped:
             results[database.name] = {"equal": not database.quarantined, "stopped": True}
             lines = ["not compared, because it is stopped"]
@@ -248,16 +248,16 @@ for _subcommand in (
 # ------------------------------------------------------------------------------------------------- printing
 
 
-def _survey(addresses: tuple[str, ...]) -> Survey:
-    """Survey all members. Raises: Unreachable: none responds."""
-    survey = take_survey(http_addresses(addresses), current_login())
-    survey.require_response()
-    return survey
+def _state(addresses: tuple[str, ...]) -> ClusterState:
+    """Query all members. Raises: Unreachable: none responds."""
+    state = fetch_state(http_addresses(addresses), current_login())
+    state.require_response()
+    return state
 
 
-def _database(survey: Survey, name: str | None) -> DatabaseSurvey:
+def _database(state: ClusterState, name: str | None) -> DatabaseState:
     """Return the named database. The default is ``neo4j`` if it is running, otherwise ``system``."""
-    databases = {db.name: db for db in by_database(survey)}
+    databases = {db.name: db for db in by_database(state)}
     if name is None:
         default = databases.get(DEFAULT_DATABASE)
         return default if default and not default.is_stopped else databases[SYSTEM_DATABASE]
@@ -271,13 +271,13 @@ def _console() -> Console:
     return Console(highlight=False) if sys.stdout.isatty() else Console(highlight=False, width=80)
 
 
-def _to_json(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
+def _to_json(state: ClusterState, database: DatabaseState) -> dict[str, Any]:
     return {
-        "cluster_id": survey.newest.cluster_id if survey.newest else None,
+        "cluster_id": state.newest.cluster_id if state.newest else None,
         "database": database.name,
         "leader": database.leader,
         "term": database.newest.term if database.newest else None,
-        "nodes": survey.responses,
+        "nodes": state.responses,
     }
 
 
@@ -288,13 +288,13 @@ def _table(columns: Sequence[str], right: set[str]) -> Table:
     return table
 
 
-def _leadership(database: DatabaseSurvey) -> str:
+def _leadership(database: DatabaseState) -> str:
     if database.leader is None:
         return f"{database.name} has no leader"
     return f"node {database.leader} leads {database.name} in term {database.replicas[database.leader].term}"
 
 
-def _print_replicas(console: Console, survey: Survey, database: DatabaseSurvey) -> None:
+def _print_replicas(console: Console, state: ClusterState, database: DatabaseState) -> None:
     """Show the leader and the size of one database, and its replica on each node."""
     heading = _leadership(database)
     if (newest := database.newest) is not None:
@@ -305,29 +305,29 @@ def _print_replicas(console: Console, survey: Survey, database: DatabaseSurvey) 
         right={"id", "term", "applied", "behind", "for"},
     )
     lags = {m.id: (m.lag_entries, m.lag_ms) for m in database.members if m.id != database.leader}
-    for response in survey.responses:
+    for response in state.responses:
         entries, ms = lags.get(response.id or 0, (None, None))
         behind = "" if entries is None else f"{entries:,}"
         table.add_row(*_cells(response, database), behind, "" if ms is None else _duration(ms))
     console.print(table)
 
 
-def _print_databases(console: Console, survey: Survey) -> None:
+def _print_databases(console: Console, state: ClusterState) -> None:
     """Show each database's leader and replicas."""
     columns = ["database", "leader", "on", "applied", "nodes", "relationships"]
     table = _table(columns, right=set(columns[3:]))
-    for database in by_database(survey):
+    for database in by_database(state):
         leader = "none" if database.leader is None else f"node {database.leader}"
         newest = database.newest
         numbers = (newest.applied_index, newest.nodes, newest.relationships) if newest else ()
         on = ", ".join(map(str, sorted(database.replicas)))
-        state = "stopped" if database.is_stopped else leader
-        table.add_row(database.name, state, on, *(f"{number:,}" for number in numbers))
+        label = "stopped" if database.is_stopped else leader
+        table.add_row(database.name, label, on, *(f"{number:,}" for number in numbers))
     console.print()
     console.print(table)
 
 
-def _cells(response: NodeResponse, database: DatabaseSurvey) -> list[Text | str]:
+def _cells(response: NodeResponse, database: DatabaseState) -> list[Text | str]:
     id = "?" if response.id is None else str(response.id)
     status = response.status
     if status is None:

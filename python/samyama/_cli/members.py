@@ -153,7 +153,7 @@ def _measure(progress: Progress) -> tuple[int, int, str]:
 def _report(members: Members, message: str, *, has_grown: bool = False) -> None:
     echo(message)
     try:
-        _, leader = members.survey()
+        _, leader = members.state()
     except Unavailable:
         return
     voters = [str(member.id) for member in leader.members if member.voter]

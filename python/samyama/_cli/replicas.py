@@ -15,26 +15,26 @@ from samyama._cli.connection import (
 from samyama._cli.output import echo
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
-from samyama._ops.cluster.databases import obstacles_to_stop
-from samyama._ops.cluster.survey import Survey, take_survey
+from samyama._ops.cluster.databases import stop_blockers
+from samyama._ops.cluster.state import ClusterState, fetch_state
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["can_stop", "rebuild"]
 
 
-def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
-    """Survey the cluster, and resolve ``node``, an id or an HTTP address, to an id."""
+def _find(node: str, addresses: tuple[str, ...]) -> tuple[ClusterState, int]:
+    """Query the cluster, and resolve ``node``, an id or an HTTP address, to an id."""
     if not node.isdigit() and ":" not in node:
         raise click.UsageError(f"expected a node id or HOST:PORT, got {node}")
-    survey = take_survey(
+    state = fetch_state(
         http_addresses(addresses if node.isdigit() else (node, *addresses)), current_login()
     )
-    newest = survey.require_response()
+    newest = state.require_response()
     id = int(node) if node.isdigit() else Admin(node, current_login()).status().id
     known = [member.id for member in newest.members]
     if id not in known:
         raise Rejected(f"there is no node {id}; members are {', '.join(map(str, known))}")
-    return survey, id
+    return state, id
 
 
 @click.command("can-stop")
@@ -57,15 +57,15 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     Example: samyama cluster can-stop 2 --timeout-s 300 10.0.0.1:7474
     """
     for _ in Poll(timeout_s):
-        survey, id = _find(node, addresses)
-        obstacles = obstacles_to_stop(survey, id)
-        if all(obstacle.is_permanent for obstacle in obstacles):
+        state, id = _find(node, addresses)
+        blockers = stop_blockers(state, id)
+        if all(blocker.is_permanent for blocker in blockers):
             break
-    is_possible = all(obstacle.is_permanent and allow_downtime for obstacle in obstacles)
+    is_possible = all(blocker.is_permanent and allow_downtime for blocker in blockers)
     echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
-    for obstacle in obstacles:
-        echo(f"  database {obstacle.database} would be unavailable: {obstacle.text}")
-    if not allow_downtime and any(obstacle.is_permanent for obstacle in obstacles):
+    for blocker in blockers:
+        echo(f"  database {blocker.database} would be unavailable: {blocker.text}")
+    if not allow_downtime and any(blocker.is_permanent for blocker in blockers):
         echo(
             "A database needs at least 3 primaries to stay available. Add some, or use --allow-downtime."
         )
@@ -89,8 +89,8 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
     """
     name = database.lower()
-    survey, id = _find(node, addresses)
-    http = survey.addresses.get(id)
+    state, id = _find(node, addresses)
+    http = state.addresses.get(id)
     if http is None:
         raise Unreachable(f"node {id} is unreachable")
     Admin(http, current_login()).rebuild_replica(name)

@@ -58,9 +58,9 @@ def compile_plan(
     catalog: Catalog | None = None,
     registry: Registry | None = None,
     parameter_types: Mapping[str, str] | None = None,
-    without: Set[str] = frozenset(),
+    disabled: Set[str] = frozenset(),
 ) -> plan.Plan:
-    """Compiles like :func:`compile`, but returns the plan itself. ``without`` holds names of rules to disable."""
+    """Compiles like :func:`compile`, but returns the plan itself. ``disabled`` holds names of rules to disable."""
     spans = [(start, end) for start, end in literals]
     registry = registry or Registry()
 
@@ -68,6 +68,6 @@ def compile_plan(
         statement = parse(text, spans)
         known = catalog or Catalog()
         analysis = analyse(text, statement, registry, parameter_types, known.composite)
-        return plan_statement(text, statement, known, spans, registry, analysis, without)
+        return plan_statement(text, statement, known, spans, registry, analysis, disabled)
 
     return with_deep_recursion(text, run_phases)

@@ -154,7 +154,7 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
     records = []
     queries = {
         "read": ("MATCH (k:K) WHERE $from <= k.id <= $to RETURN k.id, k.v", spec.key_from, spec.key_to),
-        "see": ("MATCH (k:C) WHERE $from <= k.id <= $to RETURN k.id, k.n", spec.counters[0], spec.counters[-1]),
+        "get": ("MATCH (k:C) WHERE $from <= k.id <= $to RETURN k.id, k.n", spec.counters[0], spec.counters[-1]),
     }  # fmt: skip
     reads = [(db, kind, *query) for db in spec.databases for kind, query in queries.items()]
     for node in cluster:
@@ -194,7 +194,7 @@ def check_history(
     counters = [
         operation
         for record in records
-        if record.kind in ("add", "see")
+        if record.kind in ("add", "get")
         if (operation := _operation(record)) is not None
     ]
     verdict = HistoryVerdict(
@@ -233,7 +233,7 @@ def check_history(
 
 def _operation(record: RegisterOperation) -> Operation | None:
     """Return None for an operation that definitely had no effect or observed nothing."""
-    kind = "read" if record.kind == "see" else record.kind
+    kind = "read" if record.kind == "get" else record.kind
     value = tuple(record.value) if isinstance(record.value, list) else record.value
     if record.outcome == "rejected" or (record.outcome == "unknown" and kind == "read"):
         return None

@@ -80,7 +80,7 @@ def setup_parameters(number: int, keys: int = 800, counters: int = 2) -> dict[st
 
 
 class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
-    """One operation. ``kind``: read, write, cas, add; see (linearizable read of a counter), stale, bookmark.
+    """One operation. ``kind``: read, write, cas, add; get (linearizable read of a counter), stale, bookmark.
 
     ``value`` as in :class:`samyama.testing.checkers.Operation`; of a *bookmark* read (at least, seen).
     """
@@ -103,7 +103,7 @@ class _RegisterClient(threading.Thread, ABC):
     """Chooses operations. Subclasses send them."""
 
     CHOICES: tuple[str, ...] = (
-        "read", "write", "cas", "add", "see", "stale", "bookmark", "transaction",
+        "read", "write", "cas", "add", "get", "stale", "bookmark", "transaction",
     )  # fmt: skip
     WEIGHTS: tuple[int, ...] = (30, 34, 8, 6, 4, 8, 6, 4)
 
@@ -284,7 +284,7 @@ class _BoltClient(_RegisterClient):
 class _DriverClient(_RegisterClient):
     """The official driver, with its retries. It sends its own bookmarks, and no level weaker than the default."""
 
-    CHOICES = ("read", "write", "cas", "add", "see")
+    CHOICES = ("read", "write", "cas", "add", "get")
     WEIGHTS = (40, 40, 8, 6, 6)
 
     def __init__(self, work: Registers, name: str) -> None:

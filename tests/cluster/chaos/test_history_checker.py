@@ -31,7 +31,7 @@ def valid_history() -> list[RegisterOperation]:
         record("read", 1, 13, 6),
         record("add", 2, (1, 1), 0),
         record("add", 2, (1, 2), 1),
-        record("see", 2, 2, 2),
+        record("get", 2, 2, 2),
         record("stale", 2, 1, 3),
         record("stale", 2, 2, 4),
         record("stale", 2, 1, 5, connection=2),
@@ -56,7 +56,7 @@ INJECTED: dict[str, tuple[str, Callable[[], list[RegisterOperation]]]] = {
     "a conditional write that wrongly succeeded": ("not linearizable", lambda: [record("cas", 1, (10, 21, True), 7)]),
     "a conditional write that wrongly failed": ("not linearizable", lambda: [record("cas", 1, (13, 21, False), 7)]),
     "a lost increment": ("not linearizable", lambda: [record("add", 2, (1, 2), 7)]),
-    "a duplicated increment": ("not linearizable", lambda: [record("see", 2, 3, 7)]),
+    "a duplicated increment": ("not linearizable", lambda: [record("get", 2, 3, 7)]),
     "a read older than its bookmark": ("with a bookmark of 2 saw 1", lambda: [record("bookmark", 2, (2, 1), 7)]),
     "a non-monotonic stale read": ("went back from 2 to 1", lambda: [record("stale", 2, 1, 7)]),
 }  # fmt: skip

@@ -61,7 +61,7 @@ class AccessPath:
 
     Attributes:
         address: How the database is named: by its name, by an alias, as the user's home database, with USE, or as
-            the part of a composite database.
+            a constituent of a composite database.
         delivery: Sequential auto-commit statements, all in one write, or each in an explicit transaction.
             The first and the last also go over HTTP, by the Query API.
         node: To which node the client connects: the leader of the database, the leader of ``system``,

@@ -26,7 +26,7 @@ class Statement:
     Attributes:
         text: The statement. If there are ``subqueries``, it is what follows them.
         parameters: Cypher expressions by name.
-        subqueries: The bodies of leading ``CALL (*) { }`` clauses. A composite database sends each to its part.
+        subqueries: The bodies of leading ``CALL (*) { }`` clauses. A composite database sends each to its graph.
         uses_test_database: False if it goes to the default database, which the script otherwise leaves alone.
     """
 

@@ -9,7 +9,7 @@ import pytest
 from samyama._base.exit_codes import Exit
 from samyama._client.login import Login
 from samyama._ops.cluster.diagnosis import diagnose
-from samyama._ops.cluster.survey import take_survey
+from samyama._ops.cluster.state import fetch_state
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.faults.disk import FailingDisk, has_compiler
@@ -142,7 +142,7 @@ def test_a_hanging_sync_is_reported_in_the_status() -> None:
             write_future = pool.submit(write, connection, 0)
             wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)
             assert node.metrics()["samyama_log_sync_pending_ms"] > 3_000
-            findings = diagnose(take_survey([node.http], Login()))
+            findings = diagnose(fetch_state([node.http], Login()))
             disk.heal()
             write_future.result()
         assert any(

@@ -209,13 +209,13 @@ def test_another_clusters_data(tmp_path: Path) -> None:
         for cluster, name in ((ours, "ours"), (other, "other")):
             with cluster.driver() as driver:
                 driver.execute_query("CREATE (:Of {cluster: $name})", name=name)
-        node, outsider = ours.followers()[0], other.nodes[0]
+        node, foreign_node = ours.followers()[0], other.nodes[0]
         node.stop()
-        outsider.stop()
+        foreign_node.stop()
         saved = node.directory / "kept"
         shutil.move(node.directory / "data", saved)
         # The whole directory of another cluster, with the identity edited to match.
-        shutil.copytree(outsider.directory / "data", node.directory / "data")
+        shutil.copytree(foreign_node.directory / "data", node.directory / "data")
         if node.id != 1:
             assert "belongs to node 1" in startup_error(node)
         # The other cluster's log in our directory. Every segment records its owner.
@@ -223,7 +223,7 @@ def test_another_clusters_data(tmp_path: Path) -> None:
             shutil.rmtree(node.directory / "data")
             shutil.copytree(saved, node.directory / "data")
             shutil.rmtree(node.directory / "data" / part)
-            shutil.copytree(outsider.directory / "data" / part, node.directory / "data" / part)
+            shutil.copytree(foreign_node.directory / "data" / part, node.directory / "data" / part)
             output = startup_error(node)
             assert message in output
             assert str(node.directory / "data" / part) in output

@@ -89,8 +89,8 @@ def test_leadership_transfers_to_the_requested_node() -> None:
         json_output("transfer-leader", "--database", "system", str(target.id), address)
         assert json_output("status", address)["leader"] == automatic["leader"]
         assert cluster.leader(database="system") is target
-        outsider = cluster_command("transfer-leader", "9", address)
-        assert (outsider.returncode, "not a voting member" in outsider.stderr) == (4, True)
+        non_member = cluster_command("transfer-leader", "9", address)
+        assert (non_member.returncode, "not a voting member" in non_member.stderr) == (4, True)
         assert cluster_command("transfer-leader", "two", address).returncode == 2
         assert leader.alive
 

@@ -11,7 +11,7 @@ import pytest
 
 from samyama._client.status import Fingerprints, Follower, ListedDatabase, NodeStatus
 from samyama._ops.cluster.diagnosis import diagnose, is_healthy
-from samyama._ops.cluster.survey import NodeResponse, Survey
+from samyama._ops.cluster.state import ClusterState, NodeResponse
 from samyama._ops.cluster.verification import Verdict, compare
 
 
@@ -36,37 +36,37 @@ def node(id: int, size: int = 3, **other: Any) -> NodeStatus:
     return NodeStatus(id=id, **fields)
 
 
-def survey(*statuses: NodeStatus, unreachable: tuple[int, ...] = ()) -> Survey:
+def state(*statuses: NodeStatus, unreachable: tuple[int, ...] = ()) -> ClusterState:
     responses = [NodeResponse(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
     responses += [
         NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in unreachable
     ]
-    return Survey(responses=responses)
+    return ClusterState(responses=responses)
 
 
-def messages(cluster: Survey) -> list[str]:
+def messages(cluster: ClusterState) -> list[str]:
     return [f"{finding.severity}: {finding.text}" for finding in diagnose(cluster)]
 
 
 def test_a_healthy_cluster_has_no_findings() -> None:
-    assert diagnose(survey(node(1), node(2), node(3))) == []
-    assert diagnose(survey(node(1, size=1))) == []
+    assert diagnose(state(node(1), node(2), node(3))) == []
+    assert diagnose(state(node(1, size=1))) == []
 
 
 def test_a_full_disk_is_reported() -> None:
     reason = "data/log/: no space for the log"
-    assert messages(survey(node(1, disk_full_reason=reason), node(2), node(3))) == [
+    assert messages(state(node(1, disk_full_reason=reason), node(2), node(3))) == [
         f"critical: node 1, a leader, rejects writes: {reason}"
     ]
-    assert messages(survey(node(1), node(2, disk_full_reason=reason), node(3))) == [
+    assert messages(state(node(1), node(2, disk_full_reason=reason), node(3))) == [
         f"warning: node 2 is out of space: {reason}"
     ]
 
 
 def test_a_partitioned_follower_is_reported_without_writes() -> None:
-    def with_last_contact(ms: int) -> Survey:
+    def with_last_contact(ms: int) -> ClusterState:
         members = [member(1), *(member(i, lag_entries=0, last_contact_ms=ms * i) for i in (2, 3))]
-        return survey(node(1, members=members), node(2), node(3))
+        return state(node(1, members=members), node(2), node(3))
 
     assert messages(with_last_contact(50)) == []
     assert messages(with_last_contact(2_000)) == [
@@ -75,13 +75,13 @@ def test_a_partitioned_follower_is_reported_without_writes() -> None:
 
 
 def test_the_severity_of_unreachable_nodes_depends_on_quorum() -> None:
-    assert messages(survey(node(1), node(2), unreachable=(3,))) == [
+    assert messages(state(node(1), node(2), unreachable=(3,))) == [
         "warning: node 3 (h3:7474) is unreachable: 2 of 3 voters are up, and can tolerate no more failures"
     ]
-    assert messages(survey(*(node(i, size=5) for i in (1, 2, 3, 4)), unreachable=(5,))) == [
+    assert messages(state(*(node(i, size=5) for i in (1, 2, 3, 4)), unreachable=(5,))) == [
         "warning: node 5 (h5:7474) is unreachable: 4 of 5 voters are up, and can tolerate 1 more failure"
     ]
-    no_quorum = survey(node(3, role="follower", leader=None), unreachable=(1, 2))
+    no_quorum = state(node(3, role="follower", leader=None), unreachable=(1, 2))
     assert messages(no_quorum) == [
         "critical: nodes 1 (h1:7474) and 2 (h2:7474) are unreachable: 1 of 3 voters are up, and a quorum needs 2",
         "critical: database system has no leader with a quorum, so writes fail;"
@@ -91,7 +91,7 @@ def test_the_severity_of_unreachable_nodes_depends_on_quorum() -> None:
 
 
 def test_a_majority_without_a_leader_is_an_election_or_a_failure() -> None:
-    actual = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
+    actual = state(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
     assert messages(actual) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
@@ -100,24 +100,24 @@ def test_a_majority_without_a_leader_is_an_election_or_a_failure() -> None:
 
 def test_nodes_that_disagree_about_the_leader() -> None:
     old = node(2, role="leader", term=3, leader=2)
-    assert messages(survey(node(1), old, node(3))) == [
+    assert messages(state(node(1), old, node(3))) == [
         "warning: database system has two leaders: node 2 in term 3, and node 1"
     ]
-    assert messages(survey(node(1), node(2), node(3, leader=2))) == [
+    assert messages(state(node(1), node(2), node(3, leader=2))) == [
         "warning: database system: node 3 does not follow its leader, node 1"
     ]
-    assert messages(survey(node(1), node(2), node(3, leader=None))) == [
+    assert messages(state(node(1), node(2), node(3, leader=None))) == [
         "warning: database system: node 3 does not follow its leader, node 1"
     ]
 
 
 def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
-    actual = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
+    actual = state(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
     assert messages(actual) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
-    assert diagnose(survey(node(1, size=1, quorum_acked_ms_ago=9000))) == [], (
+    assert diagnose(state(node(1, size=1, quorum_acked_ms_ago=9000))) == [], (
         "a single node needs no acknowledgements"
     )
 
@@ -125,26 +125,26 @@ def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
 def test_lag_is_reported_in_entries_and_time_unless_the_node_is_unreachable() -> None:
     lagging = [member(1), member(2, lag_entries=5000, lag_ms=7000), member(3, lag_entries=9)]
     leader = node(1, members=lagging)
-    assert messages(survey(leader, node(2), node(3))) == [
+    assert messages(state(leader, node(2), node(3))) == [
         "warning: database system: node 2 is 5000 entries and 7.0 s behind"
     ]
-    assert len(messages(survey(leader, node(3), unreachable=(2,)))) == 1, (
+    assert len(messages(state(leader, node(3), unreachable=(2,)))) == 1, (
         "an unreachable node is reported only once"
     )
 
 
 def test_failed_and_stopping_nodes() -> None:
     failed = node(3, fatal="the log's disk is full")
-    assert messages(survey(node(1), node(2), failed)) == [
+    assert messages(state(node(1), node(2), failed)) == [
         "warning: node 3 has failed: the log's disk is full"
     ]
-    stopping = survey(node(1), node(2), node(3, draining=True))
+    stopping = state(node(1), node(2), node(3, draining=True))
     assert messages(stopping) == ["note: node 3 is stopping"]
     assert is_healthy(diagnose(stopping))
 
 
 def test_different_graphs_at_one_index_come_first() -> None:
-    actual = survey(
+    actual = state(
         node(1), node(2, fingerprint="g"), node(3, applied_index=9, fingerprint="h", version="2")
     )
     assert messages(actual) == [
@@ -163,22 +163,22 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
         replica = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
         return node(id, listed=[listed], databases=[replica])
 
-    assert messages(survey(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
+    assert messages(state(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
         "warning: database neo4j: node 3 does not serve it yet",
     ]
-    assert not is_healthy(diagnose(survey(node(1, size=1, is_placement_pending=True))))
+    assert not is_healthy(diagnose(state(node(1, size=1, is_placement_pending=True))))
 
 
 def test_nodes_of_two_clusters_are_not_diagnosed_together() -> None:
-    assert messages(survey(node(1), node(2, cluster_id="other"))) == [
+    assert messages(state(node(1), node(2, cluster_id="other"))) == [
         "critical: the nodes belong to 2 clusters: h1:7474; h2:7474"
     ]
 
 
 def test_a_member_without_an_http_address_cannot_be_queried() -> None:
     members = [member(1), member(2), Follower(id=3)]
-    actual = survey(node(1, members=members), node(2, members=members))
+    actual = state(node(1, members=members), node(2, members=members))
     assert messages(actual) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
 
 

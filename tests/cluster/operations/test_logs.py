@@ -86,9 +86,9 @@ def test_invalid_connections_log_one_line() -> None:
         node = cluster.nodes[0]
         host, port = node.bolt.split(":")
         for _ in range(200):
-            with socket.create_connection((host, int(port))) as outsider:
-                outsider.sendall(b"GET / HTTP/1.1\r\n\r\n")
-                assert outsider.recv(16).startswith(b"HTTP/1.1 400")
+            with socket.create_connection((host, int(port))) as http_client:
+                http_client.sendall(b"GET / HTTP/1.1\r\n\r\n")
+                assert http_client.recv(16).startswith(b"HTTP/1.1 400")
         output = lines(node, "connection terminated")
         assert 1 <= len(output) <= 3
         assert "an HTTP client connected to the Bolt port" in output[0]

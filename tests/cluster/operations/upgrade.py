@@ -100,9 +100,9 @@ def _steps(cluster: Cluster, files: Path) -> list[tuple[str, dict[str, dict[str,
 def _check_security_enabled(node: Node) -> list[str]:
     """Return a problem if unauthenticated clients can read, or if the user cannot log in over TLS."""
     problems = []
-    with neo4j.GraphDatabase.driver(node.bolt_uri) as outsider:
+    with neo4j.GraphDatabase.driver(node.bolt_uri) as anonymous:
         try:
-            outsider.execute_query("RETURN 1")
+            anonymous.execute_query("RETURN 1")
             problems.append("a client without a password may read")
         except neo4j.exceptions.AuthError:
             pass

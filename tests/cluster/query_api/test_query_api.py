@@ -161,10 +161,10 @@ def test_authenticated_connections_do_not_evict_each_other(cluster: Cluster) -> 
             "the query to run", lambda: running_transactions(node, ENDLESS), 120
         )
         for _ in range(100):
-            outsider = stack.enter_context(
+            anonymous = stack.enter_context(
                 closing(http.client.HTTPConnection(node.http, timeout=120))
             )
-            assert request(outsider, "/health/live", method="GET").status == 200
+            assert request(anonymous, "/health/live", method="GET").status == 200
         administer(node, f"TERMINATE TRANSACTION '{id}'")
         assert b"Terminated" in slow.getresponse().read()
 

@@ -97,8 +97,8 @@ def test_a_follower_projects_the_graph_that_its_transaction_reads(cluster: Clust
             "gds.degree.stream({nodeProjection: '*', relationshipProjection: '*'}) YIELD nodeId RETURN count(*)",
         ):
             assert reader.run(f"CALL {call}").value == 3
-    assert read(follower, PROJECT, "past", tx_metadata={"samyama.as_of": number}) == [[3]]
-    drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "past"))
+    assert read(follower, PROJECT, "as_of", tx_metadata={"samyama.as_of": number}) == [[3]]
+    drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "as_of"))
     administer(follower, "MATCH (n:Later) DELETE n", *drops)
 
 

@@ -1,4 +1,4 @@
-"""Peer TLS: outsiders can neither eavesdrop nor participate."""
+"""Peer TLS: unauthenticated hosts can neither eavesdrop nor participate."""
 
 from __future__ import annotations
 

@@ -159,11 +159,11 @@ def test_invalid_tokens_are_rejected(node: Node, provider: Provider) -> None:
     assert run_query(node, CURRENT_USER, bearer(good)) == ["mallory"]
     header, body, signature = good.split(".")
     unsigned = base64.urlsafe_b64encode(b'{"alg": "none"}').rstrip(b"=").decode()
-    outsider = Provider("RS256")
-    outsider.make_key("unknown")
+    other_provider = Provider("RS256")
+    other_provider.make_key("unknown")
     for name, token in {
-        "of another provider": outsider.token("mallory", **admins),
-        "with an unknown key": outsider.token("mallory", key="unknown", **admins),
+        "of another provider": other_provider.token("mallory", **admins),
+        "with an unknown key": other_provider.token("mallory", key="unknown", **admins),
         "signed with the public key": signed_as_secret(
             provider, provider.claims("neo4j", **admins)
         ),

@@ -62,7 +62,7 @@ def other_plans(disabled_rules: frozenset[str], seed: int) -> Iterator[None]:
         text: str, literals: Sequence[Any], catalog: Catalog, *others: Any, **kwargs: Any
     ) -> Plan:
         distorted = with_distorted_counts(catalog, seed)
-        plan: Plan = original(text, literals, distorted, *others, **kwargs, without=disabled_rules)
+        plan: Plan = original(text, literals, distorted, *others, **kwargs, disabled=disabled_rules)
         return plan
 
     _COMPILE.compile_plan = compile_plan  # type: ignore[attr-defined]

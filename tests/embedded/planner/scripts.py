@@ -89,7 +89,7 @@ def registry() -> Registry:
 def plan_text(query: str, catalog: Catalog, *disabled_rules: str) -> str:
     return render(
         compile_plan(
-            query, catalog=catalog, registry=registry(), without=frozenset(disabled_rules)
+            query, catalog=catalog, registry=registry(), disabled=frozenset(disabled_rules)
         ).root
     )
 

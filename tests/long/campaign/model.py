@@ -144,7 +144,7 @@ ADMIN = User("neo4j", "password of the campaign")
 class Model:
     databases: dict[str, Database] = field(default_factory=lambda: {DEFAULT: Database(DEFAULT)})
     #: The target of each alias. The constituents of a composite database are aliases with the name
-    #: ``composite.part``.
+    #: ``composite.alias``.
     aliases: dict[str, str] = field(default_factory=dict)
     composites: list[str] = field(default_factory=list)
     #: All users except the administrator.
@@ -172,8 +172,8 @@ class Model:
         """Return the database that has this name or alias."""
         return self.databases.get(self.aliases.get(name, name))
 
-    def parts(self, composite: str) -> dict[str, Database]:
-        """Return the parts of a composite database by their full names."""
+    def constituents(self, composite: str) -> dict[str, Database]:
+        """Return the constituents of a composite database by their full names."""
         names = [alias for alias in self.aliases if alias.startswith(f"{composite}.")]
         return {name: self.databases[self.aliases[name]] for name in names}
 

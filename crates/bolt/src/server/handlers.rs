@@ -248,7 +248,7 @@ where
         else {
             return;
         };
-        let mut pipeline = self.input.announced();
+        let mut pipeline = self.input.peek_pipelined();
         self.announced = pipeline.len();
         if !pipeline.is_empty() {
             pipeline.iter_mut().for_each(|announced| self.filter.apply_defaults(&mut announced.options));

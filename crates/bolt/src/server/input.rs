@@ -16,7 +16,7 @@ use super::config::ServerConfig;
 use super::reservation::InputReservation;
 use super::web_socket::ProtocolViolation;
 use crate::chunk::{Dechunker, MessageTooLong};
-use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, TIME_SLICE};
+use crate::limits::{FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, LOOKAHEAD_MAX, TIME_SLICE};
 use crate::message::Request;
 use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
@@ -126,26 +126,26 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
 
     /// Returns the auto-commit statements at the front of the queue that are each followed by PULL or
     /// DISCARD. Returns none if a RESET is queued, because they will not run.
-    pub fn announced(&self) -> Vec<PipelinedStatement> {
+    pub fn peek_pipelined(&self) -> Vec<PipelinedStatement> {
         if self.resets_queued > 0 {
             return Vec::new();
         }
-        let mut announced = Vec::new();
+        let mut pipelined = Vec::new();
         let mut requests = self.queue.iter().map(|queued| &queued.request);
         while let (Some(run), Some(Request::Pull(_) | Request::Discard(_))) =
             (requests.next(), requests.next())
         {
             let Request::Run { query, parameters, options } = run else { break };
-            announced.push(PipelinedStatement {
+            pipelined.push(PipelinedStatement {
                 query: Arc::clone(query),
                 parameters: Arc::clone(parameters),
                 options: options.clone(),
             });
-            if announced.len() == ANNOUNCED_MAX {
+            if pipelined.len() == LOOKAHEAD_MAX {
                 break;
             }
         }
-        announced
+        pipelined
     }
 
     /// Returns true if [`InputBuffer::next`] has a request without reading.

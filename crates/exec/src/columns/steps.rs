@@ -202,5 +202,5 @@ fn all_end_at_label(type_name: &Arc<str>, direction: PatternDirection, label: &s
     };
     let all_have_label =
         |side: &Direction| graph.pattern_count(label, *side, Some(type_id)) == graph.type_count(type_id);
-    direction.reversed().sides().iter().all(all_have_label)
+    direction.reversed().directions().iter().all(all_have_label)
 }

@@ -66,7 +66,7 @@ impl AdjacencyFilter {
         node: NodeId,
         mut visit: impl FnMut(&'g [Adjacent]) -> bool,
     ) {
-        for (number, side) in self.direction.sides().iter().enumerate() {
+        for (number, side) in self.direction.directions().iter().enumerate() {
             for type_id in &self.types {
                 for mut entries in graph.adjacency(node, *side, *type_id) {
                     // Self-loops were already visited in the first direction.
@@ -95,7 +95,7 @@ impl AdjacencyFilter {
         to: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
-        let sides = self.direction.sides();
+        let sides = self.direction.directions();
         for side in if from == to { &sides[..1] } else { sides } {
             for type_id in &self.types {
                 graph.adjacency_towards(from, *side, *type_id, to, &mut visit);
@@ -108,7 +108,7 @@ impl AdjacencyFilter {
     pub(crate) fn entries(&self, graph: &Graph, node: NodeId) -> u64 {
         let side_degree =
             |side: &Direction| self.types.iter().map(|id| graph.degree(node, *side, *id)).sum::<u64>();
-        self.direction.sides().iter().map(side_degree).sum()
+        self.direction.directions().iter().map(side_degree).sum()
     }
 
     /// Returns the number of relationships of a node that are not among `used`, which is sorted.

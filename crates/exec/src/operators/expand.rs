@@ -124,7 +124,7 @@ impl RowOperator for Expand {
             used.clear();
             self.exclude.iter().for_each(|slot| add_relationships(&row[*slot], &mut used));
             used.sort_unstable();
-            self.walk.record_read(from, self.walk.direction.sides(), context);
+            self.walk.record_read(from, self.walk.direction.directions(), context);
             rows += self.walk.filter(context).count(context.graph(), from, &used);
         }
         Ok(rows)

@@ -7,7 +7,7 @@ use samyama_graph::{Direction, NodeId, RelationshipId, Value};
 use super::adjacency::{AdjacencyFilter, TypeIds, sorted_types};
 use crate::expression::{Context, Expression, TokenCache, TypeRef, node_of};
 use crate::plan::PatternDirection;
-use crate::{ExecError, Read, Side};
+use crate::{AdjList, ExecError, Read};
 
 /// The relationship types of a pattern. An empty list means any type.
 #[derive(Clone)]
@@ -71,16 +71,16 @@ impl Walk {
     #[inline]
     pub(super) fn record_read(&self, node: NodeId, sides: &[Direction], context: &mut Context<'_>) {
         for &direction in sides {
-            context
-                .record_read(|| Read::Adjacency(Side { node, direction, types: self.types.names.clone() }));
+            let names = &self.types.names;
+            context.record_read(|| Read::Adjacency(AdjList { node, direction, types: names.clone() }));
         }
     }
 
     /// Records that the relationships between two nodes are read.
     pub(super) fn record_read_towards(&self, node: NodeId, neighbor: NodeId, context: &mut Context<'_>) {
-        for &direction in self.direction.sides() {
+        for &direction in self.direction.directions() {
             context.record_read(|| {
-                Read::AdjacencyTowards(Side { node, direction, types: self.types.names.clone() }, neighbor)
+                Read::AdjacencyTowards(AdjList { node, direction, types: self.types.names.clone() }, neighbor)
             });
         }
     }
@@ -100,7 +100,7 @@ impl Walk {
         context: &mut Context<'_>,
         steps: &mut Vec<TraversalStep>,
     ) {
-        self.record_read(from, self.direction.sides(), context);
+        self.record_read(from, self.direction.directions(), context);
         self.filter(context).for_each_while(context.graph(), from, |entries| {
             steps.extend(entries.iter().take(limit - steps.len()).map(|entry| TraversalStep {
                 relationship: entry.relationship(),

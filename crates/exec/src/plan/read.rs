@@ -20,7 +20,7 @@ pub enum PatternDirection {
 impl PatternDirection {
     /// Returns the sides of the node's adjacency that have these relationships.
     #[inline]
-    pub(crate) fn sides(self) -> &'static [Direction] {
+    pub(crate) fn directions(self) -> &'static [Direction] {
         match self {
             PatternDirection::Out => &[Direction::Outgoing],
             PatternDirection::In => &[Direction::Incoming],

@@ -10,7 +10,7 @@ use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
 use super::predicates::{Coverage, Domain, PredicateGroup, PredicateShape, hash_values};
 use super::read::Entity;
-use super::set::{ByName, ReadSet, Reads, side_key};
+use super::set::{ByName, ReadSet, Reads, adjacency_key};
 use crate::limits::{SUMMARIZED_INDEXES_MAX, UNSUMMARIZED_CHANGES_MAX};
 use crate::value_size::value_bytes;
 
@@ -32,8 +32,8 @@ pub struct Footprint {
     types: Vec<Arc<str>>,
     /// The hashes of the property keys that were set or removed.
     keys: IdBitmap,
-    /// The sides and the sorted hashes of the end nodes of the relationships that were created or deleted.
-    sides: IdBitmap,
+    /// The adjacency keys and the sorted hashes of the end nodes of the relationships that were created or deleted.
+    adjacency: IdBitmap,
     pairs: Vec<u64>,
     index_keys: Vec<IndexKeys>,
     changes_existence: bool,
@@ -118,8 +118,8 @@ impl Footprint {
                 && let (Some(ends), None) | (None, Some(ends)) =
                     (before.relationship(id), after.relationship(id))
             {
-                footprint.sides.insert(side_key(ends.start, Direction::Outgoing), entries_max);
-                footprint.sides.insert(side_key(ends.end, Direction::Incoming), entries_max);
+                footprint.adjacency.insert(adjacency_key(ends.start, Direction::Outgoing), entries_max);
+                footprint.adjacency.insert(adjacency_key(ends.end, Direction::Incoming), entries_max);
                 footprint.pairs.push(hash_of((ends.start, ends.end)));
             }
             let mut entity_kinds: SmallVec<[EntityKind; 8]> =
@@ -173,7 +173,7 @@ impl Footprint {
             content,
             for_update,
             properties,
-            sides,
+            adjacency,
             pairs,
             predicates,
             label_changes,
@@ -198,7 +198,7 @@ impl Footprint {
             || self.changes_labels && !label_changes.is_empty()
             || predicates.groups.iter().any(|group| self.overlaps_group(group))
             || predicates.whole_domains.first_common(&self.domains).is_some()
-            || any_of_types(sides, &|read| read.first_common(&self.sides).is_some())
+            || any_of_types(adjacency, &|read| read.first_common(&self.adjacency).is_some())
             || any_of_types(pairs, &|read| read.contains_any(&self.pairs))
             || entities.any(|ids| ids.first_common(&self.entities).is_some())
     }
@@ -223,7 +223,7 @@ impl Footprint {
             + self.entities.memory_bytes()
             + self.domains.memory_bytes()
             + self.keys.memory_bytes()
-            + self.sides.memory_bytes()
+            + self.adjacency.memory_bytes()
             + size_of_val(&self.pairs[..])
             + size_of_val(&self.types[..])
             + self

@@ -9,7 +9,7 @@ use super::change::GraphChange;
 use super::ids::hash_of;
 use super::predicates::{Coverage, Domain, PredicateGroup};
 use super::read::{Entity, ReadKind};
-use super::set::{ReadSet, Reads, kind_key, side_key};
+use super::set::{ReadSet, Reads, adjacency_key, kind_key};
 
 #[derive(Clone, Debug)]
 pub struct Conflict {
@@ -122,8 +122,8 @@ impl<'g> Validator<'g> {
             return false;
         };
         let name = Some(&**self.after.relationship_type_name(ends.type_id));
-        self.reads.sides.contains(name, side_key(ends.start, Direction::Outgoing))
-            || self.reads.sides.contains(name, side_key(ends.end, Direction::Incoming))
+        self.reads.adjacency.contains(name, adjacency_key(ends.start, Direction::Outgoing))
+            || self.reads.adjacency.contains(name, adjacency_key(ends.end, Direction::Incoming))
             || self.reads.pairs.contains(name, hash_of((ends.start, ends.end)))
     }
 

@@ -23,7 +23,7 @@ pub use self::change::GraphChange;
 pub use self::change_set::{ChangeSet, Footprint};
 pub use self::conflict::{Conflict, Validator};
 pub use self::ids::IdBitmap;
-pub use self::read::{Entity, Lookup, Read, ReadKind, Side};
+pub use self::read::{AdjList, Entity, Lookup, Read, ReadKind};
 pub use self::recorder::IsolationLevel;
 pub(crate) use self::recorder::ReadRecorder;
 pub use self::set::ReadSet;

@@ -66,9 +66,9 @@ pub enum Read {
     /// The same, with the intent to change or delete the entity.
     ForUpdate(Entity),
     /// Which relationships a node has.
-    Adjacency(Side),
+    Adjacency(AdjList),
     /// Which of those lead to one neighbor.
-    AdjacencyTowards(Side, NodeId),
+    AdjacencyTowards(AdjList, NodeId),
     /// Which nodes exist.
     AllNodes,
     /// Which nodes have a label.
@@ -116,7 +116,7 @@ pub enum ReadKind {
 
 /// The relationships of a node in one direction. `types` restricts them; None means all types.
 #[derive(Clone, Debug)]
-pub struct Side {
+pub struct AdjList {
     pub node: NodeId,
     pub direction: Direction,
     pub types: Option<Arc<[Arc<str>]>>,

@@ -7,7 +7,7 @@ use samyama_graph::{Direction, EntityKind, Graph, IndexRange, NodeId, Rights, Va
 use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
 use super::predicates::{Coverage, Domain, PredicateSet, PredicateShape};
-use super::read::{Entity, Lookup, Read, ReadKind, Side};
+use super::read::{AdjList, Entity, Lookup, Read, ReadKind};
 use crate::limits::{READ_LIST_MAX, READ_SET_ENTRIES_DEFAULT};
 
 /// A set of reads. It is cheap to clone.
@@ -26,8 +26,8 @@ pub(super) struct Reads {
     pub(super) content: IdBitmap,
     pub(super) for_update: IdBitmap,
     pub(super) properties: ByName,
-    /// [`side_key`] by relationship type.
-    pub(super) sides: ByName,
+    /// [`adjacency_key`] by relationship type.
+    pub(super) adjacency: ByName,
     /// Endpoint pair hashes, by relationship type.
     pub(super) pairs: ByName,
     pub(super) predicates: PredicateSet,
@@ -92,7 +92,7 @@ impl ByName {
 }
 
 /// The high bits distinguish adjacency lock keys from entity lock keys.
-pub(super) fn side_key(node: NodeId, direction: Direction) -> u64 {
+pub(super) fn adjacency_key(node: NodeId, direction: Direction) -> u64 {
     node.0 | (1 + direction as u64) << 60
 }
 
@@ -118,10 +118,10 @@ impl Reads {
             Read::Property(entity, key) => self.properties.entry(key, max).insert(entity.number(), max),
             Read::Content(entity) => self.content.insert(entity.number(), max),
             Read::ForUpdate(entity) => self.for_update.insert(entity.number(), max),
-            Read::Adjacency(Side { node, direction, types }) => {
-                self.sides.insert(types.as_deref(), side_key(*node, *direction), max);
+            Read::Adjacency(AdjList { node, direction, types }) => {
+                self.adjacency.insert(types.as_deref(), adjacency_key(*node, *direction), max);
             }
-            Read::AdjacencyTowards(Side { node, direction, types }, neighbor) => {
+            Read::AdjacencyTowards(AdjList { node, direction, types }, neighbor) => {
                 let ends =
                     if *direction == Direction::Outgoing { (node, neighbor) } else { (neighbor, node) };
                 self.pairs.insert(types.as_deref(), hash_of(ends), max);
@@ -151,7 +151,7 @@ impl Reads {
         self.content.extend(&other.content, max);
         self.for_update.extend(&other.for_update, max);
         self.properties.extend(&other.properties, max);
-        self.sides.extend(&other.sides, max);
+        self.adjacency.extend(&other.adjacency, max);
         self.pairs.extend(&other.pairs, max);
         self.predicates.extend(&other.predicates, max);
         self.schema_of.extend(&other.schema_of, max);
@@ -164,7 +164,7 @@ impl Reads {
         let bitmaps =
             [&self.existence, &self.content, &self.for_update, &self.schema_of, &self.label_changes]
                 .map(IdBitmap::memory_bytes);
-        let named = [&self.properties, &self.sides, &self.pairs].map(ByName::memory_bytes);
+        let named = [&self.properties, &self.adjacency, &self.pairs].map(ByName::memory_bytes);
         size_of::<Self>() + bitmaps.iter().chain(&named).sum::<usize>() + self.predicates.memory_bytes()
     }
 }
@@ -235,7 +235,9 @@ impl ReadSet {
             ReadKind::Existence => add(&reads.existence),
             ReadKind::Content => add(&reads.content),
             ReadKind::Property(name) => reads.properties.bitmaps(Some(name)).for_each(add),
-            ReadKind::Adjacency => reads.sides.bitmaps(None).chain(reads.pairs.bitmaps(None)).for_each(add),
+            ReadKind::Adjacency => {
+                reads.adjacency.bitmaps(None).chain(reads.pairs.bitmaps(None)).for_each(add)
+            }
             ReadKind::Predicate => reads.predicates.add_hashes_to(keys, max),
             ReadKind::Global if reads.everything => keys.insert(u64::MAX, max),
             ReadKind::Global => {}

@@ -7,7 +7,7 @@ use samyama_graph::{
     RelationshipId, TokenKind, TypeId, Value,
 };
 
-use super::{ChangeSet, Entity, IdBitmap, Lookup, Read, ReadSet, Side};
+use super::{AdjList, ChangeSet, Entity, IdBitmap, Lookup, Read, ReadSet};
 
 fn bitmap(ids: &[u64], words_max: usize) -> IdBitmap {
     let mut bitmap = IdBitmap::default();
@@ -90,10 +90,10 @@ fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
         lookup.range.equal.push(Value::Integer(value));
         Read::NodesMatching(Some("x".into()), lookup)
     };
-    let side = |node| Side { node: NodeId(node), direction: Direction::Outgoing, types: None };
+    let list = |node| AdjList { node: NodeId(node), direction: Direction::Outgoing, types: None };
     assert_eq!([7, -7, 700].map(|value| affects(lookup(value))), [true, true, false]);
-    assert_eq!([7, 500].map(|node| affects(Read::Adjacency(side(node)))), [true, false]);
-    assert_eq!([8, 9].map(|end| affects(Read::AdjacencyTowards(side(7), NodeId(end)))), [true, false]);
+    assert_eq!([7, 500].map(|node| affects(Read::Adjacency(list(node)))), [true, false]);
+    assert_eq!([8, 9].map(|end| affects(Read::AdjacencyTowards(list(7), NodeId(end)))), [true, false]);
 
     let backfill = Vec::from_iter(effects.into_iter().step_by(2));
     let changes = ChangeSet::new(&backfill, &before, &after, usize::MAX);

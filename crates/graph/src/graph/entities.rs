@@ -57,7 +57,7 @@ impl Graph {
 
     pub(crate) fn delete_node(&mut self, id: NodeId) -> Result<(), ApplyError> {
         let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
-        if self.sides.iter().any(|side| side.degree(id, None) > 0) {
+        if self.adjacency.iter().any(|side| side.degree(id, None) > 0) {
             return Err(ApplyError::NodeHasRelationships(id));
         }
         let labels = node.labels.clone();
@@ -79,7 +79,7 @@ impl Graph {
         properties: &[(KeyId, Value)],
     ) -> Result<(), ApplyError> {
         self.record_relationship(id, ends, properties)?;
-        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
+        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.adjacency);
         outgoing.insert(ends.start, ends.type_id, at_start);
         incoming.insert(ends.end, ends.type_id, at_end);
         Ok(())
@@ -120,7 +120,7 @@ impl Graph {
         let indexes = self.indexes.covering(std::iter::once(EntityKind::Relationship(ends.type_id)));
         self.remove_properties(Fact::RelationshipProperty, &indexes, id.0);
         self.relationships.delete(id.0);
-        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
+        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.adjacency);
         let removed_out = outgoing.remove(ends.start, ends.type_id, at_start);
         let removed_in = incoming.remove(ends.end, ends.type_id, at_end);
         assert!(
@@ -262,7 +262,7 @@ impl Graph {
     fn relabel(&mut self, id: NodeId, label: LabelId, labels: Labels, is_present: bool) {
         self.nodes.set(id.0, NodeRecord { labels });
         for direction in DIRECTIONS {
-            for (type_id, degree) in self.sides[direction as usize].types(id) {
+            for (type_id, degree) in self.adjacency[direction as usize].types(id) {
                 let change = if is_present { degree as i64 } else { -(degree as i64) };
                 self.pattern_counts.add(label, direction, type_id, change);
             }
@@ -313,7 +313,7 @@ impl Graph {
                 (build, is_large.then(|| thread.spawn_scoped(scope, build).ok()).flatten())
             });
             let result = concurrent_work(self);
-            self.sides = builds.map(|(build, thread)| match thread {
+            self.adjacency = builds.map(|(build, thread)| match thread {
                 Some(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
                 None => build(),
             });

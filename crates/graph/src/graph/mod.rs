@@ -54,7 +54,7 @@ pub struct Graph {
     pub(crate) node_properties: PropertyStore,
     pub(crate) relationship_properties: PropertyStore,
     /// The relationships at each node, indexed by direction.
-    pub(crate) sides: [Adjacency; 2],
+    pub(crate) adjacency: [Adjacency; 2],
     pub(crate) all_nodes: IdSet,
     pub(crate) all_relationships: IdSet,
     /// The nodes with each label, by label id.
@@ -275,7 +275,7 @@ impl Graph {
     ) -> impl Iterator<Item = &[Adjacent]> + '_ {
         // A hidden node needs no separate check, because all its relationships are hidden.
         let restricted = self.relationship_filter().map(|_| self);
-        Slices { chunks: self.sides[direction as usize].chunks(id, type_id), restricted, rest: &[] }
+        Slices { chunks: self.adjacency[direction as usize].chunks(id, type_id), restricted, rest: &[] }
     }
 
     /// Visits the part of [`Graph::adjacency`] that has one neighbor. The time does not grow with the number of other neighbors.
@@ -288,7 +288,7 @@ impl Graph {
         neighbor: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
-        self.sides[direction as usize].towards(id, type_id, neighbor, |entries| {
+        self.adjacency[direction as usize].towards(id, type_id, neighbor, |entries| {
             match self.relationship_filter() {
                 None => visit(entries),
                 Some(_) => {
@@ -301,7 +301,7 @@ impl Graph {
     #[inline]
     pub fn degree(&self, id: NodeId, direction: Direction, type_id: Option<TypeId>) -> u64 {
         match self.relationship_filter() {
-            None => self.sides[direction as usize].degree(id, type_id),
+            None => self.adjacency[direction as usize].degree(id, type_id),
             Some(_) => self.visible_degree(id, direction, type_id),
         }
     }

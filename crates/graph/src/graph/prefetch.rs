@@ -4,7 +4,7 @@ use crate::{Direction, Graph, IndexId, TypeId, Value};
 
 impl Graph {
     pub fn prefetch_adjacency(&self, ids: &[u64], direction: Direction, type_id: Option<TypeId>) {
-        self.sides[direction as usize].prefetch(ids, type_id);
+        self.adjacency[direction as usize].prefetch(ids, type_id);
     }
 
     /// Prefetches what is needed to look up these keys in a single-property index and add the `links` to each
@@ -14,7 +14,7 @@ impl Graph {
         let nodes = index.entries.prefetch(keys);
         nodes.iter().for_each(|node| self.nodes.prefetch(node.0));
         for (direction, type_id) in links {
-            self.sides[*direction as usize].prefetch_for_insert(&nodes, *type_id);
+            self.adjacency[*direction as usize].prefetch_for_insert(&nodes, *type_id);
         }
     }
 }

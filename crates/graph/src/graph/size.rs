@@ -143,7 +143,7 @@ impl Graph {
 
     /// Returns false if there are too few labels and types for [`Graph::amplifies_cost`] to hold for any effect.
     pub fn may_amplify_cost(&self) -> bool {
-        self.by_label.len().max(self.sides.len() * self.by_type.len()) > FEW_PAIRS_MAX
+        self.by_label.len().max(self.adjacency.len() * self.by_type.len()) > FEW_PAIRS_MAX
     }
 
     /// Returns whether an effect that was checked against limits on `before` can take much more time and memory on this graph.
@@ -157,7 +157,7 @@ impl Graph {
         let has_more_labels = |node| has_more(|graph, node| graph.labels(node).count(), node);
         match *effect {
             Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } => {
-                has_more(|graph, node| graph.sides.iter().map(|side| side.types(node).count()).sum(), id)
+                has_more(|graph, node| graph.adjacency.iter().map(|side| side.types(node).count()).sum(), id)
             }
             Effect::CreateRelationship { start, end, .. } => has_more_labels(start) || has_more_labels(end),
             Effect::DeleteRelationship { id } => self

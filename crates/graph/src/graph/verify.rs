@@ -156,7 +156,7 @@ impl Graph {
             let node = NodeId(id);
             outgoing += self.degree(node, Direction::Outgoing, None);
             incoming += self.degree(node, Direction::Incoming, None);
-            for side in &self.sides {
+            for side in &self.adjacency {
                 let found: u64 = side.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
                 if found != side.degree(node, None) {
                     problem = Some(format!("node {id}: degree {}, {found} entries", side.degree(node, None)));

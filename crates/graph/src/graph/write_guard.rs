@@ -118,8 +118,7 @@ impl WriteGuard {
     /// delete the node, because it must not reveal that they exist.
     fn check_delete(&self, graph: &Graph, id: NodeId) -> Result<(), ApplyError> {
         let node = graph.visible_node(id).ok_or(ApplyError::NodeMissing(id))?;
-        let has_hidden =
-            |direction| graph.sides[direction as usize].degree(id, None) > graph.degree(id, direction, None);
+        let has_hidden = |dir| graph.adjacency[dir as usize].degree(id, None) > graph.degree(id, dir, None);
         let labels = node.labels.as_slice();
         let is_allowed = self.resolved.changes.delete_nodes.allows_every(labels)
             && !has_hidden(Direction::Outgoing)

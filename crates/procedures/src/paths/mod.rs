@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read, Side};
+use samyama_exec::{AdjList, ExecError, Read};
 use samyama_graph::{Direction, Map, NodeId, Value};
 
 use self::options::{TraversalOptions, Uniqueness};
@@ -96,7 +96,7 @@ fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResu
     let mut relationships = Vec::new();
     for node in &nodes {
         context.step()?;
-        let side = Side { node: *node, direction: Direction::Outgoing, types: None };
+        let side = AdjList { node: *node, direction: Direction::Outgoing, types: None };
         let steps =
             context.graph_for(Read::Adjacency(side)).adjacency(*node, Direction::Outgoing, None).flatten();
         let between = steps.filter(|entry| inside.contains(&entry.neighbor()));

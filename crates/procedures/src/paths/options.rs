@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use samyama_exec::expression::functions::apoc::relationship_filter;
 use samyama_exec::expression::functions::excerpt;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read, Side};
+use samyama_exec::{AdjList, ExecError, Read};
 use samyama_graph::{Direction, Graph, NodeId, PathStep, Value};
 
 use crate::entities::nodes_in;
@@ -32,7 +32,7 @@ impl RelationshipFilter {
             for &direction in *sides {
                 context.step()?;
                 let types = name.as_ref().map(|name| Arc::from([Arc::clone(name)]));
-                let graph = context.graph_for(Read::Adjacency(Side { node, direction, types }));
+                let graph = context.graph_for(Read::Adjacency(AdjList { node, direction, types }));
                 let type_id = name.as_ref().map(|name| graph.relationship_type(name));
                 if type_id == Some(None) {
                     continue;

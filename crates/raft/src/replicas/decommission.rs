@@ -48,7 +48,7 @@ impl<T: Runtime> ReplicaManager<T> {
         system.change_members(Change::Remove { id: leaving }).await
     }
 
-    /// Returns the current list if this node leads the system group. A new leader may not have applied all of
+    /// Returns the current catalog if this node leads the system group. A new leader may not have applied all of
     /// it yet.
     async fn desired_on_leader(&self) -> Result<DesiredState, ChangeError> {
         let status = self.system.status();

@@ -71,7 +71,7 @@ pub struct DesiredState {
     pub last_group: u32,
 }
 
-/// One database of that list.
+/// One database of the catalog.
 #[derive(Clone, Debug, Default)]
 pub struct DesiredGroup {
     pub name: Arc<str>,

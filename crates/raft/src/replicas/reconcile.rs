@@ -1,6 +1,6 @@
 //! The task that opens, closes and deletes the replicas of a node.
 //!
-//! A replica on disk is opened whenever its database runs, regardless of the desired placement. The list only
+//! A replica on disk is opened whenever its database runs, regardless of the desired placement. The catalog only
 //! decides which nodes create an empty replica for the leader to add, and which ones check whether they are
 //! still needed.
 

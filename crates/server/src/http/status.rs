@@ -211,7 +211,7 @@ async fn recoverable_databases(node_context: &NodeContext) -> Vec<Arc<str>> {
 /// are checked there.
 async fn constituent_error(node_context: &NodeContext, composite: &str) -> Option<String> {
     let parts: Vec<_> =
-        node_context.catalog().constituents(composite).map(|(part, _)| Arc::clone(part)).collect();
+        node_context.catalog().constituents(composite).map(|(alias, _)| Arc::clone(alias)).collect();
     for part in &parts {
         let reason = match node_context.database(part) {
             DatabaseLookup::Stopped => Some("the database is stopped".into()),

@@ -206,7 +206,7 @@ def _stage_context(context: Context) -> Context:
         context.spans,
         context.registry,
         context.analysis,
-        context.without,
+        context.disabled,
     )
     other.parameters, other.notifications = context.parameters, context.notifications
     other.requires = context.requires

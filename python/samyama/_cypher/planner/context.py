@@ -35,12 +35,12 @@ class Context:
         spans: list[tuple[int, int]],
         registry: Registry,
         analysis: Analysis,
-        without: Set[str] = frozenset(),
+        disabled: Set[str] = frozenset(),
     ) -> None:
         self.text, self.catalog, self.spans, self.registry = text, catalog, spans, registry
         self.analysis = analysis
         #: The names of rules to disable, so that tests can compare plans with and without them.
-        self.without = without
+        self.disabled = disabled
         self.slots = 0
         #: The names of variables by slot, for EXPLAIN.
         self.slot_names: dict[int, str] = {}

@@ -158,7 +158,7 @@ class Lowering:
 
     def _optimize_list(self, expression: p.Expression) -> p.Expression:
         """Avoids building a whole list if the expression uses only part of it."""
-        is_off = "partial_list" in self.context.without
+        is_off = "partial_list" in self.context.disabled
         return expression if is_off else partial_list.apply(expression) or expression
 
     def _listliteral(self, node: ast.ListLiteral) -> p.Expression:

@@ -88,7 +88,7 @@ class Patterns:
             return plan_selected(self, source, outer, paths[0], where)
         names, graph = dict(outer), QueryGraph()
         self.outer = outer
-        paths, renamed = plain_repeat.apply(paths, self.context.without)
+        paths, renamed = plain_repeat.apply(paths, self.context.disabled)
         reader = PatternReader(self.context, graph)
         parts = [reader.add_path(names, path) for path in paths]
         names = {renamed.get(name, name): slot for name, slot in names.items()}
@@ -177,7 +177,7 @@ class Patterns:
         for predicate in ready:
             graph.predicates.remove(predicate)
         expressions = [predicate.expression for predicate in ready]
-        if "once_per_row" not in self.context.without:
+        if "once_per_row" not in self.context.disabled:
             expressions = [
                 once_per_row.constants(self.context, expression) for expression in expressions
             ]
@@ -190,7 +190,7 @@ class Patterns:
 
         Only predicates that are tested directly after the scan are considered.
         """
-        if access.cost < SCAN_ROWS_MIN or "once_per_row" in self.context.without:
+        if access.cost < SCAN_ROWS_MIN or "once_per_row" in self.context.disabled:
             return source
         slots: list[int] = []
         for predicate in graph.predicates.using(access.binds):
@@ -206,7 +206,7 @@ class Patterns:
 
     def _next_step(self, pending: list[Relationship], bound: set[int]) -> Relationship | None:
         """Returns the next relationship to expand, or None if none is adjacent to a bound node."""
-        if "expand_direction" not in self.context.without:
+        if "expand_direction" not in self.context.disabled:
             return expand_direction.cheapest(pending, bound, self.estimates)
         ready = (r for r in pending if expand_direction.cost(r, bound, self.estimates) is not None)
         return next(ready, None)
@@ -216,7 +216,7 @@ class Patterns:
     ) -> p.Operator:
         """Binds the far end of a relationship by a seek, if that is cheaper than testing all neighbours."""
         start, end, _ = expand_direction.orient(relationship, bound)
-        if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.without:
+        if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.disabled:
             return source
         access = self.starts.node_access(end, graph, bound)
         if not seek_neighbour.is_cheaper(
@@ -293,7 +293,7 @@ class Patterns:
 
     def _choose(self, graph: QueryGraph, pending: list[Relationship], bound: set[int]) -> Access:
         """Returns the best way to begin a new part of the pattern."""
-        if "start_point" in self.context.without:
+        if "start_point" in self.context.disabled:
             free = next(slot for slot in graph.nodes if slot not in bound)
             return self.starts.node_access(free, graph, bound)
         accesses: Sequence[Access] = self.starts.accesses(graph, pending, bound)
@@ -318,7 +318,7 @@ class Patterns:
     # ------------------------------------------------------------------------------------------------------ joins
 
     def _may_hash(self) -> bool:
-        return "hash_join" not in self.context.without
+        return "hash_join" not in self.context.disabled
 
     def _split(self, graph: QueryGraph) -> None:
         """Splits a pattern in two if expanding it would produce too many intermediate rows.
@@ -387,7 +387,7 @@ class Patterns:
             is_split = any(predicate.expression in self.splits for predicate in join_on)
             if not is_split and not hash_join.is_cheaper(self.rows, nested, cost, rows):
                 return None
-        elif "materialize_side" in self.context.without or not materialize_side.is_cheaper(
+        elif "materialize_side" in self.context.disabled or not materialize_side.is_cheaper(
             self.rows, nested, cost, rows
         ):
             return None

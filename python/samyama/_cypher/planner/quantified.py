@@ -66,9 +66,9 @@ def plan_repeat(
     if not is_forward:
         walked.reverse()
     groups = [name for name in relationship.groups if name in written]
-    singles = {relationship.groups[name]: slot_of[name] for name in groups}
+    singletons = {relationship.groups[name]: slot_of[name] for name in groups}
     body = add_filters(
-        body, repetition_conditions(found, [slot_of[name] for name in walked], singles)
+        body, repetition_conditions(found, [slot_of[name] for name in walked], singletons)
     )
     search = p.Repeat(
         input=source,
@@ -92,14 +92,14 @@ def plan_repeat(
 
 
 def repetition_conditions(
-    found: Pushdown, relationships: list[int], singles: dict[int, int]
+    found: Pushdown, relationships: list[int], singletons: dict[int, int]
 ) -> list[p.Expression]:
     """Returns the path predicates that apply to each repetition.
 
-    ``relationships`` has the slots of its relationships, and ``singles`` the slot of the element of each list.
+    ``relationships`` has the slots of its relationships, and ``singletons`` the slot of the element of each list.
     """
     conditions: list[p.Expression] = [
-        replace(quantifier, list=p.ListLiteral([p.Slot(singles[group])]))
+        replace(quantifier, list=p.ListLiteral([p.Slot(singletons[group])]))
         for group, quantifier in found.elements
     ]
     if found.hop is not None and (hop_condition := conjunction(found.every)):

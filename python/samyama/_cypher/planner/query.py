@@ -61,7 +61,7 @@ class Part:
 
     def run(self, clauses: list[ast.Clause]) -> None:
         for clause in (
-            clauses if "early_filter" in self.context.without else early_filter.apply(clauses)
+            clauses if "early_filter" in self.context.disabled else early_filter.apply(clauses)
         ):
             self.clause(clause)
 

@@ -211,11 +211,11 @@ def _quantified_segment(
             pattern,
             "Under a selector, a quantified pattern cannot contain a relationship of variable length",
         )
-    singles = {group: lowering.names[name] for name, group in relationship.groups.items()}
+    singletons = {group: lowering.names[name] for name, group in relationship.groups.items()}
     slots = [rel.slot for rel in graph.relationships]
     for condition in [
         *lowering.all(conjuncts(pattern.where)),
-        *repetition_conditions(found, slots, singles),
+        *repetition_conditions(found, slots, singletons),
     ]:
         PatternReader(context, graph).add_predicate(condition)
     for predicate in graph.predicates:
@@ -240,7 +240,7 @@ def _quantified_segment(
         pattern.high,
         relationship.slot,
         relationship.right,
-        inner=[*singles.values()],
-        groups=[*singles],
+        inner=[*singletons.values()],
+        groups=[*singletons],
         predicate=_condition(graph, {*nodes, *slots}),
     )

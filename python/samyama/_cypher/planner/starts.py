@@ -83,9 +83,9 @@ class Starts:
         found: list[Access] = []
         hint = self.hints.get(relationship.slot)
         relevant = graph.predicates.using((relationship.slot,))
-        if "id_seek" not in self.context.without:
+        if "id_seek" not in self.context.disabled:
             found += id_seek.relationship_accesses(relationship, relevant, bound)
-        if len(relationship.types) == 1 and "index_seek" not in self.context.without:
+        if len(relationship.types) == 1 and "index_seek" not in self.context.disabled:
             found += index_seek.relationship_seeks(
                 self.context, relationship, relevant, bound, hint
             )
@@ -100,13 +100,13 @@ class Starts:
         return found
 
     def _id_bounds(self, slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
-        return None if "id_range" in self.context.without else id_range.bounds_of(slot, predicates)
+        return None if "id_range" in self.context.disabled else id_range.bounds_of(slot, predicates)
 
     def node_access(self, slot: int, graph: QueryGraph, bound: set[int]) -> Access:
         """Returns the cheapest way to find one node."""
         predicates = graph.predicates.using((slot,))
         best = self._single_access(slot, predicates, bound)
-        if best.cost > 1 and "union_seek" not in self.context.without:
+        if best.cost > 1 and "union_seek" not in self.context.disabled:
             unions = union_seek.accesses(
                 slot, predicates, bound, lambda known: self._single_access(slot, known, bound)
             )
@@ -118,7 +118,7 @@ class Starts:
         catalog = self.context.catalog
         bounds = self._id_bounds(slot, predicates)
         best = id_range.restrict_scan(all_nodes(slot, catalog.nodes), bounds)
-        if "id_seek" not in self.context.without:
+        if "id_seek" not in self.context.disabled:
             ids = id_seek.access(slot, predicates, bound)
             if ids is not None:
                 return ids
@@ -134,7 +134,7 @@ class Starts:
                 return scan
             if scan.cost < best.cost or (scan.cost == best.cost and not best.covers):
                 best = scan
-            if "index_seek" in self.context.without:
+            if "index_seek" in self.context.disabled:
                 continue
             for seek in index_seek.node_seeks(
                 self.context, slot, predicate, name, predicates, bound, hint
@@ -142,7 +142,7 @@ class Starts:
                 if seek.cost <= best.cost:
                     best = seek
         is_seek = len(best.covers) > 1
-        if not is_seek and "dynamic_label" not in self.context.without:
+        if not is_seek and "dynamic_label" not in self.context.disabled:
             lookup = dynamic_label.access(catalog, slot, predicates, bound)
             return lookup if lookup and lookup.cost < best.cost else best
         return best

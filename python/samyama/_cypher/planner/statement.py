@@ -40,13 +40,13 @@ def plan_statement(
     spans: list[tuple[int, int]],
     registry: Registry,
     analysis: Analysis,
-    without: Set[str] = frozenset(),
+    disabled: Set[str] = frozenset(),
 ) -> p.Plan:
     """Returns the plan of a statement that the semantic analysis has checked.
 
-    ``spans`` holds the positions of the stripped literals, and ``without`` the names of rules to disable.
+    ``spans`` holds the positions of the stripped literals, and ``disabled`` the names of rules to disable.
     """
-    context = Context(text, catalog, spans, registry, analysis, without)
+    context = Context(text, catalog, spans, registry, analysis, disabled)
     kind, stages = "r", list[p.Batched]()
     if isinstance(statement.body, ast.Query):
         if is_batched(context, statement.body):

@@ -91,17 +91,17 @@ def step(
         )
         hop = hop if mode == "trail" else _as_repeat(context, hop, mode)
     if end != to:
-        hop = _into(hop, end, to, context.without)
+        hop = _into(hop, end, to, context.disabled)
     if relationship.length is not None and from_ != relationship.left and relationship.is_named:
         graph.backwards.append(relationship.slot)
     bound |= {to, relationship.slot}
     return hop
 
 
-def _into(hop: p.Operator, end: int, to: int, without: Set[str]) -> p.Operator:
+def _into(hop: p.Operator, end: int, to: int, disabled: Set[str]) -> p.Operator:
     """Requires that the step ends at a node that is bound."""
     test = p.Filter(input=hop, predicate=p.Comparison([p.Slot(end), p.Slot(to)], ["="]))
-    optimized = None if "expand_into" in without else expand_into.apply(test)
+    optimized = None if "expand_into" in disabled else expand_into.apply(test)
     return optimized or test
 
 

@@ -17,7 +17,7 @@ from samyama._client.login import Login
 from samyama._client.retry import Poll
 from samyama._client.status import Follower, NodeStatus
 from samyama._ops.cluster.databases import by_database
-from samyama._ops.cluster.survey import Survey, take_survey
+from samyama._ops.cluster.state import ClusterState, fetch_state
 from samyama.errors import Rejected, Unavailable
 
 __all__ = ["Members", "Progress", "add_member", "remove_member"]
@@ -62,20 +62,20 @@ class Members:
         self.login = login
         self._on_progress = on_progress
 
-    def survey(self) -> tuple[Survey, NodeStatus]:
-        """Return a survey and the leader's status. Raises: Unavailable."""
-        survey = take_survey(self.addresses, self.login)
-        survey.require_response()
-        self.addresses += [http for http in survey.addresses.values() if http not in self.addresses]
-        if survey.leader is None:
+    def state(self) -> tuple[ClusterState, NodeStatus]:
+        """Return the cluster state and the leader's status. Raises: Unavailable."""
+        state = fetch_state(self.addresses, self.login)
+        state.require_response()
+        self.addresses += [http for http in state.addresses.values() if http not in self.addresses]
+        if state.leader is None:
             raise Unavailable("there is no leader: a majority of the voters must be reachable")
-        return survey, survey.leader
+        return state, state.leader
 
     def step(self, name: str, body: dict[str, object]) -> None:
         """Apply one membership step. Raises: Rejected, TimeoutError."""
 
-        def request(survey: Survey, leader: NodeStatus) -> None:
-            Admin(survey.addresses[leader.id], self.login).change_membership(name, body)
+        def request(state: ClusterState, leader: NodeStatus) -> None:
+            Admin(state.addresses[leader.id], self.login).change_membership(name, body)
 
         self.wait_for(request)
 
@@ -85,15 +85,15 @@ class Members:
 
     def wait_for(
         self,
-        work: Callable[[Survey, NodeStatus], T],
+        work: Callable[[ClusterState, NodeStatus], T],
         advice: str = "Run the same command again",
     ) -> T:
-        """Call ``work`` with a fresh survey until it stops raising Unavailable. Raises: TimeoutError."""
+        """Call ``work`` with fresh cluster state until it stops raising Unavailable. Raises: TimeoutError."""
         best: dict[tuple[str, int], tuple[int, int]] = {}
         for _ in (poll := Poll(self._timeout_s)):
             try:
-                survey, leader = self.survey()
-                for replica in _lagging_replicas(survey):
+                state, leader = self.state()
+                for replica in _lagging_replicas(state):
                     reached = (
                         replica.applied,
                         replica.snapshot_bytes[0] if replica.snapshot_bytes else -1,
@@ -102,7 +102,7 @@ class Members:
                         best[replica.database, replica.id] = reached
                         poll.reset()
                         self._on_progress(replica)
-                return work(survey, leader)
+                return work(state, leader)
             except Unavailable as error:
                 reason = str(error)
         raise TimeoutError(f"not done within {self._timeout_s:g} s: {reason}. {advice}")
@@ -114,7 +114,7 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     Raises: Unreachable, Rejected, TimeoutError.
     """
     node = Admin(new, members.login).status()
-    take_survey(members.addresses, members.login).require_response()
+    fetch_state(members.addresses, members.login).require_response()
     leader = members.wait_for(lambda _, leader: leader)
     _check_new(node, leader, new)
     ids = [member.id for member in leader.members]
@@ -177,9 +177,9 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
         )
 
 
-def _lagging_replicas(survey: Survey) -> Iterator[Progress]:
+def _lagging_replicas(state: ClusterState) -> Iterator[Progress]:
     """Yield the non-voting replicas that are far behind their leader, or not serving yet."""
-    for database in by_database(survey):
+    for database in by_database(state):
         if database.is_stopped or database.leader is None:
             continue
         last = database.replicas[database.leader].last_log_index
@@ -188,7 +188,7 @@ def _lagging_replicas(survey: Survey) -> Iterator[Progress]:
             if id in database.voters or id in database.quarantined:
                 continue
             member = members.get(id, Follower(id=id))
-            is_opening = id in survey.addresses and id not in database.replicas
+            is_opening = id in state.addresses and id not in database.replicas
             if is_opening or not member.matched or last - member.matched > _MAX_LAG_ENTRIES:
                 yield Progress(
                     database=database.name,
@@ -199,10 +199,10 @@ def _lagging_replicas(survey: Survey) -> Iterator[Progress]:
                 )
 
 
-def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) -> None:
+def _check_caught_up(state: ClusterState, leader: NodeStatus, nodes: Container[int]) -> None:
     if leader.is_placement_pending:
         raise Unavailable("database placement is pending")
-    for replica in _lagging_replicas(survey):
+    for replica in _lagging_replicas(state):
         if replica.id in nodes:
             raise Unavailable(
                 f"the replica of {replica.database} on node {replica.id} is not catching up"
@@ -210,10 +210,10 @@ def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) 
 
 
 def _wait_until_caught_up(members: Members, id: int) -> None:
-    def check(survey: Survey, leader: NodeStatus) -> None:
+    def check(state: ClusterState, leader: NodeStatus) -> None:
         if all(member.id != id for member in leader.members):
             raise Rejected(f"node {id} was removed concurrently")
-        _check_caught_up(survey, leader, [id])
+        _check_caught_up(state, leader, [id])
 
     members.wait_for(
         check,
@@ -222,12 +222,12 @@ def _wait_until_caught_up(members: Members, id: int) -> None:
     )
 
 
-def _wait_until_placed(members: Members, id: int, state: str) -> None:
+def _wait_until_placed(members: Members, id: int, outcome: str) -> None:
     """Wait until all databases have moved to or from node ``id``, and those that it hosts have a leader."""
 
-    def check(survey: Survey, leader: NodeStatus) -> None:
-        _check_caught_up(survey, leader, survey.addresses)
-        for database in by_database(survey):
+    def check(state: ClusterState, leader: NodeStatus) -> None:
+        _check_caught_up(state, leader, state.addresses)
+        for database in by_database(state):
             if database.is_stopped:
                 continue
             is_assigned = id in database.primaries + database.secondaries
@@ -237,10 +237,10 @@ def _wait_until_placed(members: Members, id: int, state: str) -> None:
                 member.id == id for member in database.members
             ):
                 raise Unavailable(f"the database {database.name} is still being moved")
-            if is_assigned and id in survey.addresses and id not in database.replicas:
+            if is_assigned and id in state.addresses and id not in database.replicas:
                 raise Unavailable(f"node {id} does not serve the database {database.name}")
 
     members.wait_for(
         check,
-        f"Node {id} {state}, and the change continues in the background: see `samyama cluster status`",
+        f"Node {id} {outcome}, and the change continues in the background: see `samyama cluster status`",
     )

@@ -1,4 +1,4 @@
-"""Groups a survey by database, and decides whether a node can be stopped safely."""
+"""Groups the cluster state by database, and decides whether a node can be stopped safely."""
 
 from __future__ import annotations
 
@@ -6,15 +6,15 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._client.status import DatabaseStatus, Follower, ListedDatabase
-from samyama._ops.cluster.survey import Survey
+from samyama._ops.cluster.state import ClusterState
 
 __all__ = [
-    "DatabaseSurvey",
-    "Obstacle",
+    "DatabaseState",
+    "Blocker",
     "by_database",
     "is_lagging",
     "is_unresponsive",
-    "obstacles_to_stop",
+    "stop_blockers",
 ]
 
 #: A follower that lags more than this is reported.
@@ -24,7 +24,7 @@ LAG_MS_MAX = 5_000
 SILENCE_MS_MAX = 1_000
 
 
-class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
+class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     """One database, as reported by the responding nodes. The dictionaries are keyed by node id."""
 
     name: str
@@ -74,13 +74,13 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
         return is_changing or set(self.voters) != set(self.primaries)
 
 
-def by_database(survey: Survey) -> list[DatabaseSurvey]:
+def by_database(state: ClusterState) -> list[DatabaseState]:
     """Return every database that has a log, including stopped ones, with ``system`` last."""
-    newest = survey.newest
+    newest = state.newest
     if newest is None:
         return []
-    members = [status for status in survey.statuses if status.membership_state != "removed"]
-    system = DatabaseSurvey(
+    members = [status for status in state.statuses if status.membership_state != "removed"]
+    system = DatabaseState(
         name=SYSTEM_DATABASE,
         is_stopped=False,
         primaries=[member.id for member in newest.members if member.voter],
@@ -89,9 +89,9 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
-    def survey_database(listed: ListedDatabase) -> DatabaseSurvey:
+    def database_state(listed: ListedDatabase) -> DatabaseState:
         # A node that is behind may still have an earlier database of this name, in another group.
-        return DatabaseSurvey(
+        return DatabaseState(
             name=listed.name,
             is_stopped=listed.is_stopped,
             primaries=listed.primaries,
@@ -108,7 +108,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             },
         )
 
-    return [*map(survey_database, newest.listed), system]
+    return [*map(database_state, newest.listed), system]
 
 
 def is_lagging(member: Follower) -> bool:
@@ -122,7 +122,7 @@ def is_unresponsive(member: Follower) -> bool:
     return member.lag_entries is not None and (member.last_contact_ms or 0) > LAG_MS_MAX
 
 
-class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
+class Blocker(msgspec.Struct, frozen=True, kw_only=True):
     """A database that would lose quorum without a node."""
 
     database: str
@@ -131,31 +131,31 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
     is_permanent: bool = False
 
 
-def obstacles_to_stop(survey: Survey, node: int) -> list[Obstacle]:
+def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
     """Return the running databases that would lose quorum if a node stopped now."""
-    unhealthy = {s.id for s in survey.statuses if s.draining or s.fatal or s.disk_full_reason}
+    unhealthy = {s.id for s in state.statuses if s.draining or s.fatal or s.disk_full_reason}
     found = []
-    for database in by_database(survey):
+    for database in by_database(state):
         voters = database.voters
         if database.is_stopped or node not in [*voters, *database.primaries]:
             continue
         needed = len(voters) // 2 + 1
         remaining = [id for id in _healthy_voters(database) if id != node and id not in unhealthy]
         if database.leader is None:
-            found.append(Obstacle(database=database.name, text="it has no leader"))
+            found.append(Blocker(database=database.name, text="it has no leader"))
         elif database.is_moving:
-            found.append(Obstacle(database=database.name, text="its primaries are being changed"))
+            found.append(Blocker(database=database.name, text="its primaries are being changed"))
         elif len(voters) < 3:
             text = f"it has only {len(voters)} {'primary' if len(voters) == 1 else 'primaries'}"
-            found.append(Obstacle(database=database.name, text=text, is_permanent=True))
+            found.append(Blocker(database=database.name, text=text, is_permanent=True))
         elif len(remaining) < needed:
             others = " and ".join(str(id) for id in voters if id != node and id not in remaining)
             text = f"it needs {needed} of its {len(voters)} primaries, and node {others} is down or behind"
-            found.append(Obstacle(database=database.name, text=text))
+            found.append(Blocker(database=database.name, text=text))
     return found
 
 
-def _healthy_voters(database: DatabaseSurvey) -> list[int]:
+def _healthy_voters(database: DatabaseState) -> list[int]:
     """Return the voters that serve the database, follow its leader, and have caught up."""
     leader = database.leader
 

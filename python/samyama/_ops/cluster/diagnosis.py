@@ -1,4 +1,4 @@
-"""Turns a survey into findings, each with advice."""
+"""Turns the cluster state into findings, each with advice."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ import msgspec
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._ops.cluster.databases import (
     SILENCE_MS_MAX,
-    DatabaseSurvey,
+    DatabaseState,
     by_database,
     is_lagging,
     is_unresponsive,
 )
-from samyama._ops.cluster.survey import Survey
+from samyama._ops.cluster.state import ClusterState
 
 __all__ = ["Finding", "diagnose"]
 
@@ -36,25 +36,25 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
     advice: str
 
 
-def diagnose(survey: Survey) -> list[Finding]:
+def diagnose(state: ClusterState) -> list[Finding]:
     """Return all findings, most severe first."""
-    if len({status.cluster_id for status in survey.statuses}) > 1:
-        return [_several_clusters(survey)]
+    if len({status.cluster_id for status in state.statuses}) > 1:
+        return [_several_clusters(state)]
     found = [
-        *_unreachable(survey),
-        *_failures(survey),
-        *_membership(survey),
-        *_databases(survey),
-        *_versions(survey),
-        *_procedures(survey),
+        *_unreachable(state),
+        *_failures(state),
+        *_membership(state),
+        *_databases(state),
+        *_versions(state),
+        *_procedures(state),
     ]
     order = ("critical", "warning", "note")
     return sorted(found, key=lambda finding: order.index(finding.severity))
 
 
-def _several_clusters(survey: Survey) -> Finding:
+def _several_clusters(state: ClusterState) -> Finding:
     by_cluster: dict[str, list[str]] = {}
-    for response in survey.responses:
+    for response in state.responses:
         if response.status is not None:
             by_cluster.setdefault(response.status.cluster_id, []).append(response.http)
     groups = "; ".join(", ".join(addresses) for addresses in by_cluster.values())
@@ -65,9 +65,9 @@ def _several_clusters(survey: Survey) -> Finding:
     )
 
 
-def _unreachable(survey: Survey) -> Iterator[Finding]:
-    voters = [member for member in survey.newest.members if member.voter] if survey.newest else []
-    responding = {status.id for status in survey.statuses}
+def _unreachable(state: ClusterState) -> Iterator[Finding]:
+    voters = [member for member in state.newest.members if member.voter] if state.newest else []
+    responding = {status.id for status in state.statuses}
     for voter in voters:
         if not voter.http:
             yield Finding(
@@ -100,11 +100,11 @@ def _unreachable(survey: Survey) -> Iterator[Finding]:
     )
 
 
-def _failures(survey: Survey) -> Iterator[Finding]:
-    for status in survey.statuses:
+def _failures(state: ClusterState) -> Iterator[Finding]:
+    for status in state.statuses:
         if status.fatal is not None:
             yield Finding(
-                severity="critical" if len(survey.statuses) == 1 else "warning",
+                severity="critical" if len(state.statuses) == 1 else "warning",
                 text=f"node {status.id} has failed: {status.fatal}",
                 advice="fix the cause shown in its log (such as a full or failed disk), then restart it",
             )
@@ -139,8 +139,8 @@ def _failures(survey: Survey) -> Iterator[Finding]:
             )
 
 
-def _membership(survey: Survey) -> Iterator[Finding]:
-    for status in survey.statuses:
+def _membership(state: ClusterState) -> Iterator[Finding]:
+    for status in state.statuses:
         if status.membership_state == "waiting":
             yield Finding(
                 severity="note",
@@ -153,7 +153,7 @@ def _membership(survey: Survey) -> Iterator[Finding]:
                 text=f"node {status.id} was removed from the cluster and serves no clients",
                 advice="stop it; its id cannot be reused",
             )
-    leader = survey.leader
+    leader = state.leader
     learners = [m for m in leader.members if not m.voter] if leader is not None else []
     for learner in learners:
         yield Finding(
@@ -163,22 +163,22 @@ def _membership(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def _databases(survey: Survey) -> Iterator[Finding]:
-    responding = {status.id for status in survey.statuses if status.fatal is None}
-    if survey.leader is not None and survey.leader.is_placement_pending:
+def _databases(state: ClusterState) -> Iterator[Finding]:
+    responding = {status.id for status in state.statuses if status.fatal is None}
+    if state.leader is not None and state.leader.is_placement_pending:
         yield Finding(
             severity="warning",
             text="database placement is pending",
-            advice=f"this takes less than a second; if it persists, see the log of node {survey.leader.id}",
+            advice=f"this takes less than a second; if it persists, see the log of node {state.leader.id}",
         )
-    for database in by_database(survey):
+    for database in by_database(state):
         yield from _contents(database)
         if not database.is_stopped:
             yield from _leadership(database, responding)
             yield from _replicas(database, responding)
 
 
-def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
+def _contents(database: DatabaseState) -> Iterator[Finding]:
     name = database.name
     for node, reason in database.quarantined.items():
         remedy = f"rebuild {name} {node}" if name != SYSTEM_DATABASE else f"replace {node} NEW"
@@ -201,7 +201,7 @@ def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
             )
 
 
-def _leadership(database: DatabaseSurvey, responding: set[int]) -> Iterator[Finding]:
+def _leadership(database: DatabaseState, responding: set[int]) -> Iterator[Finding]:
     name, leader, voters = database.name, database.leader, database.voters
     serving = [node for node in voters if node in database.replicas]
     leading = database.replicas[leader] if leader is not None else None
@@ -226,7 +226,7 @@ def _leadership(database: DatabaseSurvey, responding: set[int]) -> Iterator[Find
             )
 
 
-def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Finding]:
+def _replicas(database: DatabaseState, responding: set[int]) -> Iterator[Finding]:
     name, leader = database.name, database.leader
     if leader is None:
         return
@@ -260,8 +260,8 @@ def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Findin
         )
 
 
-def _versions(survey: Survey) -> Iterator[Finding]:
-    versions = Counter(status.version for status in survey.statuses if status.version)
+def _versions(state: ClusterState) -> Iterator[Finding]:
+    versions = Counter(status.version for status in state.statuses if status.version)
     if len(versions) > 1:
         yield Finding(
             severity="note",
@@ -271,11 +271,9 @@ def _versions(survey: Survey) -> Iterator[Finding]:
         )
 
 
-def _procedures(survey: Survey) -> Iterator[Finding]:
-    if len({status.procedures_hash for status in survey.statuses}) > 1:
-        hashes = (
-            f"node {node.id} has {node.procedures_hash or 'none'}" for node in survey.statuses
-        )
+def _procedures(state: ClusterState) -> Iterator[Finding]:
+    if len({status.procedures_hash for status in state.statuses}) > 1:
+        hashes = (f"node {node.id} has {node.procedures_hash or 'none'}" for node in state.statuses)
         yield Finding(
             severity="warning",
             text=f"the nodes have different procedures, so results may depend on the node: {', '.join(hashes)}",

@@ -76,43 +76,43 @@ def drop_alias(run: Run) -> None:
 
 @operation()
 def create_composite(run: Run) -> None:
-    name = f"whole{run.model.number()}"
+    name = f"composite{run.model.number()}"
     run.administer("CREATE COMPOSITE DATABASE $name IF NOT EXISTS", name=name)
     run.model.composites.append(name)
     for _ in range(run.random.randint(1, 3)):
-        _create_alias(run, f"{name}.part{run.model.number()}")
+        _create_alias(run, f"{name}.alias{run.model.number()}")
 
 
 @operation(0.3)
 def drop_composite(run: Run) -> None:
     name = run.pick(run.model.composites)
     run.administer("DROP COMPOSITE DATABASE $name IF EXISTS CASCADE ALIASES", name=name)
-    for part in run.model.parts(name):
-        del run.model.aliases[part]
+    for alias in run.model.constituents(name):
+        del run.model.aliases[alias]
     run.model.composites.remove(name)
 
 
 @operation()
-def read_all_parts(run: Run) -> None:
+def read_all_constituents(run: Run) -> None:
     composite = _composite(run)
-    parts = run.model.parts(composite)
-    if run.ongoing or any(database.is_stopped for database in parts.values()):
+    constituents = run.model.constituents(composite)
+    if run.ongoing or any(database.is_stopped for database in constituents.values()):
         raise Skip
     query = (
-        f"UNWIND graph.names() AS part CALL (part) {{ USE graph.byName(part) {CONTENT} }}"
-        " RETURN part, batch, nodes, characters, version, relationships"
+        f"UNWIND graph.names() AS name CALL (name) {{ USE graph.byName(name) {CONTENT} }}"
+        " RETURN name, batch, nodes, characters, version, relationships"
     )
     rows = run.read(query, db=composite)
-    for name, database in parts.items():
-        check_rows(database, [row for part, *row in rows if part == name], f"as {name}")
+    for name, database in constituents.items():
+        check_rows(database, [row for alias, *row in rows if alias == name], f"as {name}")
 
 
 @operation()
-def write_and_read_a_part(run: Run) -> None:
+def write_and_read_a_constituent(run: Run) -> None:
     """One statement sees in its second subquery what its first one has written."""
     composite = _composite(run)
-    writable = run.model.writable()
-    name, database = run.pick(p for p in run.model.parts(composite).items() if p[1] in writable)
+    writable, constituents = run.model.writable(), run.model.constituents(composite)
+    name, database = run.pick(p for p in constituents.items() if p[1] in writable)
     write = draw_write(run, database, (f"USE {name} ", {"db": composite}))
     write.query = (
         f"CALL () {{ {write.query} }}"

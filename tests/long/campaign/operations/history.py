@@ -240,7 +240,7 @@ def copy_a_checkpoint(run: Run) -> None:
     run.recover()
     _graph_at(run, checkpoint.database.name, checkpoint.number)
     parameters = {
-        "name": f"past{run.model.number()}",
+        "name": f"pitr{run.model.number()}",
         "source": checkpoint.database.name,
         "number": checkpoint.number,
     }
@@ -262,7 +262,7 @@ def copy_a_checkpoint(run: Run) -> None:
 def restore_a_checkpoint(run: Run) -> None:
     run.pick(checkpoint for checkpoint in _state(run).checkpoints if checkpoint.archived)
     _archive_all(run)
-    checkpoint, name = run.pick(_restorable(run)), f"past{run.model.number()}"
+    checkpoint, name = run.pick(_restorable(run)), f"pitr{run.model.number()}"
     run.command("history", ARCHIVE, "--database", checkpoint.database.name)
     arguments = (
         "--to",

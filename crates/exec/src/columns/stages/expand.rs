@@ -194,7 +194,7 @@ fn is_scattered(ids: &[u64]) -> bool {
 
 impl<'a> Stage<'a> for ExpandStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
-        context.statement.hits += (input.rows * self.plan.direction.sides().len()) as u64;
+        context.statement.hits += (input.rows * self.plan.direction.directions().len()) as u64;
         self.from = input.column(self.plan.from).nodes(input.rows)?;
         if self.plan.into {
             self.to = input.column(self.plan.to).nodes(input.rows)?;
@@ -202,7 +202,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             self.prefilter(changes(&self.from) <= changes(&self.to), context)?;
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
-            for side in self.plan.direction.sides() {
+            for side in self.plan.direction.directions() {
                 self.filter.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *side, *id));
             }
         }

@@ -14,7 +14,7 @@ use super::text::to_unquoted;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, as_list, deleted_node};
-use crate::{ExecError, Read, Side};
+use crate::{AdjList, ExecError, Read};
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.coll.min", 1..=1, |a, _| Ok(extreme(list("apoc.coll.min", &a[0])?, Ordering::Less))),
@@ -323,8 +323,8 @@ fn relationship_types(node: &Value, context: &mut Context<'_>) -> Result<Value, 
     if !context.graph().node_exists(node) {
         return Err(deleted_node(node));
     }
-    BOTH.into_iter()
-        .for_each(|direction| context.record_read(|| Read::Adjacency(Side { node, direction, types: None })));
+    let list = |direction| AdjList { node, direction, types: None };
+    BOTH.into_iter().for_each(|direction| context.record_read(|| Read::Adjacency(list(direction))));
     let graph = context.graph();
     let is_present = |id: &TypeId| BOTH.iter().any(|side| graph.degree(node, *side, Some(*id)) > 0);
     let types = (0..graph.token_counts().1).map(|id| TypeId(id as u16)).filter(is_present);
@@ -386,7 +386,7 @@ fn degree(
 fn relationships(node: NodeId, direction: Direction, name: Option<&str>, context: &mut Context<'_>) -> u64 {
     context.record_read(|| {
         let types = name.map(|name| Arc::from([Arc::from(name)]));
-        Read::Adjacency(Side { node, direction, types })
+        Read::Adjacency(AdjList { node, direction, types })
     });
     let graph = context.graph();
     let kind = name.map(|name| graph.relationship_type(name));

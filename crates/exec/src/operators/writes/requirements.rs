@@ -3,7 +3,7 @@
 use samyama_graph::{Direction, Effect, EntityKind};
 
 use crate::expression::Context;
-use crate::{Entity, Read, Side};
+use crate::{AdjList, Entity, Read};
 
 impl Context<'_> {
     /// Records the intent to change an entity, whether or not anything changes.
@@ -29,7 +29,7 @@ impl Context<'_> {
             Effect::DeleteNode { id } => {
                 self.require(&Read::ForUpdate(Entity::Node(id)));
                 for direction in [Direction::Outgoing, Direction::Incoming] {
-                    self.require(&Read::Adjacency(Side { node: id, direction, types: None }));
+                    self.require(&Read::Adjacency(AdjList { node: id, direction, types: None }));
                 }
             }
             Effect::DeleteRelationship { id } => self.require(&Read::ForUpdate(Entity::Relationship(id))),

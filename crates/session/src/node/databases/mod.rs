@@ -1,5 +1,5 @@
 //! The open databases of this node, by name. The catalog lists the cluster's databases.
-//! `crates/server/src/replicas` follows that list, and opens and closes them.
+//! `crates/server/src/replicas` follows the catalog, and opens and closes them.
 
 pub mod placement;
 pub mod seeds;

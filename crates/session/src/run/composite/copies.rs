@@ -1,4 +1,4 @@
-//! Detaches the nodes, relationships and paths in a part's rows, because the calling statement runs on a
+//! Detaches the nodes, relationships and paths in a subtransaction's rows, because the calling statement runs on a
 //! different graph.
 
 use std::sync::Arc;

@@ -25,15 +25,15 @@ pub(super) fn find(
     query: &GraphQuery,
 ) -> Result<Graph, ExecError> {
     let (catalog, name) = (node_context.catalog(), query.graph.to_lowercase());
-    let found = catalog.constituents(composite).find_map(|(part, alias)| {
+    let found = catalog.constituents(composite).find_map(|(alias_name, alias)| {
         let record = catalog.databases.get(&alias.database)?;
         let is_target = if query.by_element_id {
             query.graph.split(':').nth(1) == Some(&record.uuid)
         } else {
-            **part == *name
+            **alias_name == *name
         };
         is_target.then(|| Graph {
-            name: Arc::clone(part),
+            name: Arc::clone(alias_name),
             database: Arc::clone(&alias.database),
             group: record.group,
         })

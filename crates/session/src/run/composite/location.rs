@@ -1,4 +1,4 @@
-//! Where a part of a composite transaction is open: in a session on this node, or on another member if this
+//! Where a subtransaction of a composite transaction is open: in a session on this node, or on another member if this
 //! node does not host the database.
 
 use std::sync::Arc;
@@ -15,15 +15,15 @@ use crate::run::ContainedSession;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
-pub(super) enum PartLocation {
+pub(super) enum SubtxLocation {
     Local(Box<ContainedSession>),
     Remote(Box<Remote>),
 }
 
-impl PartLocation {
+impl SubtxLocation {
     /// Returns whether any statement failure aborts the transaction, as it does on a remote member.
     pub fn aborts_on_failure(&self) -> bool {
-        matches!(self, PartLocation::Remote(_))
+        matches!(self, SubtxLocation::Remote(_))
     }
 
     pub async fn begin<R: RecordSink>(
@@ -32,16 +32,16 @@ impl PartLocation {
         records: &mut R,
     ) -> Result<(), Failure> {
         match self {
-            PartLocation::Local(session) => session.begin(options).await.map(drop),
-            PartLocation::Remote(remote) => remote.begin(&options, records).await,
+            SubtxLocation::Local(session) => session.begin(options).await.map(drop),
+            SubtxLocation::Remote(remote) => remote.begin(&options, records).await,
         }
     }
 
     /// Sends a statement and returns its query id.
     pub async fn run(&mut self, text: Arc<str>, parameters: Arc<Map>) -> Result<Option<i64>, Failure> {
         match self {
-            PartLocation::Local(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
-            PartLocation::Remote(remote) => remote.run(&text, &parameters).map(Some),
+            SubtxLocation::Local(session) => session.run(text, parameters, None).await.map(|reply| reply.qid),
+            SubtxLocation::Remote(remote) => remote.run(&text, &parameters).map(Some),
         }
     }
 
@@ -53,14 +53,14 @@ impl PartLocation {
         records: &mut R,
     ) -> Result<PullReply, Failure> {
         match self {
-            PartLocation::Local(session) => session.pull(qid, n, false, records).await,
-            PartLocation::Remote(remote) => remote.pull(qid.unwrap_or(0), n, false, records).await,
+            SubtxLocation::Local(session) => session.pull(qid, n, false, records).await,
+            SubtxLocation::Remote(remote) => remote.pull(qid.unwrap_or(0), n, false, records).await,
         }
     }
 
     /// Waits for `next`. If the transaction is terminated or times out first, aborts it to free its views.
     pub async fn idle_until<T>(&mut self, next: impl Future<Output = T>) -> T {
-        let PartLocation::Local(session) = self else { return next.await };
+        let SubtxLocation::Local(session) = self else { return next.await };
         tokio::select! {
             biased;
             value = next => value,
@@ -71,8 +71,8 @@ impl PartLocation {
     /// Drops a result that has more rows. Bolt allows no commit while one is open.
     pub async fn abandon<R: RecordSink>(&mut self, qid: Option<i64>, records: &mut R) -> Result<(), Failure> {
         match self {
-            PartLocation::Local(session) => session.abandon(qid),
-            PartLocation::Remote(remote) => drop(remote.pull(qid.unwrap_or(0), None, true, records).await?),
+            SubtxLocation::Local(session) => session.abandon(qid),
+            SubtxLocation::Remote(remote) => drop(remote.pull(qid.unwrap_or(0), None, true, records).await?),
         }
         Ok(())
     }
@@ -80,14 +80,14 @@ impl PartLocation {
     /// Commits, and returns the bookmark.
     pub async fn commit(&mut self) -> Result<Arc<str>, Failure> {
         match self {
-            PartLocation::Local(session) => session.commit(Value::Null).await.map(|reply| reply.bookmark),
-            PartLocation::Remote(remote) => remote.commit().await,
+            SubtxLocation::Local(session) => session.commit(Value::Null).await.map(|reply| reply.bookmark),
+            SubtxLocation::Remote(remote) => remote.commit().await,
         }
     }
 
-    /// Aborts all open work. For a remote part, closing the connection has that effect.
+    /// Aborts all open work. For a remote subtransaction, closing the connection has that effect.
     pub async fn end(&mut self) {
-        if let PartLocation::Local(session) = self {
+        if let SubtxLocation::Local(session) = self {
             session.reset().await;
         }
     }
@@ -107,7 +107,7 @@ pub(super) struct Remote {
 
 pub(super) struct OpenForward {
     forward: ForwardConnection,
-    /// A forwarding connection aborts when the leader changes. A part stays on its member, so this channel's
+    /// A forwarding connection aborts when the leader changes. A subtransaction stays on its member, so this channel's
     /// value is constant.
     _location: watch::Sender<Option<MemberId>>,
     statements: usize,
@@ -198,7 +198,7 @@ impl Remote {
                 Ok(bookmark)
             }
             Err(ForwardError::Remote(failure)) => Err(failure),
-            // The part that writes commits after those that read, so nothing is committed yet.
+            // The subtransaction that writes commits after those that read, so nothing is committed yet.
             Err(error) if open.is_read_only => Err(error.into_failure(open.forward.node())),
             Err(_) => Err(failures::unknown()),
         }

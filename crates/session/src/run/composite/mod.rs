@@ -5,8 +5,8 @@
 mod copies;
 mod graphs;
 mod location;
-mod part;
 pub mod relay;
+mod subtransaction;
 mod transaction;
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use samyama_config::ReadLevel;
 use samyama_exec::{PlanKind, Resources};
 use samyama_replica::engine::Statement;
 
-use self::transaction::PartClient;
+use self::transaction::SubtxClient;
 use super::statement::{Pending, ResultState};
 use super::transaction::Mode;
 use super::{ClientSession, result};
@@ -42,13 +42,13 @@ fn lossless_connection_info(info: &ConnectionInfo) -> Arc<ConnectionInfo> {
 }
 
 impl ClientSession {
-    /// Begins a transaction on a composite database. Its parts are opened when they are needed.
+    /// Begins a transaction on a composite database. Its subtransactions are opened when they are needed.
     pub(super) fn begin_on_composite(
         &self,
         settings: &TransactionSettings,
         options: &TransactionOptions,
     ) -> Arc<CompositeTransaction> {
-        let client = PartClient {
+        let client = SubtxClient {
             node_context: Arc::clone(&self.client.node_context),
             caller: SessionClient {
                 forwarder: Arc::clone(&self.forwarder),

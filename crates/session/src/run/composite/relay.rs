@@ -15,9 +15,9 @@ use samyama_raft::{Leadership, MemberId};
 use samyama_replica::writer::ProposalLog;
 use tokio::runtime::Handle;
 
-use super::location::{PartLocation, Remote};
+use super::location::{Remote, SubtxLocation};
 use super::lossless_connection_info;
-use super::part::{Part, PartQuery};
+use super::subtransaction::{Subtx, SubtxQuery};
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
 use crate::node::procedures::SessionProcedure;
@@ -192,10 +192,11 @@ fn relay(
         declaration.arguments.iter().map(|argument| Arc::clone(&argument.name)).zip(arguments),
     );
     let text = call_statement(declaration, context).into();
-    let mut part = Part::open(memory, PartLocation::Remote(Box::new(remote)), options, None, Arc::default());
+    let mut subtx =
+        Subtx::open(memory, SubtxLocation::Remote(Box::new(remote)), options, None, Arc::default());
     let rows =
-        part.submit(PartQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
-    Ok(Box::new(RelayedRows { rows, part: Some(part) }))
+        subtx.submit(SubtxQuery { text, parameters: Arc::new(parameters), writes: false, reserved: None });
+    Ok(Box::new(RelayedRows { rows, subtx: Some(subtx) }))
 }
 
 /// Returns the transaction metadata. A projection is pinned to the statement's snapshot, because the
@@ -239,10 +240,10 @@ fn call_statement(declaration: &Declaration, context: &dyn ProcedureContext) -> 
     )
 }
 
-/// Dropping the part cancels the call on the leader.
+/// Dropping the subtransaction cancels the call on the leader.
 struct RelayedRows {
     rows: Box<dyn GraphRows>,
-    part: Option<Part>,
+    subtx: Option<Subtx>,
 }
 
 impl RowCursor for RelayedRows {
@@ -255,9 +256,9 @@ impl RowCursor for RelayedRows {
                 *value = with_local_nodes(parts, context)?;
             }
         }
-        if let Some(part) = self.part.take_if(|_| rows.is_none()) {
+        if let Some(subtx) = self.subtx.take_if(|_| rows.is_none()) {
             // This only returns the connection to the pool.
-            Handle::current().spawn(async move { part.commit().await });
+            Handle::current().spawn(async move { subtx.commit().await });
         }
         Ok(rows)
     }

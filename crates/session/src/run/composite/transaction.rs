@@ -15,8 +15,8 @@ use samyama_graph::Map;
 use samyama_raft::GroupId;
 
 use super::graphs;
-use super::location::{PartLocation, Remote};
-use super::part::{Part, PartQuery};
+use super::location::{Remote, SubtxLocation};
+use super::subtransaction::{Subtx, SubtxQuery};
 use crate::database::bookmark::merge_bookmarks;
 use crate::database::bookmark_prefix;
 use crate::failures;
@@ -27,57 +27,57 @@ use crate::node::resources::SessionClient;
 use crate::run::{ContainedSession, SessionFactory};
 use crate::shares::memory::TenantMemory;
 
-/// The client state needed to open a session for each part.
-pub(super) struct PartClient {
+/// The client state needed to open a session for each subtransaction.
+pub(super) struct SubtxClient {
     pub node_context: Arc<NodeContext>,
     pub caller: SessionClient,
     pub memory: Arc<TenantMemory>,
 }
 
-/// The parts of a transaction, by the names of their databases.
+/// The subtransactions of a transaction, by the names of their databases.
 #[derive(Default)]
-struct OpenParts {
-    reading: BTreeMap<Arc<str>, Part>,
+struct OpenSubtxs {
+    reading: BTreeMap<Arc<str>, Subtx>,
     writing: Option<Writing>,
     /// The group that each graph or database name resolved to on first use. ALTER ALIAS and CREATE OR REPLACE
     /// DATABASE can change that at any time.
     groups: BTreeMap<Arc<str>, GroupId>,
 }
 
-/// The part to which the transaction writes.
+/// The subtransaction that writes.
 struct Writing {
     /// The database name and the graph name.
     database: Arc<str>,
     graph: Arc<str>,
-    part: Part,
+    subtx: Subtx,
 }
 
 /// An open transaction on a composite database. Dropping it rolls back.
 pub struct CompositeTransaction {
     name: Arc<str>,
-    client: PartClient,
+    client: SubtxClient,
     /// The client's options, plus its session id.
     options: TransactionOptions,
     deadline: Option<Instant>,
-    parts: Mutex<OpenParts>,
+    subtxs: Mutex<OpenSubtxs>,
     counters: Arc<Mutex<Counters>>,
 }
 
 impl CompositeTransaction {
     pub(super) fn new(
         name: &Arc<str>,
-        client: PartClient,
+        client: SubtxClient,
         options: TransactionOptions,
         deadline: Option<Instant>,
     ) -> Arc<Self> {
-        let (name, parts, counters) = (Arc::clone(name), Mutex::default(), Arc::default());
-        Arc::new(Self { name, client, options, deadline, parts, counters })
+        let (name, subtxs, counters) = (Arc::clone(name), Mutex::default(), Arc::default());
+        Arc::new(Self { name, client, options, deadline, subtxs, counters })
     }
 
     /// Returns whether no graph has been used yet.
     pub fn is_unused(&self) -> bool {
-        let parts = self.parts.lock();
-        parts.reading.is_empty() && parts.writing.is_none()
+        let subtxs = self.subtxs.lock();
+        subtxs.reading.is_empty() && subtxs.writing.is_none()
     }
 
     /// Returns the update counters since the last call.
@@ -85,8 +85,8 @@ impl CompositeTransaction {
         std::mem::take(&mut *self.counters.lock())
     }
 
-    fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Part>) -> Part {
-        let PartClient { node_context, caller: SessionClient { forwarder, info, principal }, memory } =
+    fn open(&self, database: &Arc<str>, read_only: bool, earlier: Option<Subtx>) -> Subtx {
+        let SubtxClient { node_context, caller: SessionClient { forwarder, info, principal }, memory } =
             &self.client;
         let (node_context, forwarder, info) =
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
@@ -97,7 +97,7 @@ impl CompositeTransaction {
                 let status = node_context.locate(&record);
                 let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
                 members.sort_by_key(|id| Some(*id) != status.leader);
-                PartLocation::Remote(Box::new(Remote {
+                SubtxLocation::Remote(Box::new(Remote {
                     forwarder,
                     info,
                     principal,
@@ -110,7 +110,7 @@ impl CompositeTransaction {
             _ => {
                 let backend = SessionFactory { node_context, forwarder };
                 let session = backend.connect_as(info, principal.clone());
-                PartLocation::Local(Box::new(ContainedSession::new(session)))
+                SubtxLocation::Local(Box::new(ContainedSession::new(session)))
             }
         };
         let remaining =
@@ -123,7 +123,7 @@ impl CompositeTransaction {
             ..self.options.clone()
         };
         let counters = Arc::clone(&self.counters);
-        Part::open(memory, location, options, earlier, counters)
+        Subtx::open(memory, location, options, earlier, counters)
     }
 
     fn submit(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
@@ -131,16 +131,16 @@ impl CompositeTransaction {
         let is_large = query.copied_bytes > GRAPH_IMPORT_BYTES_FREE;
         let reserved = is_large.then(|| self.client.memory.reserve(query.copied_bytes)).transpose()?;
         let request =
-            PartQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
-        let mut parts = self.parts.lock();
-        let OpenParts { reading, writing, groups } = &mut *parts;
+            SubtxQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
+        let mut subtxs = self.subtxs.lock();
+        let OpenSubtxs { reading, writing, groups } = &mut *subtxs;
         for name in [&graph.name, &graph.database] {
             if *groups.entry(Arc::clone(name)).or_insert(graph.group) != graph.group {
                 return Err(failures::as_error(failures::graph_changed(name)));
             }
         }
         match writing {
-            Some(writer) if writer.database == graph.database => return Ok(writer.part.submit(request)),
+            Some(writer) if writer.database == graph.database => return Ok(writer.subtx.submit(request)),
             Some(writer) if query.writes => {
                 return Err(ExecError::multi_graph_write(&graph.name, &writer.graph));
             }
@@ -151,23 +151,23 @@ impl CompositeTransaction {
             return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).submit(request));
         }
         let earlier = reading.remove(&graph.database);
-        if earlier.as_ref().is_some_and(Part::exceeds_replay_limit) {
+        if earlier.as_ref().is_some_and(Subtx::exceeds_replay_limit) {
             return Err(ExecError::replay_too_large(&graph.name));
         }
-        let mut part = self.open(&graph.database, false, earlier);
-        let rows = part.submit(request);
-        *writing = Some(Writing { database: graph.database, graph: graph.name, part });
+        let mut subtx = self.open(&graph.database, false, earlier);
+        let rows = subtx.submit(request);
+        *writing = Some(Writing { database: graph.database, graph: graph.name, subtx });
         Ok(rows)
     }
 
     /// Commits. Returns a bookmark that covers all databases that the transaction has used, or None if it has used
     /// none.
     pub async fn commit(&self) -> Result<Option<Arc<str>>, Failure> {
-        let OpenParts { reading, writing, .. } = std::mem::take(&mut *self.parts.lock());
-        // The write comes last, so that it does not take effect if a part that was read has been terminated.
-        let mut bookmarks = try_join_all(reading.values().map(Part::commit)).await?;
+        let OpenSubtxs { reading, writing, .. } = std::mem::take(&mut *self.subtxs.lock());
+        // The write comes last, so that it does not take effect if a read subtransaction has been terminated.
+        let mut bookmarks = try_join_all(reading.values().map(Subtx::commit)).await?;
         if let Some(writer) = &writing {
-            bookmarks.insert(0, writer.part.commit().await?);
+            bookmarks.insert(0, writer.subtx.commit().await?);
         }
         Ok(merge_bookmarks(&bookmarks, None))
     }

@@ -105,19 +105,19 @@ for _name, _types, _rule in REWRITES:
 
 def optimize(context: Context, source: p.Operator, columns: list[int]) -> p.ProduceResults:
     """Applies all rules that work on finished plans, and returns the root. ``columns`` has the slots of the result."""
-    if context.has_long_paths and "path_length" not in context.without:
+    if context.has_long_paths and "path_length" not in context.disabled:
         source = path_length.apply(p.ProduceResults(source, columns)).input
-    if context.has_long_paths and "unused_groups" not in context.without:
+    if context.has_long_paths and "unused_groups" not in context.disabled:
         source = unused_groups.apply(p.ProduceResults(source, columns)).input
     source = rewrite(source, context)
-    if context.writes and "drop_eager" not in context.without:
+    if context.writes and "drop_eager" not in context.disabled:
         source = drop_eager.apply(source)
-    if not (context.writes or context.has_external_call or "first_subquery" in context.without):
+    if not (context.writes or context.has_external_call or "first_subquery" in context.disabled):
         source = first_subquery.apply(source)
-    if context.calls_user_function and "batch_functions" not in context.without:
+    if context.calls_user_function and "batch_functions" not in context.disabled:
         source = batch_functions.apply(source)
     root = p.ProduceResults(source, columns)
-    return root if "dead_slots" in context.without else dead_slots.apply(root)
+    return root if "dead_slots" in context.disabled else dead_slots.apply(root)
 
 
 def rewrite(operator: Any, context: Context) -> Any:
@@ -156,7 +156,7 @@ def _apply(node: Any, context: Context) -> Any:
     while (kind := type(node)) not in visited:
         visited.add(kind)
         for name, rule in _BY_TYPE.get(kind, ()):
-            new = None if name in context.without else rule(node, context)
+            new = None if name in context.disabled else rule(node, context)
             if new is not None:
                 node = new
                 if type(node) is not kind:

@@ -52,7 +52,7 @@ def push_down(
 
     A predicate is used only if it needs no other slot that is not bound yet.
     """
-    if "path_predicates" in context.without:
+    if "path_predicates" in context.disabled:
         return Pushdown(hop=relationship.hop)
     paths = {slot for slot, slots in graph.paths if relationship.slot in slots}
     longer = {slot for slot, slots in graph.paths if len(slots) > 3}

@@ -19,7 +19,7 @@ __all__ = ["apply"]
 
 
 def apply(
-    paths: Sequence[ast.PathPattern], without: Set[str]
+    paths: Sequence[ast.PathPattern], disabled: Set[str]
 ) -> tuple[list[ast.PathPattern], dict[str, str]]:
     """Returns the paths with all such patterns replaced.
 
@@ -27,7 +27,7 @@ def apply(
     second result maps the first name to the second.
     """
     result, renamed = list(paths), {}
-    for number, path in enumerate([] if "plain_repeat" in without else paths):
+    for number, path in enumerate([] if "plain_repeat" in disabled else paths):
         parts = [_plain(part) if path.mode == "trail" else part for part in path.relationships]
         for old, new in zip(path.relationships, parts, strict=True):
             if new is not old:

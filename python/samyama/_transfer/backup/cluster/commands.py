@@ -142,7 +142,7 @@ def _home_denials_still_apply(saved: Catalog, current: Catalog, name: str) -> bo
 
 
 def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
-    """Return the aliases that make a composite database a part of another one.
+    """Return the aliases that make a composite database a constituent of another one.
 
     No query can use them, and CREATE ALIAS rejects them. They arise when a composite database is created later.
     """

@@ -1,5 +1,5 @@
-//! One part of a composite transaction: an open transaction on a constituent. Each part has its own task so
-//! that parts run concurrently.
+//! A subtransaction of a composite transaction, open on one constituent. Each has its own task so
+//! that they run concurrently.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
 use super::copies::copy_row;
-use super::location::PartLocation;
+use super::location::SubtxLocation;
 use crate::failures::{self, as_error};
 use crate::forward::RecordDigest;
 use crate::forward::zones::BundledZones;
@@ -30,7 +30,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Memory for incoming rows is reserved in increments of this size.
 const UNRESERVED_BYTES_MAX: usize = 256 << 10;
 
-pub(super) struct PartQuery {
+pub(super) struct SubtxQuery {
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
     pub writes: bool,
@@ -38,13 +38,13 @@ pub(super) struct PartQuery {
     pub reserved: Option<Reservation>,
 }
 
-impl PartQuery {
+impl SubtxQuery {
     fn memory_bytes(&self) -> usize {
         size_of::<RecordedRead>() + self.text.len() + map_bytes(&self.parameters)
     }
 }
 
-/// A record of a read in a part, kept for replay.
+/// A record of a read in a subtransaction, kept for replay.
 struct RecordedRead {
     text: Arc<str>,
     parameters: Arc<Map>,
@@ -56,8 +56,8 @@ struct RecordedRead {
 enum Command {
     Run {
         number: u64,
-        request: PartQuery,
-        response: PartReply,
+        request: SubtxQuery,
+        response: SubtxReply,
         /// Whether to record it in the transcript.
         is_recorded: bool,
     },
@@ -68,18 +68,18 @@ enum Command {
     Commit(oneshot::Sender<Result<Arc<str>, Failure>>),
 }
 
-type PartReply = mpsc::UnboundedSender<Result<PartMessage, Failure>>;
+type SubtxReply = mpsc::UnboundedSender<Result<SubtxMessage, Failure>>;
 
 /// A batch of result rows.
-struct PartMessage {
+struct SubtxMessage {
     rows: Vec<Vec<Value>>,
     has_more: bool,
     /// Accounts for the rows until they are consumed.
     unsent: Vec<UnsentGuard>,
 }
 
-/// The open transaction in one part. Dropping it rolls back.
-pub(super) struct Part {
+/// The open transaction on one constituent. Dropping it rolls back.
+pub(super) struct Subtx {
     commands: mpsc::UnboundedSender<Command>,
     interrupt: Arc<dyn Fn() + Send + Sync>,
     /// The number of statements so far.
@@ -88,29 +88,29 @@ pub(super) struct Part {
     request_bytes: usize,
 }
 
-impl Drop for Part {
+impl Drop for Subtx {
     fn drop(&mut self) {
         // Cancel any running statement. The task exits when all command senders are dropped.
         (self.interrupt)();
     }
 }
 
-impl Part {
+impl Subtx {
     /// Opens a transaction. If `earlier` is a read-only transaction on the same graph, its reads are replayed
     /// first and must return the same results.
     pub fn open(
         memory: &Arc<TenantMemory>,
-        location: PartLocation,
+        location: SubtxLocation,
         options: TransactionOptions,
-        earlier: Option<Part>,
+        earlier: Option<Subtx>,
         counters: Arc<Mutex<Counters>>,
     ) -> Self {
         let (commands, received) = mpsc::unbounded_channel();
         let interrupt = match &location {
-            PartLocation::Local(session) => Some(session.interrupter()),
-            PartLocation::Remote(_) => None,
+            SubtxLocation::Local(session) => Some(session.interrupter()),
+            SubtxLocation::Remote(_) => None,
         };
-        let server = PartServer {
+        let server = SubtxServer {
             memory: Arc::clone(memory),
             location,
             open: BTreeMap::new(),
@@ -125,7 +125,7 @@ impl Part {
     }
 
     /// Sends a statement, and does not wait for its rows.
-    pub fn submit(&mut self, request: PartQuery) -> Box<dyn GraphRows> {
+    pub fn submit(&mut self, request: SubtxQuery) -> Box<dyn GraphRows> {
         let (response, messages) = mpsc::unbounded_channel();
         let number = self.next;
         self.next += 1;
@@ -136,7 +136,7 @@ impl Part {
         // If the task has exited, the row stream reports it.
         drop(self.commands.send(Command::Run { number, request, response, is_recorded }));
         let (commands, runtime) = (self.commands.clone(), Handle::current());
-        Box::new(PartRows { number, commands, messages, runtime, in_use: Vec::new(), is_done: false })
+        Box::new(SubtxRows { number, commands, messages, runtime, in_use: Vec::new(), is_done: false })
     }
 
     /// Returns whether its reads are too large to replay.
@@ -161,17 +161,17 @@ impl Part {
 }
 
 /// The rows of one statement, as they arrive.
-struct PartRows {
+struct SubtxRows {
     number: u64,
     commands: mpsc::UnboundedSender<Command>,
-    messages: mpsc::UnboundedReceiver<Result<PartMessage, Failure>>,
+    messages: mpsc::UnboundedReceiver<Result<SubtxMessage, Failure>>,
     runtime: Handle,
     /// The memory of the rows that were returned last.
     in_use: Vec<UnsentGuard>,
     is_done: bool,
 }
 
-impl GraphRows for PartRows {
+impl GraphRows for SubtxRows {
     fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError> {
         self.in_use.clear();
         if self.is_done {
@@ -201,7 +201,7 @@ impl GraphRows for PartRows {
     }
 }
 
-impl Drop for PartRows {
+impl Drop for SubtxRows {
     fn drop(&mut self) {
         if !self.is_done {
             drop(self.commands.send(Command::Abandon(self.number)));
@@ -297,19 +297,19 @@ impl RecordSink for RowCollector {
 struct OpenResult {
     /// The query id in the session that runs it.
     qid: Option<i64>,
-    response: PartReply,
+    response: SubtxReply,
     writes: bool,
     /// The statement's index in the transcript, if recorded.
     recorded: Option<usize>,
     seen: RecordDigest,
 }
 
-/// Serves one part in a separate task.
-struct PartServer {
+/// Serves one subtransaction in a separate task.
+struct SubtxServer {
     memory: Arc<TenantMemory>,
-    location: PartLocation,
+    location: SubtxLocation,
     open: BTreeMap<u64, OpenResult>,
-    /// The reads so far, replayed if the transaction later writes to this part.
+    /// The reads so far, replayed if the transaction later writes to this constituent.
     transcript: Vec<RecordedRead>,
     /// The transaction's cumulative update counters.
     counters: Arc<Mutex<Counters>>,
@@ -317,11 +317,11 @@ struct PartServer {
     failure: Option<Failure>,
 }
 
-impl PartServer {
+impl SubtxServer {
     async fn serve(
         mut self,
         options: TransactionOptions,
-        earlier: Option<Part>,
+        earlier: Option<Subtx>,
         mut commands: mpsc::UnboundedReceiver<Command>,
     ) {
         self.failure = self.begin(options, earlier).await.err();
@@ -358,7 +358,7 @@ impl PartServer {
         self.location.end().await;
     }
 
-    async fn begin(&mut self, options: TransactionOptions, earlier: Option<Part>) -> Result<(), Failure> {
+    async fn begin(&mut self, options: TransactionOptions, earlier: Option<Subtx>) -> Result<(), Failure> {
         let transcript = match earlier {
             Some(earlier) => earlier.finish().await?,
             None => Vec::new(),
@@ -388,7 +388,7 @@ impl PartServer {
         }
     }
 
-    async fn run(&mut self, number: u64, request: PartQuery, response: PartReply, is_recorded: bool) {
+    async fn run(&mut self, number: u64, request: SubtxQuery, response: SubtxReply, is_recorded: bool) {
         if let Some(failure) = &self.failure {
             drop(response.send(Err(failure.clone())));
             return;
@@ -401,7 +401,7 @@ impl PartServer {
             Ok(charge) => charge,
             Err(error) => return drop(response.send(Err(failures::from_exec_error(&error, false)))),
         };
-        let PartQuery { text, parameters, writes, reserved: _reserved } = request;
+        let SubtxQuery { text, parameters, writes, reserved: _reserved } = request;
         match self.location.run(Arc::clone(&text), Arc::clone(&parameters)).await {
             Err(failure) => drop(response.send(Err(failure))),
             Ok(qid) => {
@@ -455,7 +455,7 @@ impl PartServer {
         &self,
         reply: Result<PullReply, Failure>,
         mut received: RowCollector,
-    ) -> Result<PartMessage, Failure> {
+    ) -> Result<SubtxMessage, Failure> {
         received.reserve()?;
         let has_more = match reply? {
             PullReply::HasMore => true,
@@ -469,6 +469,6 @@ impl PartServer {
                 "Could not decode rows from another member. It may be running a different version.",
             ));
         }
-        Ok(PartMessage { rows: received.rows, has_more, unsent: received.unsent })
+        Ok(SubtxMessage { rows: received.rows, has_more, unsent: received.unsent })
     }
 }

@@ -12,7 +12,7 @@ from samyama._client.login import Login
 from samyama._client.status import NodeStatus
 from samyama.errors import SamyamaError, Unreachable
 
-__all__ = ["NodeResponse", "Survey", "take_survey"]
+__all__ = ["NodeResponse", "ClusterState", "fetch_state"]
 
 _MAX_CONCURRENT_REQUESTS = 16
 HTTPS = "https://"
@@ -27,7 +27,7 @@ class NodeResponse(msgspec.Struct, frozen=True, kw_only=True):
     error: str | None = None
 
 
-class Survey(msgspec.Struct, frozen=True, kw_only=True):
+class ClusterState(msgspec.Struct, frozen=True, kw_only=True):
     """The responses of all nodes, sorted by id, with unknown ids last."""
 
     responses: list[NodeResponse]
@@ -65,7 +65,7 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         return {a.status.id: a.http for a in self.responses if a.status is not None}
 
 
-def take_survey(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) -> Survey:
+def fetch_state(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) -> ClusterState:
     """Query the given addresses, and every member that they name, over TLS if any address uses it.
 
     Raises: AuthError: the login was rejected, after a single attempt.
@@ -101,7 +101,7 @@ def take_survey(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) 
         msgspec.structs.replace(a, id=known.get(a.http)) if a.status is None else a
         for a in responses.values()
     ]
-    return Survey(
+    return ClusterState(
         responses=sorted(_deduplicate(named), key=lambda a: (a.id is None, a.id or 0, a.http))
     )
 
