@@ -84,24 +84,24 @@ def test_four_databases_are_queried_as_one(update: bool) -> None:
         assert cluster.panics() == []
 
 
-def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None:
-    """Writers add 1 to both counters of a part atomically, so that every state has an even sum."""
+def test_a_transaction_reads_each_constituent_at_one_index_while_others_write() -> None:
+    """Writers add 1 to both counters of a constituent atomically, so that every state has an even sum."""
     with Cluster(3) as cluster, cluster.driver() as driver:
-        parts = ["left", "right"]
+        shards = ["left", "right"]
         driver.execute_query("CREATE COMPOSITE DATABASE both WAIT")
-        for name in parts:
+        for name in shards:
             driver.execute_query(f"CREATE DATABASE {name} WAIT")
             driver.execute_query(f"CREATE ALIAS both.{name} FOR DATABASE {name}")
             driver.execute_query("UNWIND [1, 2] AS i CREATE (:Counter {value: 0})", database_=name)
         stop = threading.Event()
-        written = dict.fromkeys(parts, 0)
+        written = dict.fromkeys(shards, 0)
 
         def write(name: str) -> None:
             while not stop.is_set():
                 driver.execute_query("MATCH (c:Counter) SET c.value = c.value + 1", database_=name)
                 written[name] += 1
 
-        writers = [threading.Thread(target=write, args=(name,)) for name in parts]
+        writers = [threading.Thread(target=write, args=(name,)) for name in shards]
         for writer in writers:
             writer.start()
         try:
@@ -112,8 +112,8 @@ def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None
                         first = transaction.run(SUMS).values()
                         before = dict(written)
                         wait_until(
-                            "further writes to both parts",
-                            lambda before=before: all(written[n] > before[n] + 1 for n in parts),  # type: ignore[misc]
+                            "further writes to both constituents",
+                            lambda before=before: all(written[n] > before[n] + 1 for n in shards),  # type: ignore[misc]
                         )
                         assert transaction.run(SUMS).values() == first
                     assert all(value % 2 == 0 for _, value in first), first
@@ -124,17 +124,17 @@ def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None
             for writer in writers:
                 writer.join()
 
-        # The session's bookmark covers both parts, so reads are monotonic on any node.
+        # The session's bookmark covers both constituents, so reads are monotonic on any node.
         bookmarks = session.last_bookmarks()
         text = ",".join(bookmarks.raw_values)
-        assert all(f"samyama:{name}/" in text for name in parts), text
-        for name in parts:
+        assert all(f"samyama:{name}/" in text for name in shards), text
+        for name in shards:
             with driver.session(database=name, bookmarks=bookmarks) as other:
                 value = other.run("MATCH (c:Counter) RETURN sum(c.value)").single(strict=True)[0]
             assert value == 2 * written[name]
 
 
-def test_a_write_fails_if_what_was_read_in_its_part_has_changed() -> None:
+def test_a_write_fails_if_what_was_read_in_its_constituent_has_changed() -> None:
     with Cluster(1) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE DATABASE till WAIT")
         driver.execute_query("CREATE COMPOSITE DATABASE bank WAIT")
@@ -192,7 +192,7 @@ def test_an_open_result_does_not_see_later_writes_and_a_bookmark_covers_every_da
                 assert last.split(",").count(part) == 1, (text, last)
 
 
-def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
+def test_writes_to_a_constituent_fail_cleanly_and_are_seen_by_later_reads() -> None:
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=30) as connection:
         connection.run("CREATE DATABASE part WAIT")
         connection.run("CREATE COMPOSITE DATABASE whole WAIT")
@@ -205,7 +205,7 @@ def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
         )
         assert connection.run(repeated, db="whole").rows == [[1], [2]]
 
-        # An open result is still readable after a write to its part.
+        # An open result is still readable after a write to its constituent.
         connection.begin(db="whole")
         rows: list[list[object]] = []
         long_read = "USE whole.p UNWIND range(1, 50000) AS x RETURN x"
@@ -226,30 +226,30 @@ def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
         assert cluster.nodes[0].stop() == 0
 
 
-def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
+def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE COMPOSITE DATABASE spread WAIT")
-        parts = [f"part{i}" for i in range(4)]
-        for name in parts:
+        shards = [f"part{i}" for i in range(4)]
+        for name in shards:
             driver.execute_query(f"CREATE DATABASE {name} TOPOLOGY 1 PRIMARY WAIT")
             driver.execute_query(f"CREATE ALIAS spread.{name} FOR DATABASE {name}")
         hosts = driver.execute_query("SHOW DATABASES YIELD name, address").records
-        assert len({row["address"] for row in hosts if row["name"] in parts}) > 1
+        assert len({row["address"] for row in hosts if row["name"] in shards}) > 1
         for number, node in enumerate(cluster):
             with cluster.driver(node) as direct, direct.session(database="spread") as session:
-                for name in parts:
+                for name in shards:
                     write = f"CALL {{ USE spread.{name} CREATE (c:Counter {{value: 1}}) RETURN c }} RETURN c"
                     actual = session.run(write).single(strict=True)["c"]  # type: ignore[arg-type]
                     assert (set(actual.labels), actual["value"]) == ({"Counter"}, 1)
                 assert session.run(SUMS).values() == [
-                    [f"spread.{name}", number + 1] for name in parts
+                    [f"spread.{name}", number + 1] for name in shards
                 ]
                 with session.begin_transaction() as transaction:
                     before = transaction.run(SUMS).values()
                     transaction.run("CALL { USE spread.part0 CREATE (:Other) }").consume()
                     assert transaction.run(SUMS).values() == before
-                # The LIMIT leaves rows unread in a part, which is then committed, or written to.
-                for name in parts:
+                # The LIMIT leaves rows unread in a constituent, which is then committed, or written to.
+                for name in shards:
                     limited = f"CALL {{ USE spread.{name} UNWIND range(1, 5000) AS v RETURN v }} RETURN v LIMIT 2"
                     assert session.run(limited).value() == [1, 2]
                     with session.begin_transaction() as transaction:
@@ -258,7 +258,7 @@ def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
         address = next(row["address"] for row in hosts if row["name"] == "part0")
         other = next(node for node in cluster if node.bolt != address)
         with BoltConnection(other.bolt, timeout_s=60) as connection:
-            # The failure is in rows that were read ahead. It has ended the transaction of that part.
+            # The failure is in rows that were read ahead. It has ended the transaction of that constituent.
             early = "CALL { USE spread.part0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
             with pytest.raises(BoltFailure, match="/ by zero"):
                 connection.run(early, db="spread")
@@ -274,7 +274,7 @@ def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
         assert cluster.panics() == []
 
 
-def test_users_query_only_the_parts_that_they_can_access() -> None:
+def test_users_query_only_the_constituents_that_they_can_access() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt) as admin:
@@ -324,4 +324,4 @@ def test_a_disconnect_cancels_a_query_over_several_graphs() -> None:
             actual = driver.execute_query("SHOW TRANSACTIONS YIELD database").records
             return sum(record["database"] in ("slow", "whole") for record in actual)
 
-        wait_until("the part to end", lambda: running() == 0)
+        wait_until("the subtransaction to end", lambda: running() == 0)

@@ -51,7 +51,7 @@ _CLUSTER = {
 @click.option("--queries", default=5_000, help="Number of random queries.")
 @click.option("--seed", default=1, help="Seed for the query generator.")
 @click.option("--neo4j", "address", help="host:port of a running Neo4j. Its data is deleted.")
-@click.option("--keep", is_flag=True, help="Record Neo4j's results in the repository.")
+@click.option("--record", is_flag=True, help="Record Neo4j's results in the repository.")
 @click.option("--json", "path", type=click.Path(path_type=Path), help="Report path.")
 def main(
     parts: tuple[str, ...],
@@ -59,7 +59,7 @@ def main(
     queries: int,
     seed: int,
     address: str | None,
-    keep: bool,
+    record: bool,
     path: Path | None,
 ) -> None:
     """Compare Samyama with Neo4j."""
@@ -78,7 +78,7 @@ def main(
         ours = stack.enter_context(Cluster(1, settings=_CLUSTER)).nodes[0].bolt
         if "expressions" in parts:
             forms = [form for form in all_forms() if fnmatch.fnmatchcase(form.text, only)]
-            compare_expressions(forms, ours, neo4j(LTS), report, keep=keep)
+            compare_expressions(forms, ours, neo4j(LTS), report, record=record)
         if "queries" in parts:
             compare_queries(seed, queries, ours, neo4j(LTS), report, 5)
         if "queries25" in parts:
@@ -86,7 +86,7 @@ def main(
         if "scripts" in parts:
             compare_scripts(ours, neo4j(LTS), report)
         if "cases" in parts:
-            compare_cases(only, ours, neo4j, report, keep=keep)
+            compare_cases(only, ours, neo4j, report, record=record)
     report.show(is_full_run=set(parts) == set(PARTS) and only == "*")
     path = path or ROOT / "reports" / "against_neo4j.json"
     write_report(path, report.document())
@@ -95,7 +95,7 @@ def main(
 
 
 def compare_expressions(
-    forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, keep: bool
+    forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, record: bool
 ) -> None:
     selected = all_forms()
     recorded = read_results(EXPRESSIONS.read_text("utf-8"), selected)
@@ -105,7 +105,7 @@ def compare_expressions(
     def run_query(form: Form, sides: tuple[Side, Side]) -> tuple[Form, Comparison, Comparison]:
         samyama, neo4j = sides
         expected = recorded[form.text]
-        combinations = matrix.informative_combinations(form, {} if keep else expected)
+        combinations = matrix.informative_combinations(form, {} if record else expected)
         results = samyama.results(form.text, combinations, expected)
         return form, results, neo4j.results(form.text, combinations, expected or results)
 
@@ -115,7 +115,7 @@ def compare_expressions(
         recorded[form.text] = neo4j_results
         mismatches = list(matrix.differences(form, results, neo4j_results, report.known))
         report.add("combinations", len(results), mismatches)
-    if keep:
+    if record:
         selected = [form for form in selected if recorded[form.text]]
         EXPRESSIONS.write_text(write_results(selected, recorded), "utf-8")
 
@@ -168,14 +168,14 @@ def compare_scripts(ours: str, theirs: str, report: DifferenceReport) -> None:
 
 
 def compare_cases(
-    only: str, ours: str, neo4j: Callable[[str], str], report: DifferenceReport, *, keep: bool
+    only: str, ours: str, neo4j: Callable[[str], str], report: DifferenceReport, *, record: bool
 ) -> None:
     for file in (
         case_file for case_file in case_files() if fnmatch.fnmatchcase(str(case_file), only)
     ):
         with BoltConnection(neo4j(LTS if file.cypher == 5 else CURRENT), timeout_s=120) as theirs:
             file.record_neo4j(theirs)
-        if keep:
+        if record:
             file.write()
         with BoltConnection(ours, timeout_s=120) as samyama:
             for difference in file.compare(samyama, report.known):

@@ -2,7 +2,7 @@
 
 A file in ``cases/VERSION`` begins with an empty database. It has one statement per line; ``? x`` is short for
 ``RETURN x``, and ``bytes«text»`` for a parameter with the bytes of a string, in which ``⏎`` is a line feed. The
-indented lines below a statement are Neo4j's result, and are written by ``make long NAME=against-neo4j ARGS=--keep``.
+indented lines below a statement are Neo4j's result, and are written by ``make long NAME=against-neo4j ARGS=--record``.
 """
 
 from __future__ import annotations

@@ -88,7 +88,7 @@ def test_every_expression_has_recorded_results() -> None:
     recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
     missing = [form.text for form in FORMS if not recorded[form.text]]
     assert not missing, (
-        f"run `make long NAME=against-neo4j ARGS=--keep`: no recorded results for {missing}"
+        f"run `make long NAME=against-neo4j ARGS=--record`: no recorded results for {missing}"
     )
 
 

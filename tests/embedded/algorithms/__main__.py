@@ -40,8 +40,8 @@ def query_functions() -> Iterator[tuple[RunQuery, RunQuery]]:
 
 @click.command()
 @click.option("--graphs", default=20, help="The number of generated graphs.")
-@click.option("--keep", is_flag=True, help="Record GDS's results for `make test`.")
-def main(graphs: int, *, keep: bool) -> None:
+@click.option("--record", is_flag=True, help="Record GDS's results for `make test`.")
+def main(graphs: int, *, record: bool) -> None:
     """Check that deterministic algorithms match GDS, and that community detection approaches its modularity."""
     compared = mismatches = 0
     with query_functions() as sides:
@@ -49,7 +49,7 @@ def main(graphs: int, *, keep: bool) -> None:
             for run_query in sides:
                 load(run_query, seed, RECORDED_NODES + 3 * (seed - RECORDED_SEED))
             ours, theirs = (list(results(run_query)) for run_query in sides)
-            if keep and seed == RECORDED_SEED:
+            if record and seed == RECORDED_SEED:
                 RECORDED.write_text(
                     "".join(f"{json.dumps(rows, sort_keys=True)}\n" for _, rows in theirs), "utf-8"
                 )

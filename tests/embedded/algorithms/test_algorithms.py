@@ -62,7 +62,7 @@ def run_query() -> Iterator[RunQuery]:
 
 
 def test_results_match_gds() -> None:
-    """``make long NAME=against-gds ARGS=--keep`` records the expected results."""
+    """``make long NAME=against-gds ARGS=--record`` records the expected results."""
     recorded = map(json.loads, RECORDED.read_text("utf-8").splitlines())
     with samyama.open() as db:
         load(query_function(db), RECORDED_SEED, RECORDED_NODES)

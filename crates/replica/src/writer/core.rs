@@ -250,16 +250,16 @@ impl Core {
             self.move_to_pool(job, statement, transaction, actions);
             return false;
         }
-        let mark = open.head.mark(!open.locks.is_empty());
+        let savepoint = open.head.savepoint(!open.locks.is_empty());
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
         let mut outcome =
             engine::run_write(&*self.host, &statement, open.head.draft_mut(), run_on, &open.context);
-        let blocker = outcome.as_mut().ok().zip(mark.0.as_ref()).and_then(|(result, before)| {
+        let blocker = outcome.as_mut().ok().zip(savepoint.0.as_ref()).and_then(|(result, before)| {
             open.blocker(&job, [before, open.head.draft()], result, LockRequest::default())
         });
         let is_done = match outcome {
             Ok(mut result) if let Some((wait, changes)) = blocker => {
-                open.head.rollback(mark);
+                open.head.rollback(savepoint);
                 open.keys.track_running(statement.keys.forward, &statement);
                 self.reserve_queue_position(&mut job, &mut result, changes, &wait);
                 self.wait(job, wait);
@@ -274,11 +274,11 @@ impl Core {
                 let effects: Effects = std::mem::take(&mut result.effects).into();
                 let key_record = key_record(&open.keys, &statement, &result, &*self.host);
                 let origin = statement.origin_with(&result.metadata);
-                open.commit_on_head(job, mark, result, effects, key_record, &origin)
+                open.commit_on_head(job, savepoint, result, effects, key_record, &origin)
             }
             Err(failed) => {
                 if failed.dirty {
-                    open.head.rollback(mark);
+                    open.head.rollback(savepoint);
                 }
                 if engine::is_budget_exceeded(&failed.error) {
                     job.attempts.is_long = true;

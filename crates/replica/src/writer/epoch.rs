@@ -7,7 +7,7 @@ use samyama_exec::{ChangeSet, ExecError, IdAllocator};
 use samyama_graph::{Draft, Effect};
 
 use super::contention::Contention;
-use super::head::{Head, HeadError, Mark};
+use super::head::{Head, HeadError, Savepoint};
 use super::history::{Effects, History};
 use super::job::{Job, JobKind, Rejection, Reply, reject, send};
 use super::keys::{KeyStatus, PendingKeys};
@@ -202,18 +202,18 @@ impl OpenEpoch {
         None
     }
 
-    /// Commits the effects since `mark` to the head. If they are too large, rejects the job and returns
+    /// Commits the effects since `savepoint` to the head. If they are too large, rejects the job and returns
     /// false.
     pub(super) fn commit_on_head(
         &mut self,
         job: Job,
-        mark: Mark,
+        savepoint: Savepoint,
         result: WriteResult,
         effects: Effects,
         key_record: Option<KeyRecord>,
         origin: &Origin,
     ) -> bool {
-        match self.head.commit(mark, Arc::clone(&effects), key_record.as_ref(), origin) {
+        match self.head.commit(savepoint, Arc::clone(&effects), key_record.as_ref(), origin) {
             Ok(number) => {
                 self.committed(job, result, number, &effects, key_record);
                 true

@@ -51,7 +51,7 @@ pub enum HeadError {
 }
 
 /// A savepoint taken before a statement. Without a copy, rollback rebuilds the head.
-pub struct Mark(pub(super) Option<Draft>);
+pub struct Savepoint(pub(super) Option<Draft>);
 
 impl Head {
     pub fn new(epoch: WriterEpoch, view: &View, replica: Arc<ReplicaState>) -> Self {
@@ -86,7 +86,7 @@ impl Head {
         &self.draft
     }
 
-    /// Returns the draft on which the executor runs a statement, between `mark` and `commit` or `rollback`.
+    /// Returns the draft on which the executor runs a statement, between `savepoint` and `commit` or `rollback`.
     pub fn draft_mut(&mut self) -> &mut Draft {
         &mut self.draft
     }
@@ -107,8 +107,8 @@ impl Head {
 
     /// Takes a savepoint before a statement. Copies the head if `copy` is set, or after
     /// [`Head::avoid_rebuild`].
-    pub fn mark(&self, copy: bool) -> Mark {
-        Mark((copy || self.avoids_rebuild).then(|| self.draft.clone()))
+    pub fn savepoint(&self, copy: bool) -> Savepoint {
+        Savepoint((copy || self.avoids_rebuild).then(|| self.draft.clone()))
     }
 
     /// Ensures that a later statement failure does not reapply this entry's transactions.
@@ -116,10 +116,10 @@ impl Head {
         self.avoids_rebuild = true;
     }
 
-    /// Undoes everything that was done to the draft since `mark`.
-    pub fn rollback(&mut self, mark: Mark) {
+    /// Undoes everything that was done to the draft since `savepoint`.
+    pub fn rollback(&mut self, savepoint: Savepoint) {
         self.avoid_rebuild();
-        self.draft = match mark.0 {
+        self.draft = match savepoint.0 {
             Some(draft) => draft,
             None => self.rebuild(),
         };
@@ -143,11 +143,11 @@ impl Head {
         draft
     }
 
-    /// Makes the effects since `mark` the next transaction and returns its number. If they are too large, the
-    /// head is rolled back to `mark`.
+    /// Makes the effects since `savepoint` the next transaction and returns its number. If they are too large, the
+    /// head is rolled back to `savepoint`.
     pub fn commit(
         &mut self,
-        mark: Mark,
+        savepoint: Savepoint,
         effects: Effects,
         key_record: Option<&KeyRecord>,
         origin: &Origin,
@@ -158,7 +158,7 @@ impl Head {
         let (mode, changes_bytes_max) = (self.replica.capture_mode(), self.part_bytes_max);
         let description = Description { draft: &self.draft, commit_us, origin, mode, changes_bytes_max };
         if let Err(bytes) = self.builder.push(&effects, key_record, &description) {
-            self.rollback(mark);
+            self.rollback(savepoint);
             return Err(HeadError::TooLarge(bytes));
         }
         self.last_commit_us = commit_us;
@@ -176,14 +176,14 @@ impl Head {
         key_record: Option<&KeyRecord>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
-        let mark = self.mark(true);
+        let savepoint = self.savepoint(true);
         for effect in effects.iter() {
             if let Err(error) = self.draft.apply_uncommitted(effect) {
-                self.rollback(mark);
+                self.rollback(savepoint);
                 return Err(HeadError::Apply(error));
             }
         }
-        self.commit(mark, effects, key_record, origin)
+        self.commit(savepoint, effects, key_record, origin)
     }
 
     /// Like `apply`, for effects already in `draft`, which must be based on the current head.
@@ -196,8 +196,8 @@ impl Head {
     ) -> Result<u64, HeadError> {
         assert_eq!(draft.transaction_number(), self.number(), "only a draft of the head can replace it");
         draft.reserve_ids(self.reserved.0, self.reserved.1);
-        let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
-        self.commit(mark, effects, key_record, origin)
+        let savepoint = Savepoint(Some(std::mem::replace(&mut self.draft, draft)));
+        self.commit(savepoint, effects, key_record, origin)
     }
 
     /// Returns the lowest ids that are neither in use nor reserved.

@@ -63,9 +63,9 @@ KEYWORDS = [
     "DROP",
 ]
 #: Operators with which an expression can begin.
-_OPENINGS = ("(", "[", "{", "-", "+", "$")
+_FIRST_SET = ("(", "[", "{", "-", "+", "$")
 #: Keywords that can directly follow an expression.
-_FOLLOWERS = frozenset(
+_FOLLOW_SET = frozenset(
     [
         *("AND", "OR", "XOR", "IN", "IS", "STARTS", "ENDS", "CONTAINS", "AS", "WHEN", "THEN"),
         *("ELSE", "END", "ASC", "ASCENDING", "DESC", "DESCENDING", "ORDER", "SKIP", "OFFSET"),
@@ -131,14 +131,14 @@ class Cursor:
         position = self.at + ahead
         kind, upper = self.kinds[position], self.uppers[position]
         if kind == OPERATOR:
-            return upper in _OPENINGS
-        if kind != NAME or upper not in _FOLLOWERS:
+            return upper in _FIRST_SET
+        if kind != NAME or upper not in _FOLLOW_SET:
             return kind != EOF
         # A word such as IN is a variable here if the token after it can follow an expression.
         following = position + 1
         if self.kinds[following] == OPERATOR:
-            return self.uppers[following] not in _OPENINGS
-        return self.kinds[following] == EOF or self.uppers[following] in _FOLLOWERS
+            return self.uppers[following] not in _FIRST_SET
+        return self.kinds[following] == EOF or self.uppers[following] in _FOLLOW_SET
 
     def is_joining_bar(self) -> bool:
         """Returns whether the next token is a `|` that joins labels or types, as far as is known yet."""
