@@ -386,7 +386,7 @@ async fn serve(
         console,
         procedures_hash: config.procedures_hash.clone(),
         downloads,
-        has_caught_up: false.into(),
+        recovering: OnceLock::new(),
         audited: http::AuditedRequests::default(),
         queries,
     });

@@ -24,13 +24,13 @@ impl Reports {
         Some(&self.0.get(&node)?.replicas.get(&group)?.state)
     }
 
-    /// Returns whether a group has a leader, and a majority of its voters are online or starting.
-    pub fn has_quorum(&self, group: GroupId) -> bool {
-        let Some((_, members)) = self.leader(group) else { return false };
-        let states = members.iter().filter(|(_, votes)| *votes).map(|(node, _)| self.state(*node, group));
+    /// Returns whether a majority of these voters are online, or are starting and can copy one that is.
+    pub fn has_quorum(&self, group: GroupId, voters: &[MemberId]) -> bool {
+        let mut states = voters.iter().map(|node| self.state(*node, group));
         let is_up =
             |state: &Option<&_>| matches!(state, Some(ReplicaStatus::Online | ReplicaStatus::Starting));
-        2 * states.clone().filter(is_up).count() > states.count()
+        2 * states.clone().filter(is_up).count() > voters.len()
+            && states.any(|state| state == Some(&ReplicaStatus::Online))
     }
 
     /// Returns the node that leads a group, and the group's members, with their voting status.

@@ -16,10 +16,10 @@ mod seed;
 mod status;
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -32,14 +32,15 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use parking_lot::Mutex;
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics;
 use samyama_base::scoped_task;
 use samyama_bolt::handshake::TLS_ALERT;
 use samyama_config::Config;
-use samyama_raft::MemberStatus;
 use samyama_raft::network::Acceptor;
+use samyama_raft::{GroupId, MemberStatus};
 use samyama_replica::catalog::DEFAULT_DATABASE;
 use samyama_replica::host::{Tokio, in_place};
 use samyama_session::database::Database;
@@ -95,8 +96,8 @@ pub struct Handlers {
     pub procedures_hash: String,
     /// Limits concurrent backup downloads.
     pub downloads: Arc<Semaphore>,
-    /// Set when the node is first ready. From then on, only `system` affects its readiness.
-    pub has_caught_up: AtomicBool,
+    /// The groups that existed at the first readiness probe, and on which the node has yet to catch up.
+    pub recovering: OnceLock<Mutex<BTreeSet<GroupId>>>,
     pub audited: AuditedRequests,
     pub queries: Queries,
 }

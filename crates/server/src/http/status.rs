@@ -1,9 +1,9 @@
 //! `/status` and readiness.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{GroupId, MemberStatus, MembershipState, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
@@ -177,34 +177,37 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
     if !catalog.is_initialized() {
         return readiness_error(node_context, DatabaseLookup::Unknown).await;
     }
-    let check_database = async |name: &Arc<str>| {
-        Some(format!(
-            "database {name}: {}",
-            readiness_error(node_context, node_context.database(name)).await?
-        ))
+    let mut records: Vec<_> = catalog.databases.values().collect();
+    if only.is_none() {
+        retain_recovering(handlers, &mut records).await;
+    }
+    let check_database = async |record: &Arc<DatabaseRecord>| {
+        let name = &record.desired.name;
+        let reason = readiness_error(node_context, node_context.database(name)).await;
+        if let (None, Some(recovering)) = (&reason, handlers.recovering.get()) {
+            recovering.lock().remove(&record.group);
+        }
+        Some(format!("database {name}: {}", reason?))
     };
-    let names = match only {
-        Some(_) => catalog.databases.keys().cloned().collect(),
-        None if handlers.has_caught_up.load(Ordering::Relaxed) => return None,
-        None => recoverable_databases(node_context).await,
-    };
-    let mut reasons = join_all(names.iter().map(check_database)).await.into_iter().flatten();
-    let Some(first) = reasons.next() else {
-        handlers.has_caught_up.store(true, Ordering::Relaxed);
-        return None;
-    };
-    let others = reasons.count();
+    let checks: Vec<_> = records.into_iter().map(check_database).collect();
+    let mut reasons = join_all(checks).await.into_iter().flatten();
+    let (first, others) = (reasons.next()?, reasons.count());
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
 }
 
-/// Returns the databases that a starting node waits for, so that a rolling restart does not outrun
-/// replication. Waiting for one that is down everywhere would take all nodes out of service.
-async fn recoverable_databases(node_context: &NodeContext) -> Vec<Arc<str>> {
-    let Some(replicas) = node_context.replicas() else { return Vec::new() };
-    let (reports, catalog) = (replicas.fetch_reports().await, node_context.catalog());
-    let is_recoverable = |group| reports.has_quorum(group) && replicas.quarantined(group).is_none();
-    let records = catalog.standard_databases().filter(|record| is_recoverable(record.group));
-    records.map(|record| Arc::clone(&record.desired.name)).collect()
+/// Retains the databases that a restarted node waits for, so that a rolling restart does not outrun
+/// replication. Waiting for one without a quorum would take all nodes out of service.
+async fn retain_recovering(handlers: &Handlers, records: &mut Vec<&Arc<DatabaseRecord>>) {
+    let Some(replicas) = handlers.node_context.replicas() else { return records.clear() };
+    let is_first_probe = handlers.recovering.get().is_none();
+    let reports = if is_first_probe { replicas.fetch_reports().await } else { replicas.reports() };
+    let all_groups = || Mutex::new(records.iter().map(|record| record.group).collect());
+    let recovering = handlers.recovering.get_or_init(all_groups).lock();
+    records.retain(|record| {
+        recovering.contains(&record.group)
+            && reports.has_quorum(record.group, &record.desired.primaries)
+            && replicas.quarantined(record.group).is_none()
+    });
 }
 
 /// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes
