@@ -7,6 +7,7 @@ from samyama._ops.inspect import Entry, Leader, LogId
 
 KEY_RETENTION_S: float
 PROJECTION_NAMES_MAX: int
+TRANSACTION_EFFECTS_MAX: int
 
 def functions() -> list[tuple[str, tuple[int, int | None]]]: ...
 def algorithm_operations() -> list[tuple[str, list[tuple[str, str]], str]]: ...

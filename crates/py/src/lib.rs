@@ -107,6 +107,8 @@ mod _core {
     const KEY_RETENTION_S: f64 = samyama_replica::limits::CLIENT_KEY_AGE_MS_MIN as f64 / 1_000.0;
     #[pymodule_export]
     const PROJECTION_NAMES_MAX: usize = samyama_algorithms::NAMES_MAX;
+    #[pymodule_export]
+    const TRANSACTION_EFFECTS_MAX: usize = samyama_replica::limits::TRANSACTION_EFFECTS_MAX;
 
     #[pymodule_export]
     use super::algorithms::{EngineArray, ProgressGauge, ReadScope, algorithm_operations};

@@ -78,7 +78,7 @@ def restore_file(file: Path, target: str, database: str | None, timeout_s: float
     """Restore a logical backup. Raises: CorruptBackup."""
     with interruptible(), status_line("verifying the backup") as progress:
         sink = _restore_sink(target, database, timeout_s)
-        sink.write(source := BackupSource(file), progress)
+        sink.write(source := BackupSource(file, progress), progress)
     echo(f"{target}: {_describe(source.counts)}")
 
 

@@ -35,6 +35,8 @@ def open_graph(
     server: BaseDatabase
     if path is None:
         server = connect(uri)
+        # The snapshot outlives an election, and a transfer cannot resume on another member.
+        server._pool.fails_over_early = False
     else:
         check_local()
         server = open_lost_member(path) if rescue else Database(path)

@@ -67,6 +67,8 @@ class Connection:
 
 
 class _Pool(Protocol):
+    fails_over_early: bool
+
     def connections(self) -> list[Connection]: ...
     def has_other_leader(self, database: str | None, server: str) -> bool: ...
 
@@ -106,6 +108,8 @@ def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
         timeout_s = _FIRST_PROBE_TIMEOUT_S + (time.monotonic() - started) / 4
         if not waiting() or _responds(server, timeout_s):
             return
+        if not pool.fails_over_early:
+            continue
         databases = {connection.database for connection in waiting()}
         moved = {name for name in databases if pool.has_other_leader(name, server)}
         if any(connection.database in moved for connection in waiting()):

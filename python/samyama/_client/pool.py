@@ -33,6 +33,8 @@ class Pool:
     def __init__(self, address: Address, login: Login, user_agent: str) -> None:
         self._address, self._login, self._user_agent = address, login, user_agent
         self.routed = address.routed
+        #: Whether to abandon a silent server as soon as there is another leader.
+        self.fails_over_early = True
         self._lock = threading.Lock()
         #: Known servers, in the order in which to try them.
         self._servers = list(address.servers)

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, TypeVar
 
+from samyama import _core
 from samyama._base import codes
 from samyama._client.convert.literals import literal
 from samyama._client.retry import DEFAULT_RETRY
@@ -28,6 +29,10 @@ T = TypeVar("T")
 SCRIPT_ROWS_MAX = 500
 #: A script tags its nodes with this label and key, so that relationships can find them.
 _LABEL, _KEY = "SamyamaDump", "samyama dump"
+_TOO_LARGE = (
+    "Nothing was restored: an existing database is loaded in one transaction. To avoid its limits,"
+    " pass --database with a new name, or drop the empty database and pass its name."
+)
 
 #: A clause that creates one entity from ``row``, with the rows to run it on.
 _Inserts = Sequence[tuple[str, list[list[Any]]]]
@@ -173,14 +178,13 @@ class TransactionSink(_SessionSink):
     """A Samyama database, loaded in one transaction that is retried after a transient error."""
 
     def write(self, source: RowSource, progress: Progress) -> None:
+        if source.size + source.property_count > (limit := _core.TRANSACTION_EFFECTS_MAX):
+            raise Rejected(f"the backup has over {limit:,} entities and properties. {_TOO_LARGE}")
         try:
             DEFAULT_RETRY.call(lambda: self._attempt(source, progress))
         except ClientError as error:
             if error.code in (codes.TRANSACTION_OUT_OF_MEMORY_ERROR, codes.TRANSACTION_TIMED_OUT):
-                error.add_note(
-                    "Nothing was restored: an existing database is loaded in one transaction. To avoid its limits,"
-                    " pass --database with a new name, or drop the empty database and pass its name."
-                )
+                error.add_note(_TOO_LARGE)
             raise
         # The restore has committed, so losing the server now is not a failure.
         with suppress(TransientError):

@@ -39,6 +39,9 @@ class Source(Protocol):
 class RowSource(ABC):
     """A source that can also be read as Python values, which the Cypher and JSON sinks require."""
 
+    #: The number of properties, or 0 if it is not known in advance.
+    property_count = 0
+
     @property
     @abstractmethod
     def schema(self) -> Sequence[SchemaStatement]:

@@ -14,6 +14,8 @@ from tests.support.command import samyama_command
 
 import samyama
 from samyama import connect
+from samyama._transfer.backup.logical import BackupSink, BackupSource, Header
+from samyama._transfer.cypher_sink import TransactionSink
 from samyama._transfer.graph_source import GraphSource
 from samyama._transfer.visibility import PartialView
 from samyama.testing import Cluster
@@ -226,3 +228,18 @@ def test_a_large_graph_fits_in_batches(tmp_path: Path) -> None:
     run_ok("backup", "--path", str(tmp_path / "source"), "--to", file)
     run_ok("restore", file, "--to", str(tmp_path / "copy"))
     assert canonical_graph_of(tmp_path / "copy") == canonical_graph_of(tmp_path / "source")
+
+
+def test_a_backup_that_exceeds_one_transaction_is_rejected_before_loading(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with samyama.open() as db, samyama.open() as target:
+        db.execute("CREATE (n {a: 1})-[:R {b: 2}]->(n)")
+        graph = GraphSource(db.begin())
+        BackupSink(tmp_path / "backup", Header.of(graph)).write(graph, print)
+        backup, sink = BackupSource(tmp_path / "backup"), TransactionSink(target.session())
+        monkeypatch.setattr("samyama._core.TRANSACTION_EFFECTS_MAX", 3)
+        with pytest.raises(samyama.errors.Rejected, match="over 3 entities and properties"):
+            sink.write(backup, print)
+        monkeypatch.setattr("samyama._core.TRANSACTION_EFFECTS_MAX", 4)
+        sink.write(backup, print)

@@ -55,7 +55,8 @@ impl EventLog {
             }
             return;
         };
-        let term = current.vote.leader_id.term;
+        // `vote` is the last flushed one, which may be older than the leader.
+        let term = current.current_term;
         if self.leader != Some((leader, term)) || self.is_leaderless_logged {
             self.leader = Some((leader, term));
             inner.watched.elections.record(T::now(), term, Some(leader), inner.id);

@@ -125,10 +125,11 @@ class BackupSource(RowSource):
     Raises: CorruptBackup: the file is not a backup, or is corrupt or truncated.
     """
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, progress: Progress = lambda _: None) -> None:
         self._path, reader = path, _Reader(path)
-        for _ in reader:
-            pass
+        for _, rows in reader:
+            self.property_count += sum(len(row[2]) for row in rows)
+            progress(f"verified {reader.counts.nodes + reader.counts.relationships:,} entities")
         self.header, self.counts, self._schema = reader.header, reader.counts, reader.schema
 
     @property
