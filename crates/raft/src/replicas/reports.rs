@@ -81,3 +81,22 @@ impl<T: Runtime> Replicas<T> {
         Box::pin(async move { node.fetch_reports().await })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::ReplicaStatus::{Online, Starting};
+    use super::*;
+
+    #[test]
+    fn a_quorum_needs_an_online_replica_but_no_leader() {
+        let has_quorum = |states: Vec<ReplicaStatus>| {
+            let replicas = states.into_iter().map(|state| [(GroupId(2), ReplicaReport { state, led: None })]);
+            let nodes = replicas.map(|all| NodeReport { replicas: all.into(), ..NodeReport::default() });
+            Reports((1..).zip(nodes).collect()).has_quorum(GroupId(2), &[1, 2, 3])
+        };
+        assert!(has_quorum(vec![Online, Online]), "during an election");
+        assert!(has_quorum(vec![Online, Starting]), "during a snapshot transfer");
+        assert!(!has_quorum(vec![Online]));
+        assert!(!has_quorum(vec![Starting, Starting, Starting]), "after the seed was lost");
+    }
+}
