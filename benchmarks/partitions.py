@@ -77,12 +77,12 @@ def measure_partitions(
             "single": (names[0], f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
             "overhead": ("parts", joined.format(EMPTY_QUERY, "RETURN count(*)")),
         }
-        unpartitioned, parts = (
+        unpartitioned, partitioned = (
             connection.run(queries[variant][1], db=queries[variant][0]).rows
             for variant in ("unpartitioned", "joined")
         )
-        if unpartitioned != parts:
-            raise RuntimeError(f"the results differ: {unpartitioned} and {parts}")
+        if unpartitioned != partitioned:
+            raise RuntimeError(f"the results differ: {unpartitioned} and {partitioned}")
         times: dict[str, list[float]] = {variant: [] for variant in queries}
         for _ in range(rounds):
             for variant, (database, text) in queries.items():

@@ -40,7 +40,7 @@ from samyama._cli.terminal import Console
 def main(
     seconds: float, directory: Path | None, json_file: Path | None, store_report: Path | None
 ) -> None:
-    """Run the release benchmarks on real processes. Exits with 1 if a result misses its floor."""
+    """Run the release benchmarks on real processes. Exits with 1 if a result exceeds its limit."""
 
     def report(result: Measurement) -> None:
         click.echo(f"{result.name}: {result.value:.6g}", err=True)

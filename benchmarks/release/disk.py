@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-__all__ = ["SyncFloor", "sync_floor"]
+__all__ = ["SyncLatency", "sync_latency"]
 
 BLOCK_BYTES = 4096
 #: The log writes into segments that are filled with zeros beforehand, so this measurement does the
@@ -17,7 +17,7 @@ BLOCK_BYTES = 4096
 SEGMENT_BYTES = 8 << 20
 
 
-class SyncFloor(msgspec.Struct, frozen=True):
+class SyncLatency(msgspec.Struct, frozen=True):
     """Times of appending 4 KiB to a preallocated file with fdatasync, by a single writer, in microseconds."""
 
     syncs: int
@@ -26,7 +26,7 @@ class SyncFloor(msgspec.Struct, frozen=True):
     max_us: float
 
 
-def sync_floor(directory: Path, duration_s: float = 1.0) -> SyncFloor:
+def sync_latency(directory: Path, duration_s: float = 1.0) -> SyncLatency:
     """Measure the disk that holds ``directory``."""
     block = os.urandom(BLOCK_BYTES)
     durations_us: list[float] = []
@@ -43,4 +43,4 @@ def sync_floor(directory: Path, duration_s: float = 1.0) -> SyncFloor:
         finally:
             path.unlink()
     percentiles = statistics.quantiles(durations_us, n=100, method="inclusive")
-    return SyncFloor(len(durations_us), percentiles[49], percentiles[98], max(durations_us))
+    return SyncLatency(len(durations_us), percentiles[49], percentiles[98], max(durations_us))

@@ -14,14 +14,14 @@ __all__ = ["METRICS", "Metric"]
 
 
 class Metric(msgspec.Struct, frozen=True):
-    """A benchmark. Its ratio must not exceed ``floor``; ``goal`` is the target."""
+    """A benchmark. Its ratio must not exceed ``limit``; ``goal`` is the target."""
 
     name: str
     title: str
     unit: str
     #: How many of each baseline one operation is compared with. A size has none.
     baseline: dict[str, float]
-    floor: float
+    limit: float
     goal: float
 
     def ratio(self, value: float, baselines_us: Mapping[str, float]) -> float:
@@ -41,7 +41,7 @@ class Metric(msgspec.Struct, frozen=True):
 # share their flush.
 # fmt: off
 _TABLE = (
-    #      name                  title                                           unit  baseline                       floor goal
+    #      name                  title                                           unit  baseline                       limit goal
     Metric("write_p50_1x1",      "three nodes, CREATE, one client, P50",         "ms", {"flush": 1, "echo": 2},        8,    3.5),
     Metric("writes_64x1",        "three nodes, CREATE, 64 connections",          "/s", {"flush": 1 / 64, "echo": 1},   7,    3.5),
     Metric("writes_64x16",       "three nodes, CREATE, 64 connections x 16",     "/s", {"flush": 1 / 1024, "echo": 1}, 3.5,  1.5),

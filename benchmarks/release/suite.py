@@ -15,7 +15,7 @@ import msgspec
 import samyama
 from benchmarks.cpu import cpu_seconds
 from benchmarks.release.baselines import echo_us, median_us, sqlite_read_us
-from benchmarks.release.disk import SyncFloor, sync_floor
+from benchmarks.release.disk import SyncLatency, sync_latency
 from benchmarks.release.goals import METRICS, Metric
 from samyama._ops.load_generator import (
     Generator,
@@ -44,15 +44,15 @@ FIVE_CLAUSES = (
 
 
 class Measurement(msgspec.Struct, frozen=True, kw_only=True):
-    """A measured metric with its floor and goal, and the load that it comes from."""
+    """A measured metric with its limit and goal, and the load that it comes from."""
 
     name: str
     value: float
     #: Baseline times, measured right before or after this metric.
     baselines_us: dict[str, float]
-    #: What ``floor`` and ``goal`` apply to. See ``Metric.ratio``.
+    #: What ``limit`` and ``goal`` apply to. See ``Metric.ratio``.
     ratio: float
-    floor: float
+    limit: float
     goal: float
     reached: bool
     report: Report | None = None
@@ -65,8 +65,8 @@ class Suite(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one run of all measurements."""
 
     machine: dict[str, str]
-    sync_floor_before: SyncFloor
-    sync_floor_after: SyncFloor
+    sync_latency_before: SyncLatency
+    sync_latency_after: SyncLatency
     measured: list[Measurement]
 
 
@@ -93,7 +93,7 @@ def measure(
 
     The metrics of the graph store alone are taken from ``store_report``, and are omitted without it.
     """
-    machine_info, before = machine(), sync_floor(directory)
+    machine_info, before = machine(), sync_latency(directory)
     measured = []
     for result in (
         *_writes(directory, duration_ms),
@@ -105,8 +105,8 @@ def measure(
         measured.append(result)
     return Suite(
         machine=machine_info,
-        sync_floor_before=before,
-        sync_floor_after=sync_floor(directory),
+        sync_latency_before=before,
+        sync_latency_after=sync_latency(directory),
         measured=measured,
     )
 
@@ -120,13 +120,13 @@ def _evaluate(
 ) -> Measurement:
     metric: Metric = METRICS[name]
     ratio = metric.ratio(value, baselines_us)
-    reached = ratio <= metric.floor and (report is None or not report.errors)
+    reached = ratio <= metric.limit and (report is None or not report.errors)
     return Measurement(
         name=name,
         value=value,
         baselines_us=baselines_us,
         ratio=ratio,
-        floor=metric.floor,
+        limit=metric.limit,
         goal=metric.goal,
         reached=reached,
         report=report,
@@ -162,7 +162,7 @@ def _writes(directory: Path, duration_ms: int) -> Iterator[Measurement]:
         "name": TextBytes(PAYLOAD_BYTES),
         "age": Random(18, 90),
     }
-    baselines_us = {"flush": sync_floor(directory).p50_us, "echo": echo_us()}
+    baselines_us = {"flush": sync_latency(directory).p50_us, "echo": echo_us()}
     with Cluster(3, directory=directory / "writes") as cluster:
         leader = cluster.leader()
 

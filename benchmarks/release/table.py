@@ -5,7 +5,7 @@ from __future__ import annotations
 from rich.table import Table
 
 from benchmarks.release.baselines import BASELINES
-from benchmarks.release.disk import SyncFloor
+from benchmarks.release.disk import SyncLatency
 from benchmarks.release.goals import METRICS
 from benchmarks.release.suite import Suite
 from samyama._cli.terminal import Console
@@ -22,17 +22,17 @@ def _milliseconds(us: float) -> str:
 
 
 def print_suite(console: Console, suite: Suite) -> None:
-    """Print all metrics with their floors and goals."""
+    """Print all metrics with their limits and goals."""
     table = Table(
         title="Release benchmarks",
-        caption="A ratio is an operation's time divided by its baseline. It must not exceed the floor.",
+        caption="A ratio is an operation's time divided by its baseline. It must not exceed the limit.",
     )
     for column in (
         "metric",
         "measured",
         "baseline",
         "ratio",
-        "floor",
+        "limit",
         "goal",
         "",
         "P50 / P99 ms",
@@ -42,14 +42,14 @@ def print_suite(console: Console, suite: Suite) -> None:
     for result in suite.measured:
         metric = METRICS[result.name]
         reached = result.ratio <= result.goal and result.reached
-        verdict = "goal met" if reached else "floor met" if result.reached else "[bold red]MISSED"
+        verdict = "goal met" if reached else "limit met" if result.reached else "[bold red]MISSED"
         latency = result.report.latency if result.report else None
         table.add_row(
             metric.title,
             f"{_number(result.value)} {metric.unit}",
             " + ".join(_baseline_term(name, count) for name, count in metric.baseline.items()),
             _number(result.ratio) if metric.baseline else "",
-            _number(result.floor),
+            _number(result.limit),
             _number(result.goal),
             verdict,
             f"{_milliseconds(latency.p50_us)} / {_milliseconds(latency.p99_us)}" if latency else "",
@@ -63,8 +63,8 @@ def print_suite(console: Console, suite: Suite) -> None:
         if times:
             output = ", then ".join(map(_number, dict.fromkeys(times)))
             console.print(f"{name}: {description}: {output} us", highlight=False)
-    for phase, floor in (("before", suite.sync_floor_before), ("after", suite.sync_floor_after)):
-        console.print(f"This disk makes 4 KiB durable, {phase}: {_floor(floor)}", highlight=False)
+    for phase, latency in (("before", suite.sync_latency_before), ("after", suite.sync_latency_after)):
+        console.print(f"This disk makes 4 KiB durable, {phase}: {_latency(latency)}", highlight=False)
 
 
 def _baseline_term(name: str, count: float) -> str:
@@ -73,5 +73,5 @@ def _baseline_term(name: str, count: float) -> str:
     return name if count == 1 else f"{count:g} {name}"
 
 
-def _floor(floor: SyncFloor) -> str:
-    return f"P50 {floor.p50_us:.0f}, P99 {floor.p99_us:.0f}, max {floor.max_us:.0f} us over {floor.syncs} syncs"
+def _latency(latency: SyncLatency) -> str:
+    return f"P50 {latency.p50_us:.0f}, P99 {latency.p99_us:.0f}, max {latency.max_us:.0f} us over {latency.syncs} syncs"

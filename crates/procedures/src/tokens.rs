@@ -84,10 +84,10 @@ fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
         found.push(vec![name.clone(), Value::Null, number(graph.label_count(label)), Value::Null]);
         for id in &types {
             context.check_before_count()?;
-            let sides = [Direction::Outgoing, Direction::Incoming]
-                .map(|side| graph.pattern_count(label, side, Some(*id)));
-            if sides != [0, 0] {
-                found.push(vec![name.clone(), type_name(*id), number(sides[0]), number(sides[1])]);
+            let by_direction = [Direction::Outgoing, Direction::Incoming]
+                .map(|direction| graph.pattern_count(label, direction, Some(*id)));
+            if by_direction != [0, 0] {
+                found.push(vec![name.clone(), type_name(*id), number(by_direction[0]), number(by_direction[1])]);
             }
         }
     }

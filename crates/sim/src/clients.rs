@@ -415,7 +415,7 @@ impl Workload {
     where
         F: Future<Output = ClientReply> + Send + 'static,
     {
-        let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
+        let Some(node) = self.node() else { return Err(SubmitError::NoEffect) };
         let request = self.cluster.client_call(node, self.cluster.setup.client_loss, work);
         match SimRuntime::timeout(self.cluster.setup.timeout, request).await {
             Ok(Ok(result)) => result,
@@ -435,7 +435,7 @@ impl Workload {
     {
         let attempts = async {
             loop {
-                let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
+                let Some(node) = self.node() else { return Err(SubmitError::NoEffect) };
                 let work = &work;
                 let (loss, running) = (self.cluster.setup.client_loss, self.cluster.running(node));
                 let Some(running) = running else {
@@ -444,7 +444,7 @@ impl Workload {
                 };
                 let request = work(running);
                 match self.cluster.client_call(node, loss, move |_| request).await {
-                    Ok(Err(AttemptError::NotDone)) | Err(NoResponse::Refused) => {}
+                    Ok(Err(AttemptError::NoEffect)) | Err(NoResponse::Refused) => {}
                     Ok(attempt) => return attempt.map_err(submit_error),
                     Err(NoResponse::Broken) => return Err(SubmitError::Unknown),
                 }
@@ -519,7 +519,7 @@ fn client_outcome(result: &ClientReply) -> ClientOutcome {
         Ok(_) => ClientOutcome::Committed,
         Err(SubmitError::Unknown) => ClientOutcome::Unknown,
         Err(SubmitError::Failed(outcome)) => *outcome,
-        Err(SubmitError::NotDone) => ClientOutcome::Aborted,
+        Err(SubmitError::NoEffect) => ClientOutcome::Aborted,
     }
 }
 
@@ -527,14 +527,14 @@ fn client_outcome(result: &ClientReply) -> ClientOutcome {
 fn submit_error(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
     match attempt_error {
         AttemptError::Unknown => SubmitError::Unknown,
-        AttemptError::NotDone | AttemptError::StaleKey => SubmitError::NotDone,
+        AttemptError::NoEffect | AttemptError::StaleKey => SubmitError::NoEffect,
         AttemptError::Failed(outcome) | AttemptError::Final(outcome) => SubmitError::Failed(outcome),
     }
 }
 
 fn from_no_response(error: NoResponse) -> SubmitError<ClientOutcome> {
     match error {
-        NoResponse::Refused => SubmitError::NotDone,
+        NoResponse::Refused => SubmitError::NoEffect,
         NoResponse::Broken => SubmitError::Unknown,
     }
 }

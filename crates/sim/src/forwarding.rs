@@ -66,7 +66,7 @@ pub async fn forward_write(cluster: Arc<Cluster>, running: Running, write: Write
             member.cluster.world.count("forwarded writes without a response");
         }
         let attempt_error = match member.cluster.setup.defect {
-            Some(Defect::UnknownAsFailure) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
+            Some(Defect::UnknownAsFailure) if attempt_error == AttemptError::Unknown => AttemptError::NoEffect,
             _ => attempt_error,
         };
         submit::prepare_retry(&member, &mut submission, attempted_leader, attempt_error).await?;
@@ -101,7 +101,7 @@ impl ForwardMember {
     /// Makes one attempt to run the write on the current leader.
     async fn attempt(&self, submission: &mut Submission, write: &Write) -> Attempt {
         match self.leader() {
-            None => Err(AttemptError::NotDone),
+            None => Err(AttemptError::NoEffect),
             Some(node) if node == self.node_id() => {
                 let metadata = submission.retry_metadata();
                 let done = run_write(self.running.clone(), write.statement(metadata)).await;
@@ -124,7 +124,7 @@ impl ForwardMember {
     {
         match self.cluster.peer_call(self.node_id(), node, work).await {
             Ok(attempt) => attempt,
-            Err(NoResponse::Refused) => Err(AttemptError::NotDone),
+            Err(NoResponse::Refused) => Err(AttemptError::NoEffect),
             Err(NoResponse::Broken) => Err(AttemptError::Unknown),
         }
     }
@@ -213,7 +213,7 @@ impl submit::Transaction for Payment {
     async fn commit(&mut self, metadata: ForwardMetadata) -> Result<LogIndex, AttemptError<ClientOutcome>> {
         let (steps, rollback) = (self.steps.clone(), self.rollback);
         let done = match self.leader() {
-            None => Err(AttemptError::NotDone),
+            None => Err(AttemptError::NoEffect),
             Some(node) if node == self.member.node_id() => {
                 let done = run_transaction(self.member.running.clone(), steps, rollback, None).await;
                 done.map_err(|attempt_error| local_outcome(attempt_error, false))

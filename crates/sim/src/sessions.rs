@@ -36,7 +36,7 @@ fn check_leader(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
     if running.member.current_leader() == Some(running.process.node) {
         Ok(())
     } else {
-        Err(AttemptError::NotDone)
+        Err(AttemptError::NoEffect)
     }
 }
 
@@ -51,7 +51,7 @@ pub async fn run_write(running: Running, statement: Arc<Statement>) -> Attempt {
                 // Nothing was written. The result or the error is valid if this node still leads.
                 match running.read_indexes.read_index(READ_TIMEOUT).await {
                     Ok(read_index) if running.replica.is_led_by(response.leader) => index = read_index,
-                    Ok(_) => return Err(AttemptError::NotDone),
+                    Ok(_) => return Err(AttemptError::NoEffect),
                     Err(_) => return Err(AttemptError::Failed(ClientOutcome::Aborted)),
                 }
             }
@@ -65,7 +65,7 @@ pub async fn run_write(running: Running, statement: Arc<Statement>) -> Attempt {
 
 async fn run_job(running: &Running, job: JobKind) -> Result<Completion, AttemptError<ClientOutcome>> {
     interpret(running.writer.run(job).await).map_err(|error| match error {
-        AttemptError::NotDone => AttemptError::NotDone,
+        AttemptError::NoEffect => AttemptError::NoEffect,
         AttemptError::Unknown => AttemptError::Unknown,
         AttemptError::StaleKey => AttemptError::StaleKey,
         AttemptError::Failed(_) | AttemptError::Final(_) => AttemptError::Failed(ClientOutcome::Aborted),
@@ -105,7 +105,7 @@ pub async fn run_transaction(
             Ok(Completion::Executed(response)) if response.outcome.is_ok() => {
                 held = HeldTransaction::new(response.transaction, running.writer.clone());
             }
-            Err(AttemptError::NotDone) if number == 0 => return Err(AttemptError::NotDone),
+            Err(AttemptError::NoEffect) if number == 0 => return Err(AttemptError::NoEffect),
             _ => return Err(AttemptError::Failed(ClientOutcome::Aborted)),
         }
         sleep(world.delay(Duration::from_millis(3))).await;

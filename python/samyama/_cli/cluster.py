@@ -28,7 +28,7 @@ from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
-from samyama._ops.cluster.verification import Verdict, verify
+from samyama._ops.cluster.verification import VerificationResult, verify
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["command"]
@@ -358,7 +358,7 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
         console.print(Text(f"  {finding.advice}"))
 
 
-def _describe_verification(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]:
+def _describe_verification(verdict: VerificationResult, missing: Sequence[int]) -> Iterator[str]:
     for address, reason in verdict.unreachable.items():
         yield f"no response from {address}: {reason}"
     if missing and not verdict.unreachable:

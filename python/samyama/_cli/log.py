@@ -142,7 +142,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
                 for number, group in sorted(log.groups.items() if log else ())
             ],
             "records": sum(len(segment.records) for segment in log.segments) if log else 0,
-            "tear": plain(log.tear) if log else None,
+            "tear": plain(log.torn_tail) if log else None,
             "snapshots": {
                 str(file): plain(content) | {"fingerprint": f"{content.fingerprint:032x}"}
                 for file, content in verdict.snapshots.items()

@@ -20,7 +20,7 @@ from samyama._cli.failures import on_failure
 from samyama._cli.migrate_options import (
     choice_options,
     open_source,
-    read_choices,
+    read_config,
     source_options,
     target_options,
 )
@@ -85,14 +85,14 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
     if not uris:
         reject_options((*options, "skip_graph"), "needs the URI of a source")
     source = open_source(uris[0], options) if uris else None
-    choices = read_choices(options)
+    config = read_config(options)
     try:
         queries, findings = check_files(files)
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     if source is not None:
         with interruptible(), status_line("reading the schema") as progress:
-            recent, found = check_source(source, choices, progress, reads_graph=not skip_graph)
+            recent, found = check_source(source, config, progress, reads_graph=not skip_graph)
         queries, findings = queries + recent, findings + found
     if as_json:
         echo(
@@ -126,10 +126,10 @@ def copy_command(
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
     """
-    source, choices = open_source(uri, options), read_choices(options)
+    source, config = open_source(uri, options), read_config(options)
     with interruptible(), on_failure("Nothing was migrated."):
         sink = snapshot_sink(to, database, timeout_s)
-        migration = Migration(source, sink, choices)
+        migration = Migration(source, sink, config)
         plan = migration.plan
         for finding in sorted(plan.findings, key=lambda finding: finding.is_problem):
             echo(str(finding), err=True)

@@ -19,11 +19,11 @@ from samyama._client.address import Address
 from samyama._client.client import Client
 from samyama._client.login import DEFAULT_USER, Login
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
-from samyama._transfer.migrate.plan import Choices
+from samyama._transfer.migrate.plan import MigrationConfig
 
 __all__ = [
     "choice_options",
-    "read_choices",
+    "read_config",
     "open_source",
     "source_options",
     "target_options",
@@ -81,10 +81,10 @@ target_options: Callable[[Any], Any] = _options(
 )
 
 
-def read_choices(options: dict[str, Any]) -> Choices:
+def read_config(options: dict[str, Any]) -> MigrationConfig:
     if options["skip_roles"]:
         reject_options(("role_prefix",), "has no effect with --skip-roles")
-    return Choices(options["skip"], options["skip_roles"], options["role_prefix"] or "")
+    return MigrationConfig(options["skip"], options["skip_roles"], options["role_prefix"] or "")
 
 
 def open_source(uri: str, options: dict[str, Any]) -> Endpoint:

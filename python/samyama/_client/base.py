@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Literal, Self, TypeVar, overload
 
-from samyama._client.conversation import Backend
+from samyama._client.session_state import Backend
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, EagerResult, Result
 from samyama._client.retry import DEFAULT_RETRY, IDEMPOTENCY_KEY

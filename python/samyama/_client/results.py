@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import pandas
     import pyarrow
 
-    from samyama._client.conversation import Conversation
+    from samyama._client.session_state import SessionState
     from samyama._client.convert.notebook import Plan
 
 __all__ = ["EagerResult", "Result"]
@@ -79,13 +79,13 @@ class Result:
 
     def __init__(
         self,
-        conversation: Conversation,
+        session_state: SessionState,
         query: str,
         keys: list[str],
         qid: int,
         fetch_rows: int | None = FETCH_ROWS,
     ) -> None:
-        self._conversation = conversation
+        self._session_state = session_state
         self._query = query
         self._keys = {key: i for i, key in enumerate(keys)}
         self._qid = qid
@@ -103,7 +103,7 @@ class Result:
         """Cancel the unread rows, for example after ``break`` in a loop."""
         # Ctrl-C may have interrupted `__init__`.
         if hasattr(self, "_closed") and self._is_streaming:
-            self._conversation.abandon(self._qid)
+            self._session_state.abandon(self._qid)
 
     def __iter__(self) -> Iterator[Record]:
         # A generator would simply end after an error, making a partial result look complete.
@@ -349,7 +349,7 @@ class Result:
         from samyama._client.convert.arrow import open_reader
 
         return open_reader(
-            self._arrow_parts(column_types, is_whole=False), self._conversation.interrupt
+            self._arrow_parts(column_types, is_whole=False), self._session_state.interrupt
         )
 
     def __arrow_c_stream__(self, requested_schema: object = None) -> object:
@@ -469,7 +469,7 @@ class Result:
         self, n: int | None, discard: bool = False, into: ArrowEncoder | None = None
     ) -> None:
         try:
-            rows, summary = self._conversation.pull(self._qid, n, discard, into)
+            rows, summary = self._session_state.pull(self._qid, n, discard, into)
             self._rows.extend(rows)
             if summary is not None:
                 self._summary = Summary(self._query, summary)
@@ -491,7 +491,7 @@ class Result:
 
     def _discard(self, reason: str) -> None:
         """Discard the unfetched rows. Reading them later fails with ``reason``."""
-        self._conversation.pull(self._qid, None, True, None)
+        self._session_state.pull(self._qid, None, True, None)
         self._closed = reason
 
     def _end(self, reason: str) -> None:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
 
-from samyama._client.conversation import Backend, Conversation
+from samyama._client.session_state import Backend, SessionState
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, Result
 from samyama._client.retry import RetryPolicy
@@ -70,7 +70,7 @@ class Session:
             )
         if fetch_size < 1 and fetch_size != -1:
             raise ValueError(f"fetch_size must be at least 1, or -1 for all rows, got {fetch_size}")
-        self._conversation = Conversation(backend, None if fetch_size == -1 else fetch_size)
+        self._session_state = SessionState(backend, None if fetch_size == -1 else fetch_size)
         self._read_only = default_access_mode == "READ"
         self._retry = retry
         self._database = database
@@ -84,7 +84,7 @@ class Session:
 
     def close(self) -> None:
         """Roll back the open transaction, if any. Unfetched rows are discarded."""
-        self._conversation.close()
+        self._session_state.close()
 
     def run(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
@@ -109,7 +109,7 @@ class Session:
         if isinstance(query, Query):
             text, metadata, timeout = query.text, query.metadata, query.timeout
         options = self._options(metadata, timeout)
-        return self._conversation.run(str(text), merge_parameters(parameters, named), options)
+        return self._session_state.run(str(text), merge_parameters(parameters, named), options)
 
     def begin_transaction(
         self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
@@ -132,8 +132,8 @@ class Session:
             ...     tx.run("CREATE (:Person)").consume().counters.nodes_created
             1
         """
-        self._conversation.begin(self._options(metadata, timeout))
-        return Transaction(self._conversation)
+        self._session_state.begin(self._options(metadata, timeout))
+        return Transaction(self._session_state)
 
     def execute_read(
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
@@ -203,19 +203,19 @@ class Session:
 
     def _begin(self, read_only: bool) -> Transaction:
         options = self._options(None, None)
-        self._conversation.begin({**options, "read_only": True} if read_only else options)
-        return Transaction(self._conversation)
+        self._session_state.begin({**options, "read_only": True} if read_only else options)
+        return Transaction(self._session_state)
 
     @property
     def _is_in_transaction(self) -> bool:
-        return self._conversation.transaction is not None
+        return self._session_state.transaction is not None
 
     def _interrupt(self) -> None:
         """Interrupt the call that is running on another thread."""
-        self._conversation.interrupt()
+        self._session_state.interrupt()
 
     def _reset(self) -> None:
-        self._conversation.reset()
+        self._session_state.reset()
 
     def _options(self, metadata: Mapping[str, Any] | None, timeout: float | None) -> dict[str, Any]:
         options: dict[str, Any] = {}
@@ -246,10 +246,10 @@ class Transaction:
         True
     """
 
-    def __init__(self, conversation: Conversation) -> None:
-        self._conversation = conversation
+    def __init__(self, session_state: SessionState) -> None:
+        self._session_state = session_state
         #: Distinguishes this transaction from later ones in the same session.
-        self._identity = conversation.transaction
+        self._identity = session_state.transaction
         self._ended = False
 
     def __enter__(self) -> Transaction:
@@ -289,11 +289,11 @@ class Transaction:
             RuntimeError: The transaction has ended or failed.
         """
         self._require_open()
-        return self._conversation.run(query, merge_parameters(parameters, named), None)
+        return self._session_state.run(query, merge_parameters(parameters, named), None)
 
     def closed(self) -> bool:
         """Return True if the transaction was committed or rolled back, or has failed."""
-        return self._ended or self._conversation.transaction is not self._identity
+        return self._ended or self._session_state.transaction is not self._identity
 
     def commit(self) -> str:
         """Commit the transaction. Unfetched rows are discarded.
@@ -314,7 +314,7 @@ class Transaction:
         """
         self._require_open()
         self._ended = True
-        return self._conversation.commit()
+        return self._session_state.commit()
 
     def rollback(self) -> None:
         """Roll back the transaction. Does nothing if it has already ended or failed.
@@ -327,7 +327,7 @@ class Transaction:
             [0]
         """
         if not self.closed():
-            self._conversation.rollback()
+            self._session_state.rollback()
         self._ended = True
 
     def close(self) -> None:

@@ -522,7 +522,7 @@ class Cluster:
             >>> cluster.heal()
         """
         group_of = {id: number for number, group in enumerate(groups) for id in group}
-        for source, target in self.links.wires:
+        for source, target in self.links.by_pair:
             if source not in group_of or group_of.get(source) != group_of.get(target):
                 self.links.cut(source, target)
 

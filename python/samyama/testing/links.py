@@ -1,18 +1,18 @@
 """Fault injection between nodes: one TCP proxy per ordered pair of nodes, all on one thread.
 
-A *wire* (i, j) is all data that travel from node i to node j, whichever of them opened the
+The directed link (i, j) is all data that travel from node i to node j, whichever of them opened the
 connection. Node i dials the proxy of (i, j) instead of j's own address. The proxy passes data
-through the wires (i, j) and (j, i), so a fault can affect a single direction.
+through the links (i, j) and (j, i), so a fault can affect a single direction.
 
 There are four faults:
 
 - *cut*: nothing passes, but nothing is closed. Data and new connections wait, and resume when the
-  wire is healed, as TCP would do.
+  link is healed, as TCP would do.
 - *delay*: each chunk arrives later by a fixed time plus a random one. The order is kept.
 - *drop*: each chunk is lost with some probability. With TCP, this means that its connection breaks.
 - *reset*: all connections of the pair are closed at once.
 
-Every effect of a fault is counted (:class:`WireCounts`), because a run in which the fault affected no traffic proves
+Every effect of a fault is counted (:class:`LinkCounts`), because a run in which the fault affected no traffic proves
 nothing. Bandwidth limits are not supported, and neither is reordering, which TCP hides anyway.
 """
 
@@ -25,25 +25,25 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
-__all__ = ["Links", "WireCounts"]
+__all__ = ["Links", "LinkCounts"]
 
 T = TypeVar("T")
 CHUNK_BYTES = 64 * 1024
 
 
 @dataclass(frozen=True, slots=True)
-class WireCounts:
-    """What a wire has carried, and how often faults had an effect on it.
+class LinkCounts:
+    """What a link has carried, and how often faults had an effect on it.
 
     Attributes:
-        bytes_carried: The bytes that the wire has passed on.
-        held: Chunks and connection attempts that had to wait because the wire was cut.
+        bytes_carried: The bytes that the link has passed on.
+        held: Chunks and connection attempts that had to wait because the link was cut.
         delayed: Chunks that arrived later because of a delay.
         dropped: Chunks that were lost, each together with its connection.
         reset: Connections that :meth:`Links.reset` closed.
 
     Examples:
-        >>> sum(wire.bytes_carried for wire in cluster.links.counts().values()) > 0
+        >>> sum(link.bytes_carried for link in cluster.links.counts().values()) > 0
         True
     """
 
@@ -54,7 +54,7 @@ class WireCounts:
     reset: int
 
 
-class _Wire:
+class _Link:
     """The data from one node to another. Used only in the thread of the event loop."""
 
     def __init__(self) -> None:
@@ -66,17 +66,17 @@ class _Wire:
         self.bytes_carried = self.held = self.delayed = self.dropped = self.reset = 0
 
     async def pass_through(self) -> None:
-        """Wait as long as the wire is cut."""
+        """Wait as long as the link is cut."""
         if not self.open.is_set():
             self.held += 1
             await self.open.wait()
 
-    def counts(self) -> WireCounts:
-        return WireCounts(self.bytes_carried, self.held, self.delayed, self.dropped, self.reset)
+    def counts(self) -> LinkCounts:
+        return LinkCounts(self.bytes_carried, self.held, self.delayed, self.dropped, self.reset)
 
 
-async def _hold(reader: asyncio.StreamReader, *wires: _Wire) -> bytes:
-    """Stall a connection attempt while a wire is cut, like a lost SYN. Return the bytes sent in the meantime.
+async def _hold(reader: asyncio.StreamReader, *links: _Link) -> bytes:
+    """Stall a connection attempt while a link is cut, like a lost SYN. Return the bytes sent in the meantime.
 
     Raises: ConnectionError: the node abandoned the attempt. On a real network, the other node never sees such an
     attempt.
@@ -87,10 +87,10 @@ async def _hold(reader: asyncio.StreamReader, *wires: _Wire) -> bytes:
         while data := await reader.read(CHUNK_BYTES):
             early.extend(data)
 
-    for wire in wires:
-        if wire.open.is_set():
+    for link in links:
+        if link.open.is_set():
             continue
-        tasks = [asyncio.create_task(wire.pass_through()), asyncio.create_task(read_all())]
+        tasks = [asyncio.create_task(link.pass_through()), asyncio.create_task(read_all())]
         try:
             done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -129,8 +129,8 @@ class _Proxy:
 
     async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         outbound, inbound = (
-            self.links.wires[self.source, self.target],
-            self.links.wires[self.target, self.source],
+            self.links.by_pair[self.source, self.target],
+            self.links.by_pair[self.target, self.source],
         )
         early = await _hold(reader, outbound, inbound)
         upstream_reader, upstream_writer = await asyncio.open_connection(*self.address)
@@ -150,20 +150,20 @@ class _Proxy:
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        wire: _Wire,
+        link: _Link,
         early: bytes = b"",
     ) -> None:
         loop = asyncio.get_running_loop()
         queue: asyncio.Queue[tuple[float, bytes] | None] = asyncio.Queue(1024)
-        sender = asyncio.create_task(self._deliver(queue, writer, wire))
+        sender = asyncio.create_task(self._deliver(queue, writer, link))
         try:
             while data := early or await reader.read(CHUNK_BYTES):
                 early = b""
                 self.links.listener(data)
-                if wire.drop_probability and self.links.random.random() < wire.drop_probability:
-                    wire.dropped += 1
+                if link.drop_probability and self.links.random.random() < link.drop_probability:
+                    link.dropped += 1
                     return
-                due = loop.time() + wire.delay_s + wire.jitter_s * self.links.random.random()
+                due = loop.time() + link.delay_s + link.jitter_s * self.links.random.random()
                 await queue.put((due, data))
             await queue.put(None)
             await sender
@@ -174,21 +174,21 @@ class _Proxy:
         self,
         queue: asyncio.Queue[tuple[float, bytes] | None],
         writer: asyncio.StreamWriter,
-        wire: _Wire,
+        link: _Link,
     ) -> None:
         loop = asyncio.get_running_loop()
         while (item := await queue.get()) is not None:
             due, data = item
             if (wait_s := due - loop.time()) > 0:
-                wire.delayed += 1
+                link.delayed += 1
                 await asyncio.sleep(wait_s)
-            await wire.pass_through()
+            await link.pass_through()
             writer.write(data)
-            wire.bytes_carried += len(data)
+            link.bytes_carried += len(data)
             await writer.drain()
 
     def break_all(self) -> None:
-        self.links.wires[self.source, self.target].reset += len(self.tasks)
+        self.links.by_pair[self.source, self.target].reset += len(self.tasks)
         for task in list(self.tasks):
             task.cancel()
 
@@ -196,7 +196,7 @@ class _Proxy:
 class Links:
     """All links of one cluster. Methods can be called from any thread, and have taken effect when they return.
 
-    A wire is one direction of a link.
+    Links are directed: each pair of nodes has two.
 
     Args:
         addresses: The peer address of each node as ``host:port``, by id.
@@ -216,7 +216,7 @@ class Links:
 
     def __init__(self, addresses: dict[int, str], seed: int = 0) -> None:
         self.random = random.Random(seed)
-        self.wires: dict[tuple[int, int], _Wire] = {}
+        self.by_pair: dict[tuple[int, int], _Link] = {}
         #: Called on the proxy thread with every chunk that a node sends, so that tests can scan for leaked data.
         self.listener: Callable[[bytes], object] = lambda _: None
         self._proxies: dict[tuple[int, int], _Proxy] = {}
@@ -232,7 +232,7 @@ class Links:
             for target, address in addresses.items():
                 if source != target:
                     host, _, port = address.rpartition(":")
-                    self.wires[source, target] = _Wire()
+                    self.by_pair[source, target] = _Link()
                     self._proxies[source, target] = _Proxy(self, source, target, (host, int(port)))
         for proxy in self._proxies.values():
             await proxy.start()
@@ -262,28 +262,28 @@ class Links:
             target: The id of the receiving node.
 
         Raises:
-            KeyError: There is no such wire.
+            KeyError: There is no such link.
         """
         self._run(self._set_open(source, target, False))
 
     def heal(self, source: int, target: int) -> None:
-        """Undo the cut of one wire. Delay and loss stay.
+        """Undo the cut of one link. Delay and loss stay.
 
         Args:
             source: The id of the sending node.
             target: The id of the receiving node.
 
         Raises:
-            KeyError: There is no such wire.
+            KeyError: There is no such link.
         """
         self._run(self._set_open(source, target, True))
 
     async def _set_open(self, source: int, target: int, is_open: bool) -> None:
-        event = self.wires[source, target].open
+        event = self.by_pair[source, target].open
         (event.set if is_open else event.clear)()
 
     def delay(self, source: int, target: int, delay_ms: float, jitter_ms: float = 0.0) -> None:
-        """Delay everything on one wire by ``delay_ms`` plus a random time up to ``jitter_ms``. The order is kept.
+        """Delay everything on one link by ``delay_ms`` plus a random time up to ``jitter_ms``. The order is kept.
 
         Args:
             source: The id of the sending node.
@@ -292,17 +292,17 @@ class Links:
             jitter_ms: The maximum additional delay, in milliseconds.
 
         Raises:
-            KeyError: There is no such wire.
+            KeyError: There is no such link.
         """
 
         async def work() -> None:
-            wire = self.wires[source, target]
-            wire.delay_s, wire.jitter_s = delay_ms / 1000, jitter_ms / 1000
+            link = self.by_pair[source, target]
+            link.delay_s, link.jitter_s = delay_ms / 1000, jitter_ms / 1000
 
         self._run(work())
 
     def drop(self, source: int, target: int, probability: float) -> None:
-        """Drop each chunk on one wire with this probability, which also breaks the connection that carried it.
+        """Drop each chunk on one link with this probability, which also breaks the connection that carried it.
 
         Args:
             source: The id of the sending node.
@@ -310,11 +310,11 @@ class Links:
             probability: A number from 0 to 1.
 
         Raises:
-            KeyError: There is no such wire.
+            KeyError: There is no such link.
         """
 
         async def work() -> None:
-            self.wires[source, target].drop_probability = probability
+            self.by_pair[source, target].drop_probability = probability
 
         self._run(work())
 
@@ -336,17 +336,17 @@ class Links:
         """Undo all faults."""
 
         async def work() -> None:
-            for wire in self.wires.values():
-                wire.delay_s = wire.jitter_s = wire.drop_probability = 0.0
-                wire.open.set()
+            for link in self.by_pair.values():
+                link.delay_s = link.jitter_s = link.drop_probability = 0.0
+                link.open.set()
 
         self._run(work())
 
-    def counts(self) -> dict[tuple[int, int], WireCounts]:
-        """Return the counts of every wire since the start, so that a test can prove that its fault had an effect."""
+    def counts(self) -> dict[tuple[int, int], LinkCounts]:
+        """Return the counts of every link since the start, so that a test can prove that its fault had an effect."""
 
-        async def work() -> dict[tuple[int, int], WireCounts]:
-            return {pair: wire.counts() for pair, wire in self.wires.items()}
+        async def work() -> dict[tuple[int, int], LinkCounts]:
+            return {pair: link.counts() for pair, link in self.by_pair.items()}
 
         return self._run(work())
 

@@ -226,14 +226,14 @@ def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
         assert wait_for_worker(last).pid == worker.pid
 
 
-def test_the_parts_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:
+def test_the_subqueries_of_a_composite_query_share_its_worker(cluster: Cluster, composite: str) -> None:
     """A member has two workers. Each CALL is sent ahead for many rows, and the LIMIT abandons these calls."""
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }
         CALL { USE both.second CALL user.count() YIELD value RETURN value AS b }
         RETURN user.same(a + b) LIMIT 2"""
-    part = "CALL {{ USE both.second CALL user.count() YIELD value RETURN value AS {} }}"
-    on_one_member = " ".join(map(part.format, "abc")) + " RETURN a + b + c LIMIT 2"
+    subquery = "CALL {{ USE both.second CALL user.count() YIELD value RETURN value AS {} }}"
+    on_one_member = " ".join(map(subquery.format, "abc")) + " RETURN a + b + c LIMIT 2"
     for node in cluster:
         with connect(node, timeout_s=300) as connection:
             assert connection.run(query, db=composite).rows == [[0], [1]]

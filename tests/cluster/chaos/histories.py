@@ -45,7 +45,7 @@ from samyama.testing.checkers import (
 )
 from samyama.testing.faults import FAULT_FACTORIES, FaultRecord, Nemesis
 
-__all__ = ["HistoryVerdict", "check_history", "record_history", "run_history", "settings_for"]
+__all__ = ["HistoryReport", "check_history", "record_history", "run_history", "settings_for"]
 
 BEFORE = 300
 FAILURES_DIRECTORY = ROOT / "target/chaos"
@@ -61,7 +61,7 @@ def settings_for(seed: int) -> dict[str, dict[str, Any]]:
 
 
 @dataclass(slots=True)
-class HistoryVerdict:
+class HistoryReport:
     """The result of checking a history. It passed if ``violations`` is empty."""
 
     name: str
@@ -93,7 +93,7 @@ def run_history(
     seed: int,
     faults: int = 2,
     databases: int = 1,
-) -> HistoryVerdict:
+) -> HistoryReport:
     """Record and check history ``number`` on this cluster.
 
     Raises: IneffectiveFault: no fault happened. Timeout: the cluster did not recover. AssertionError: graphs differ.
@@ -182,7 +182,7 @@ def check_history(
     records: list[RegisterOperation],
     injected: list[FaultRecord],
     seconds: float,
-) -> HistoryVerdict:
+) -> HistoryReport:
     """Run every checker on the history."""
     used = {record.key for record in records if record.kind == "write"}
     registers = [
@@ -197,7 +197,7 @@ def check_history(
         if record.kind in ("add", "get")
         if (operation := _operation(record)) is not None
     ]
-    verdict = HistoryVerdict(
+    verdict = HistoryReport(
         name, seed, seconds,
         operations=sum(1 for record in records if not record.client.startswith("end-")),
         keys=len(used),
@@ -266,7 +266,7 @@ def main(
 ) -> None:
     """Record and check histories under faults. Exits with 1 on a violation."""
     console = Console()
-    verdicts: list[HistoryVerdict] = []
+    verdicts: list[HistoryReport] = []
     with Cluster(nodes, links=True, seed=seed, settings=settings_for(snapshots)) as cluster:
         for number in range(count):
             verdict = run_history(

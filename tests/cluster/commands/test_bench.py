@@ -14,7 +14,7 @@ from benchmarks.partitions import (
     measure_partitions,
 )
 from benchmarks.release.baselines import BASELINES, echo_us, sqlite_read_us
-from benchmarks.release.disk import sync_floor
+from benchmarks.release.disk import sync_latency
 from benchmarks.release.goals import METRICS
 from benchmarks.release.suite import _evaluate
 from click.testing import CliRunner
@@ -117,8 +117,8 @@ def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
     assert CliRunner().invoke(main, ["bench", "run", "RETURN 1", *unreachable]).exit_code == 3
     result = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
     assert "NAME=VALUE" in result.output
-    floor = sync_floor(tmp_path, 0.05)
-    assert 0 < floor.p50_us <= floor.p99_us <= floor.max_us
+    latency = sync_latency(tmp_path, 0.05)
+    assert 0 < latency.p50_us <= latency.p99_us <= latency.max_us
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 
@@ -127,12 +127,12 @@ def test_a_ratio_is_the_time_of_one_operation_over_its_baseline() -> None:
     assert METRICS["write_p50_1x1"].ratio(0.6, {"flush": 100, "echo": 10}) == 600 / (100 + 20)
     assert METRICS["relationship_bytes"].ratio(38, {}) == 38
     for metric in METRICS.values():
-        assert metric.goal <= metric.floor
+        assert metric.goal <= metric.limit
         assert metric.baseline.keys() <= BASELINES.keys()
 
 
-def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
-    required_per_s = 1.01 * 1e6 / (10 * METRICS["reads_64x1"].floor)
+def test_a_slower_program_exceeds_its_limit_and_a_slower_machine_does_not() -> None:
+    required_per_s = 1.01 * 1e6 / (10 * METRICS["reads_64x1"].limit)
     assert _evaluate("reads_64x1", required_per_s, {"echo": 10}).reached
     assert not _evaluate("reads_64x1", required_per_s * 0.98, {"echo": 10}).reached
     assert _evaluate("reads_64x1", required_per_s / 4, {"echo": 40}).reached

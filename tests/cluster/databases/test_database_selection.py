@@ -219,7 +219,7 @@ def test_the_next_write_of_a_user_goes_to_the_new_home_database(
             "CREATE ALIAS whole.films FOR DATABASE films",
         ],
     ],
-    ids=["part", "composite"],
+    ids=["constituent", "composite"],
 )
 def test_a_composite_transaction_does_not_follow_a_name(commands: list[str]) -> None:
     with Cluster(1) as cluster, BoltConnection(cluster.node(1).bolt) as operator:
@@ -235,7 +235,7 @@ def test_a_composite_transaction_does_not_follow_a_name(commands: list[str]) -> 
                 client.run(f"USE whole.films {DELETE}")
 
 
-def test_a_composite_database_is_not_ready_while_a_part_is_stopped(cluster: Cluster) -> None:
+def test_a_composite_database_is_not_ready_while_a_constituent_is_stopped(cluster: Cluster) -> None:
     node = cluster.leader()
     with BoltConnection(node.bolt) as operator:
         operator.run("CREATE ALIAS whole.films FOR DATABASE films")

@@ -176,7 +176,7 @@ def _interrupted_work(node: Node) -> tuple[str, int]:
     assert not verdict.corruptions, f"a kill caused corruption: {verdict.corruptions}"
     log = verdict.log
     assert log is not None, "the log exists"
-    torn_bytes = log.tear.bytes if log.tear is not None else 0
+    torn_bytes = log.torn_tail.bytes if log.torn_tail is not None else 0
     newest = log.segments[-1]
     if verdict.unfinished:
         return "a snapshot", torn_bytes

@@ -214,7 +214,7 @@ def test_a_distant_node_can_be_added_with_longer_timeouts() -> None:
     with Cluster(1, spares=1, settings={"raft": raft}, links=True) as cluster:
         first = cluster.nodes[0]
         write(first, 0, 50)
-        for source, target in cluster.links.wires:
+        for source, target in cluster.links.by_pair:
             cluster.links.delay(source, target, 100)
         distant = cluster.join()
         write(distant, 1000, 5)
@@ -231,7 +231,7 @@ def test_adding_a_node_survives_leader_failure() -> None:
         write(cluster.leader(), 0, 500)
         new = cluster.start_spare()
         # Slow links delay the catch-up.
-        for source, target in cluster.links.wires:
+        for source, target in cluster.links.by_pair:
             if new.id in (source, target):
                 cluster.links.delay(source, target, 10)
         leader = cluster.leader(database="system")

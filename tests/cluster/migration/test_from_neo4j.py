@@ -17,7 +17,7 @@ from samyama._client.session import Session
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.findings import SourceChanged
 from samyama._transfer.migrate.migration import Migration
-from samyama._transfer.migrate.plan import Choices
+from samyama._transfer.migrate.plan import MigrationConfig
 from samyama._transfer.snapshot_sink import NewDirectory
 from samyama.testing import Cluster
 
@@ -75,7 +75,7 @@ def test_round_trip(server: str, neo4j: Session, tmp_path: Path) -> None:
 
 def test_a_write_during_the_copy_is_detected(server: str, neo4j: Session, tmp_path: Path) -> None:
     source = Endpoint(SOURCE, connect(server))
-    migration = Migration(source, NewDirectory(tmp_path / "data"), Choices())
+    migration = Migration(source, NewDirectory(tmp_path / "data"), MigrationConfig())
     with pytest.raises(SourceChanged):
         migration.run(lambda _: neo4j.run("MATCH (n:Other) SET n.id = n.id - 10").consume())
     assert not list(tmp_path.iterdir())

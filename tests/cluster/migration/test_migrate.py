@@ -18,7 +18,7 @@ from samyama._base.exit_codes import Exit
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged
 from samyama._transfer.migrate.migration import Migration
-from samyama._transfer.migrate.plan import Choices
+from samyama._transfer.migrate.plan import MigrationConfig
 from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory
 from samyama._transfer.visibility import PartialView
 from samyama.testing import Cluster, Node
@@ -140,7 +140,7 @@ def _migration(source: Node, destination: str, database: str | None) -> Migratio
         if database
         else NewDirectory(Path(destination))
     )
-    return Migration(endpoint, sink, Choices(role_prefix="failed_"))
+    return Migration(endpoint, sink, MigrationConfig(role_prefix="failed_"))
 
 
 def _assert_no_leftovers(target: Node) -> None:

@@ -265,7 +265,7 @@ def test_open_statements_cannot_read_a_denied_or_dropped_database(cluster: Clust
         )
         connection.send(ALL)
         wait_until(
-            "the part", lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'part'").rows
+            "the subquery", lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'part'").rows
         )
         administer(node, "DENY ACCESS ON DATABASE whole TO limited")
         count = administer(node, "USE part MATCH (n) RETURN count(n)").value

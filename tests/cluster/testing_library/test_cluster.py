@@ -51,7 +51,7 @@ def test_nodes_exit_when_their_parent_is_killed() -> None:
 
 def test_an_ineffective_fault_raises() -> None:
     class Idle(Isolate):
-        """Cuts an idle wire, which leads to a spare node that is not running."""
+        """Cuts an idle link, which leads to a spare node that is not running."""
 
         name = "an ineffective cut"
 

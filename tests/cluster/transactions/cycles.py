@@ -33,13 +33,13 @@ from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import Anomaly, Transaction, check_list_append
 from samyama.testing.faults import FaultRecord, Kill, Nemesis, Pause, pick_all
 
-__all__ = ["CycleVerdict", "run_history"]
+__all__ = ["CycleReport", "run_history"]
 
 KEYS = 400
 
 
 @dataclass(slots=True)
-class CycleVerdict:
+class CycleReport:
     name: str
     transactions: int
     outcomes: dict[str, int]
@@ -60,7 +60,7 @@ class CycleVerdict:
 
 def run_history(
     cluster: Cluster, number: int, shape: str, classes: Sequence[str], seed: int, faults: int = 2
-) -> CycleVerdict:
+) -> CycleReport:
     """Record and check a history. A single node is killed and paused: it has no followers and no links.
 
     Raises: IneffectiveFault, Timeout, AssertionError: as :func:`tests.cluster.chaos.histories.run_history`.
@@ -99,7 +99,7 @@ def run_history(
     ]
     started = time.monotonic()
     anomalies = check_list_append(history, _final(cluster, specification))
-    verdict = CycleVerdict(
+    verdict = CycleReport(
         f"{shape} on {len(cluster.nodes)} nodes, seed {seed}",
         len(history),
         dict(Counter(record.outcome for record in appended)),

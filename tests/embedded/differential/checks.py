@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.cypher25 import generate_cypher25
@@ -27,9 +27,9 @@ class Reads:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
-        reference = bench.oracle.run_query(query.text)
-        return _verify(query, bench.engine.run_query(query.text), reference)
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
+        reference = harness.oracle.run_query(query.text)
+        return _verify(query, harness.engine.run_query(query.text), reference)
 
 
 class Risky(Reads):
@@ -58,15 +58,15 @@ class Writes:
     def make(self, choices: Choices) -> Query:
         return generate_write(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        reference = bench.oracle.run_query(query.text, writes=query.writes)
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        reference = harness.oracle.run_query(query.text, writes=query.writes)
         if choices.chance(25):
-            engine = bench.engine
+            engine = harness.engine
             # Do this first: the write changes the graph even if its result exceeds the limit.
-            bench.invalidate()
+            harness.invalidate()
             result = engine.write(query.text)
         else:
-            result = bench.engine.try_write(query.text)
+            result = harness.engine.try_write(query.text)
         if result.error is not None and reference.error is None:
             reference.graph = result.graph = None
         return _verify(query, result, reference)

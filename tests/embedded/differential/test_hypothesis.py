@@ -8,7 +8,7 @@ import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 from tests.embedded.differential.checks import Reads, Writes
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import generate_graph
@@ -23,18 +23,18 @@ EXAMPLES = settings(
 
 
 @pytest.fixture(scope="module")
-def bench() -> Iterator[Bench]:
-    bench = Bench()
-    yield bench
-    bench.close()
+def harness() -> Iterator[Harness]:
+    harness = Harness()
+    yield harness
+    harness.close()
 
 
-def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
+def _check(harness: Harness, data: st.DataObject, check: Reads | Writes) -> None:
     choices = Choices(HypothesisSource(data))
     graph, query = generate_graph(choices, 5), check.make(choices)
-    bench.load(graph)
+    harness.load(graph)
     try:
-        violation = check.run(bench, query, choices)
+        violation = check.run(harness, query, choices)
     except Inconclusive:
         assume(False)
         return
@@ -45,11 +45,11 @@ def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
 
 @EXAMPLES
 @given(st.data())
-def test_reads_agree(bench: Bench, data: st.DataObject) -> None:
-    _check(bench, data, Reads())
+def test_reads_agree(harness: Harness, data: st.DataObject) -> None:
+    _check(harness, data, Reads())
 
 
 @EXAMPLES
 @given(st.data())
-def test_writes_agree(bench: Bench, data: st.DataObject) -> None:
-    _check(bench, data, Writes())
+def test_writes_agree(harness: Harness, data: st.DataObject) -> None:
+    _check(harness, data, Writes())

@@ -14,7 +14,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from tests.embedded.differential.results import LIMIT_ERRORS, StepLimitExceeded
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.catalogue import CHECKS
 from tests.embedded.metamorphic.check import Check, Inconclusive, Violation
 from tests.embedded.metamorphic.other_plans import small_chunks
@@ -115,13 +115,13 @@ class Campaign:
             # A check selected by name runs even if its weight is zero.
             self.checks = [(max(1, CHECKS[name].weight), CHECKS[name]) for name in only]
         self.tally = Tally()
-        self.bench = Bench()
+        self.harness = Harness()
         # A startup failure aborts the campaign instead of becoming a finding.
-        assert self.bench.engine.run_query("RETURN 1").error is None, "the engine responds"
+        assert self.harness.engine.run_query("RETURN 1").error is None, "the engine responds"
         self._seen: Counter[tuple[str, str, str]] = Counter()
 
     def close(self) -> None:
-        self.bench.close()
+        self.harness.close()
 
     def run(self, first: int, last: int, deadline: float = float("inf")) -> int:
         """Run cases ``first`` to ``last``, or until the monotonic deadline. Return the next case number."""
@@ -131,11 +131,11 @@ class Campaign:
             if number % self.round.cases == 0:
                 self._generated.clear()
                 self._too_slow.clear()
-            self.bench.load(generate_graph(_choices(self.seed, number, GRAPH_SALT)))
+            self.harness.load(generate_graph(_choices(self.seed, number, GRAPH_SALT)))
             for _ in range(min(self.round.queries, last - number)):
                 self.case(number)
                 number += 1
-        results, with_rows = self.bench.take_counts()
+        results, with_rows = self.harness.take_counts()
         self.tally.results += results
         self.tally.nonempty_results += with_rows
         return number
@@ -143,7 +143,7 @@ class Campaign:
     def run_one(self, number: int) -> None:
         """Run one case by number."""
         first = number - number % self.round.queries
-        self.bench.load(generate_graph(_choices(self.seed, first, GRAPH_SALT)))
+        self.harness.load(generate_graph(_choices(self.seed, first, GRAPH_SALT)))
         self.case(number)
 
     def case(self, number: int) -> Violation | None:
@@ -173,7 +173,7 @@ class Campaign:
     def _attempt(self, check: Check, query: Query, choices: Choices) -> Violation | None:
         try:
             with small_chunks():
-                return check.run(self.bench, query, choices)
+                return check.run(self.harness, query, choices)
         except Inconclusive:
             raise
         except StepLimitExceeded:
@@ -188,20 +188,20 @@ class Campaign:
     def _report(
         self, number: int, check: Check, query: Query, decisions: list[int], violation: Violation
     ) -> None:
-        finding = Finding(number, check.name, self.bench.spec, query, violation)
+        finding = Finding(number, check.name, self.harness.spec, query, violation)
         self._seen[finding.signature] += 1
         if self._seen[finding.signature] <= 3 and self.reductions > 0:
             self.reductions -= 1
-            graph = self.bench.spec
+            graph = self.harness.spec
             finding = self._reduce(finding, check, decisions)
-            self.bench.load(graph)
+            self.harness.load(graph)
         self.on_finding(finding)
 
     def _reduce(self, finding: Finding, check: Check, decisions: list[int]) -> Finding:
         signature = finding.signature
 
         def recheck(graph: GraphSpec, query: Query) -> Violation | None:
-            self.bench.load(graph)
+            self.harness.load(graph)
             try:
                 violation = self._attempt(check, query, Choices(Recorded(decisions)))
             except Inconclusive:

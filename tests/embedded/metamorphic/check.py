@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
 
@@ -38,6 +38,6 @@ class Check(Protocol):
         """Generate a query to check."""
         ...
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         """Raises: Inconclusive."""
         ...

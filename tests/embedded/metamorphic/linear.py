@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 from tests.embedded.differential.canonical import as_bag, rows_differ
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
@@ -148,18 +148,18 @@ def differ(query: Query, left: QueryResult, right: QueryResult, *, ordered: bool
     return rows_differ(rows(left), rows(right), ordered=ordered, mixed=True)
 
 
-def run_all(bench: Bench, queries: list[str]) -> list[QueryResult]:
+def run_all(harness: Harness, queries: list[str]) -> list[QueryResult]:
     """Run all queries. Raise Inconclusive if they all fail."""
-    results = [bench.engine.run_query(text) for text in queries]
+    results = [harness.engine.run_query(text) for text in queries]
     if all(result.error for result in results):
         raise Inconclusive
     return results
 
 
-def check_equivalent(bench: Bench, query: Query, others: list[str]) -> Violation | None:
+def check_equivalent(harness: Harness, query: Query, others: list[str]) -> Violation | None:
     """Check that every variant returns the same result as the query."""
     queries = [query.text, *others]
-    results = run_all(bench, queries)
+    results = run_all(harness, queries)
     executed = list(zip(queries, results, strict=True))
     for text, result in executed[1:]:
         if result.error or results[0].error:
@@ -187,10 +187,10 @@ def compare_engines(query: Query, first: QueryResult, second: QueryResult) -> Vi
     )
 
 
-def check_partition(bench: Bench, query: Query, parts: list[str]) -> Violation | None:
+def check_partition(harness: Harness, query: Query, parts: list[str]) -> Violation | None:
     """Check that the rows of the parts add up to the rows of the query."""
     queries = [query.text, *parts]
-    results = run_all(bench, queries)
+    results = run_all(harness, queries)
     executed = list(zip(queries, results, strict=True))
     if any(result.error for result in results):
         return Violation("error", executed)

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from pathlib import Path
 
-from tests.embedded.tck.runner import ScenarioVerdict
+from tests.embedded.tck.runner import ScenarioResult
 from tests.embedded.tck.suite import Scenario
 from tests.support.reports import write_report
 
 __all__ = ["side_by_side", "summary", "write_json"]
 
-Outcomes = list[tuple[Scenario, ScenarioVerdict]]
+Outcomes = list[tuple[Scenario, ScenarioResult]]
 WIDTH = 78
 #: Longer queries are truncated, except in the JSON report.
 QUERY_LINES_MAX = 20
@@ -38,7 +38,7 @@ def summary(outcomes: Outcomes) -> str:
     return "\n".join(lines)
 
 
-def side_by_side(scenario: Scenario, verdict: ScenarioVerdict) -> str:
+def side_by_side(scenario: Scenario, verdict: ScenarioResult) -> str:
     """Format a failure: the query, then the expected and actual results side by side."""
     half = WIDTH // 2
     query = verdict.query.splitlines()

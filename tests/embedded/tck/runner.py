@@ -23,11 +23,11 @@ from tests.embedded.tck.steps import (
 from tests.embedded.tck.suite import Scenario, Suite
 from tests.embedded.tck.values import key, render
 
-__all__ = ["ScenarioVerdict", "run_scenario"]
+__all__ = ["ScenarioResult", "run_scenario"]
 
 
 @dataclass(frozen=True, slots=True)
-class ScenarioVerdict:
+class ScenarioResult:
     """``mismatch`` is the kind of mismatch (values, order, columns, side effects, ...), or empty on success."""
 
     mismatch: str = ""
@@ -46,7 +46,7 @@ class _Mismatch(Exception):
         self.mismatch, self.expected, self.actual = mismatch, expected, actual
 
 
-def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioVerdict:
+def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioResult:
     """Run a scenario. The verdict captures every failure, including bugs in the runner."""
     run = None
     try:
@@ -58,15 +58,15 @@ def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> Scenario
                 run.do(action)
             run.end()
     except _Mismatch as result:
-        return ScenarioVerdict(
+        return ScenarioResult(
             result.mismatch, run.query if run else "", result.expected, result.actual
         )
     except Exception:
         query = run.query if run else ""
-        return ScenarioVerdict(
+        return ScenarioResult(
             "the runner or the engine crashed", query, "", traceback.format_exc(limit=6)
         )
-    return ScenarioVerdict()
+    return ScenarioResult()
 
 
 class _ScenarioRun:

@@ -201,6 +201,6 @@ fn all_end_at_label(type_name: &Arc<str>, direction: PatternDirection, label: &s
         return false;
     };
     let all_have_label =
-        |side: &Direction| graph.pattern_count(label, *side, Some(type_id)) == graph.type_count(type_id);
+        |dir: &Direction| graph.pattern_count(label, *dir, Some(type_id)) == graph.type_count(type_id);
     direction.reversed().directions().iter().all(all_have_label)
 }

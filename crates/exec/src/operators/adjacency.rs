@@ -66,9 +66,9 @@ impl AdjacencyFilter {
         node: NodeId,
         mut visit: impl FnMut(&'g [Adjacent]) -> bool,
     ) {
-        for (number, side) in self.direction.directions().iter().enumerate() {
+        for (number, direction) in self.direction.directions().iter().enumerate() {
             for type_id in &self.types {
-                for mut entries in graph.adjacency(node, *side, *type_id) {
+                for mut entries in graph.adjacency(node, *direction, *type_id) {
                     // Self-loops were already visited in the first direction.
                     if number == 1
                         && let loops = leading_to(entries, node)
@@ -95,20 +95,20 @@ impl AdjacencyFilter {
         to: NodeId,
         mut visit: impl FnMut(&[Adjacent]),
     ) {
-        let sides = self.direction.directions();
-        for side in if from == to { &sides[..1] } else { sides } {
+        let directions = self.direction.directions();
+        for direction in if from == to { &directions[..1] } else { directions } {
             for type_id in &self.types {
-                graph.adjacency_towards(from, *side, *type_id, to, &mut visit);
+                graph.adjacency_towards(from, *direction, *type_id, to, &mut visit);
             }
         }
     }
 
-    /// Returns the number of entries in the adjacency. A self-loop has one on each side.
+    /// Returns the number of entries in the adjacency. A self-loop has one in each direction.
     #[inline]
     pub(crate) fn entries(&self, graph: &Graph, node: NodeId) -> u64 {
-        let side_degree =
-            |side: &Direction| self.types.iter().map(|id| graph.degree(node, *side, *id)).sum::<u64>();
-        self.direction.directions().iter().map(side_degree).sum()
+        let directed_degree =
+            |direction: &Direction| self.types.iter().map(|id| graph.degree(node, *direction, *id)).sum::<u64>();
+        self.direction.directions().iter().map(directed_degree).sum()
     }
 
     /// Returns the number of relationships of a node that are not among `used`, which is sorted.

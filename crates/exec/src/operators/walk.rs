@@ -67,10 +67,10 @@ impl Walk {
         AdjacencyFilter { types: self.types.resolve(context), direction: self.direction }
     }
 
-    /// Records that the relationships of a node are read on these sides.
+    /// Records that the relationships of a node are read in these directions.
     #[inline]
-    pub(super) fn record_read(&self, node: NodeId, sides: &[Direction], context: &mut Context<'_>) {
-        for &direction in sides {
+    pub(super) fn record_read(&self, node: NodeId, directions: &[Direction], context: &mut Context<'_>) {
+        for &direction in directions {
             let names = &self.types.names;
             context.record_read(|| Read::Adjacency(AdjList { node, direction, types: names.clone() }));
         }

@@ -95,9 +95,9 @@ impl Graph {
                 fingerprint =
                     fingerprint.wrapping_add(property_fact(Fact::RelationshipProperty, id, *key, value));
             }
-            let sides =
+            let endpoints =
                 [(ends.start, ends.end, Direction::Outgoing), (ends.end, ends.start, Direction::Incoming)];
-            for (node, neighbor, direction) in sides {
+            for (node, neighbor, direction) in endpoints {
                 let mut entries = self.adjacency(node, direction, Some(ends.type_id)).flatten();
                 if !entries.any(|entry| entry.relationship() == number && entry.neighbor() == neighbor) {
                     problem =
@@ -156,10 +156,10 @@ impl Graph {
             let node = NodeId(id);
             outgoing += self.degree(node, Direction::Outgoing, None);
             incoming += self.degree(node, Direction::Incoming, None);
-            for side in &self.adjacency {
-                let found: u64 = side.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
-                if found != side.degree(node, None) {
-                    problem = Some(format!("node {id}: degree {}, {found} entries", side.degree(node, None)));
+            for lists in &self.adjacency {
+                let found: u64 = lists.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
+                if found != lists.degree(node, None) {
+                    problem = Some(format!("node {id}: degree {}, {found} entries", lists.degree(node, None)));
                 }
             }
         });

@@ -60,7 +60,7 @@ impl PatternCounts {
         self.by_label.for_each(|label, for_label| {
             let mut add = |type_id, counts: [u64; 2]| {
                 let keys = [Direction::Outgoing, Direction::Incoming]
-                    .map(|side| (LabelId(label as u16), side, type_id));
+                    .map(|direction| (LabelId(label as u16), direction, type_id));
                 all.extend(keys.into_iter().zip(counts).filter(|(_, count)| *count > 0));
             };
             add(None, for_label.total);

@@ -6,7 +6,7 @@
 //!
 //! | Error | Meaning | Action |
 //! | --- | --- | --- |
-//! | [`AttemptError::NotDone`] | not the leader, or unreachable | retry on the next leader until timeout |
+//! | [`AttemptError::NoEffect`] | not the leader, or unreachable | retry on the next leader until timeout |
 //! | [`AttemptError::Failed`] | no effect, but earlier attempts may have one | resolve the key, then report |
 //! | [`AttemptError::StaleKey`] | the key was rejected | allocate another if it was never used |
 //! | [`AttemptError::Unknown`] | the leader was lost mid-request | retry with the same key |
@@ -43,7 +43,7 @@ pub use self::transaction::{Transaction, commit, resume};
 #[derive(Debug, PartialEq, Eq)]
 pub enum AttemptError<F> {
     /// The attempt had no effect and can be retried on another node.
-    NotDone,
+    NoEffect,
     /// The attempt failed with no effect. Earlier attempts under the same key may have succeeded, or may
     /// still succeed.
     Failed(F),
@@ -67,7 +67,7 @@ pub enum SubmitError<F> {
     /// Reported to the client.
     Failed(F),
     /// No node accepted the write in time. It had no effect.
-    NotDone,
+    NoEffect,
     /// The outcome could not be determined in time. The write may have committed or may still commit.
     Unknown,
 }
@@ -113,7 +113,7 @@ enum OnLeaderLoss {
     /// The write has a key and can be retried.
     Retry,
     /// Nothing takes effect before COMMIT, so nothing was done.
-    NotDone,
+    NoEffect,
 }
 
 /// The retry state of a write.
@@ -141,7 +141,7 @@ impl Submission {
 
     /// Begins a statement of an explicit transaction. Nothing takes effect before COMMIT.
     pub fn uncommitted() -> Self {
-        Self::new(OnLeaderLoss::NotDone, None)
+        Self::new(OnLeaderLoss::NoEffect, None)
     }
 
     /// Returns the forwarding metadata, allocating a key if needed.
@@ -190,7 +190,7 @@ pub async fn prepare_retry<L: Leader>(
                 Resolution::Unknown => return Err(SubmitError::Unknown),
             }
         }
-        (AttemptError::NotDone, _) | (AttemptError::Unknown, OnLeaderLoss::NotDone) => {
+        (AttemptError::NoEffect, _) | (AttemptError::Unknown, OnLeaderLoss::NoEffect) => {
             *submission.until.get_or_insert(capped_deadline(LEADER_WAIT))
         }
         (AttemptError::StaleKey, _) if submission.may_have_committed => return Err(SubmitError::Unknown),
@@ -208,7 +208,7 @@ pub async fn prepare_retry<L: Leader>(
         }
     };
     if host.now() >= until {
-        return Err(if submission.may_have_committed { SubmitError::Unknown } else { SubmitError::NotDone });
+        return Err(if submission.may_have_committed { SubmitError::Unknown } else { SubmitError::NoEffect });
     }
     if attempted_leader.is_none() || leader.leader() == attempted_leader {
         // No other leader is known yet.

@@ -20,7 +20,7 @@ pub fn interpret(reply: Reply) -> Result<Completion, AttemptError<Failure>> {
     match reply {
         Reply::Response(response) => Ok(Completion::Executed(response)),
         Reply::Duplicate(applied) => Ok(Completion::Duplicate(applied)),
-        Reply::Rejected(Rejection::NotLeader) => Err(AttemptError::NotDone),
+        Reply::Rejected(Rejection::NotLeader) => Err(AttemptError::NoEffect),
         Reply::Rejected(Rejection::StaleKey) => Err(AttemptError::StaleKey),
         Reply::Rejected(Rejection::Unknown) => Err(AttemptError::Unknown),
         Reply::Rejected(rejection) => Err(AttemptError::Failed(from_rejection(&rejection))),
@@ -31,7 +31,7 @@ impl AttemptError<Failure> {
     /// Returns the failure to report if there is no other attempt.
     pub fn into_failure(self) -> Failure {
         match self {
-            Self::NotDone => no_leader(),
+            Self::NoEffect => no_leader(),
             Self::StaleKey => from_rejection(&Rejection::StaleKey),
             Self::Unknown => unknown(),
             Self::Failed(failure) | Self::Final(failure) => failure,

@@ -35,7 +35,7 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
         let forwarding = ForwardMetadata { key: key.key(), is_retry: false, resolve_only: false };
         match transaction.commit(forwarding).await {
             Ok(index) => return Ok(index),
-            Err(AttemptError::NotDone) => {}
+            Err(AttemptError::NoEffect) => {}
             Err(AttemptError::StaleKey) => transaction.keys().renew(),
             Err(AttemptError::Failed(failure) | AttemptError::Final(failure)) => {
                 return Err(SubmitError::Failed(failure));
@@ -47,7 +47,7 @@ pub async fn commit<T: Transaction>(transaction: &mut T) -> Result<LogIndex, Sub
             },
         }
         if transaction.replica().host().now() >= until {
-            return Err(SubmitError::NotDone);
+            return Err(SubmitError::NoEffect);
         }
         replay(transaction).await?;
     }
@@ -64,7 +64,7 @@ pub async fn resume<T: Transaction>(
     let now = transaction.replica().host().now();
     match *until {
         None => *until = Some(now + RESOLVE_TIMEOUT),
-        Some(until) if now >= until => return Err(SubmitError::NotDone),
+        Some(until) if now >= until => return Err(SubmitError::NoEffect),
         Some(_) => transaction.leader_change().await,
     }
     replay(transaction).await

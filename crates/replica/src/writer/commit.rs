@@ -44,7 +44,7 @@ impl OpenEpoch {
 impl Core {
     /// Commits an explicit transaction.
     pub(super) fn commit(&mut self, mut job: Job) {
-        let Some(open) = &mut self.open else { return reject(job, Rejection::LostBase) };
+        let Some(open) = &mut self.open else { return reject(job, Rejection::SnapshotLost) };
         let JobKind::Commit { transaction, forward } = &mut job.kind else { return };
         let (id, keys) =
             (job.id, TransactionKeys { forward: *forward, client: transaction.client_key.clone() });

@@ -79,7 +79,7 @@ impl Waiter {
             JobKind::Commit { .. } => true,
         };
         if has_returned_results {
-            reject(job, Rejection::LostBase);
+            reject(job, Rejection::SnapshotLost);
             return None;
         }
         Some(job)

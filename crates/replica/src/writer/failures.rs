@@ -11,7 +11,7 @@ use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 pub fn from_rejection(rejection: &Rejection) -> Failure {
     match rejection {
         Rejection::NotLeader | Rejection::Skipped => no_leader(),
-        Rejection::LostBase => Failure::new(
+        Rejection::SnapshotLost => Failure::new(
             codes::LEASE_EXPIRED,
             gql::CONFLICT,
             "Run the transaction again: leadership changed while it was open; nothing was committed.",

@@ -244,7 +244,7 @@ pub enum Rejection {
     /// This node is not the leader.
     NotLeader,
     /// Leadership changed after the transaction began, so its base snapshot may be invalid.
-    LostBase,
+    SnapshotLost,
     /// Data that the transaction depends on has changed. The string gives details.
     Outdated(String),
     /// Waiting would create a cycle in the wait-for graph.

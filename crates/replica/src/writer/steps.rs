@@ -26,7 +26,7 @@ impl OpenEpoch {
     /// Checks that a transaction has neither outlived its epoch nor lost its locks.
     pub(super) fn check_open(&self, transaction: &Transaction) -> Result<(), Rejection> {
         if transaction.generation != self.generation {
-            return Err(Rejection::LostBase);
+            return Err(Rejection::SnapshotLost);
         }
         if transaction.is_expired.load(Ordering::Relaxed) { Err(Rejection::IdleTimeout) } else { Ok(()) }
     }

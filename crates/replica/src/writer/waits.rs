@@ -153,7 +153,7 @@ impl Core {
 
     /// Records an abort for contention tracking and returns its error.
     pub(super) fn record_abort(&mut self, transaction: &Transaction, cause: &Invalidation) -> Rejection {
-        let Some(open) = &mut self.open else { return Rejection::LostBase };
+        let Some(open) = &mut self.open else { return Rejection::SnapshotLost };
         self.metrics.conflicts.fetch_add(1, Ordering::Relaxed);
         // Under snapshot isolation, lock the read of the conflicting data, or else the read that pinned the
         // snapshot.

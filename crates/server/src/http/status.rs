@@ -213,15 +213,15 @@ async fn retain_recovering(handlers: &Handlers, records: &mut Vec<&Arc<DatabaseR
 /// Returns why a constituent of a composite database is unavailable. Constituents hosted only on other nodes
 /// are checked there.
 async fn constituent_error(node_context: &NodeContext, composite: &str) -> Option<String> {
-    let parts: Vec<_> =
+    let constituents: Vec<_> =
         node_context.catalog().constituents(composite).map(|(alias, _)| Arc::clone(alias)).collect();
-    for part in &parts {
-        let reason = match node_context.database(part) {
+    for constituent in &constituents {
+        let reason = match node_context.database(constituent) {
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
             lookup => readiness_error(node_context, lookup).await,
         };
         if let Some(reason) = reason {
-            return Some(format!("part {part}: {reason}"));
+            return Some(format!("part {constituent}: {reason}"));
         }
     }
     None

@@ -262,7 +262,7 @@ fn check(
         return Err(failures::write_in_read_mode());
     }
     if !identity.is_forwarded()
-        && !settings.is_part
+        && !settings.is_subquery
         && parameters.iter().any(|(name, _)| is_from_session(name))
     {
         return Err(failures::invalid("A parameter name must not begin with U+0000."));

@@ -47,8 +47,8 @@ pub struct TransactionSettings {
     pub other_bookmarks: Option<Arc<str>>,
     pub read_only: bool,
     pub isolation: IsolationLevel,
-    /// Whether it runs a part of a composite statement.
-    pub is_part: bool,
+    /// Whether it runs a subquery of a composite statement.
+    pub is_subquery: bool,
     pub timeout: Option<Duration>,
     /// When the timeout expires.
     pub deadline: Option<Instant>,
@@ -156,7 +156,7 @@ pub fn check(
         bookmark: bookmark(&database.bookmark_prefix, &options.bookmarks)?,
         other_bookmarks: merge_bookmarks(&options.bookmarks, Some(&database.bookmark_prefix)),
         read_only: options.read_only,
-        is_part: options.parent_session.is_some(),
+        is_subquery: options.parent_session.is_some(),
         isolation: isolation(&options.metadata, &database)?,
         timeout,
         deadline: from_now(timeout),

@@ -144,7 +144,7 @@ fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &QueryWords<'_
     for label in (0..labels).map(|id| LabelId(id as u16)) {
         let is_named = words.may_contain(graph.label_name(label));
         let count = |type_id| {
-            let degree = |side| graph.pattern_count(label, side, type_id);
+            let degree = |direction| graph.pattern_count(label, direction, type_id);
             (degree(Direction::Outgoing), degree(Direction::Incoming))
         };
         let mut by_type = BTreeMap::from([("", count(None))]);

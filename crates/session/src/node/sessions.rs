@@ -127,7 +127,7 @@ pub struct CurrentTransaction {
 }
 
 impl CurrentTransaction {
-    /// Returns the client's session id. Parts of a composite query run in separate sessions but report their
+    /// Returns the client's session id. Subqueries of a composite query run in separate sessions but report their
     /// parent's id.
     pub fn client_session(&self) -> i64 {
         let parent = self.current.lock().as_ref().and_then(|current| current.parent_session);

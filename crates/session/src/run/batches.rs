@@ -338,14 +338,14 @@ impl ClientSession {
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match interpret(reply) {
             Ok(Completion::Executed(response)) => {
-                self.outcome(pending, *response).await?.ok_or(AttemptError::NotDone)?
+                self.outcome(pending, *response).await?.ok_or(AttemptError::NoEffect)?
             }
             Ok(Completion::Duplicate(_)) => {
                 return Err(failures::invalid("A batch has no key; this is a bug.").into());
             }
             Err(AttemptError::Failed(failure)) => BatchOutcome::Failed(failure),
             // This node would reject the later batches too.
-            Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
+            Err(AttemptError::NoEffect) => return Err(AttemptError::NoEffect),
             // REPORT STATUS cannot express an unknown outcome, and no later batch may depend on one.
             Err(error) => return Err(error.into_failure().into()),
         };

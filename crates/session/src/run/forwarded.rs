@@ -93,7 +93,7 @@ impl ClientSession {
 /// Interprets a remote failure of `CALL { } IN TRANSACTIONS`, some of whose batches may have committed.
 fn batched_attempt_error(node: u64, error: ForwardError) -> AttemptError<Failure> {
     match error {
-        ForwardError::Remote(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NotDone,
+        ForwardError::Remote(failure) if failure.code == codes::NOT_A_LEADER => AttemptError::NoEffect,
         ForwardError::Lost(reason) => AttemptError::Final(failures::batch_outcome_unknown(node, &reason)),
         error => AttemptError::Final(error.into_failure(node)),
     }

@@ -83,11 +83,11 @@ impl ClientSession {
         Ok(WriteTarget::Local)
     }
 
-    /// Returns where writes to a database go now. Fails with `NotDone` if no leader is known.
+    /// Returns where writes to a database go now. Fails with `NoEffect` if no leader is known.
     pub(super) fn write_target(&self, database: &Database) -> Result<WriteTarget, AttemptError<Failure>> {
         let local_id = self.client.node_context.settings.node;
         match database.raft.current_leader() {
-            None => Err(AttemptError::NotDone),
+            None => Err(AttemptError::NoEffect),
             Some(node) if node == local_id => Ok(WriteTarget::Local),
             // The forwarding member finds the leader itself, which prevents forwarding loops.
             Some(node) if self.client.info.forwarded_by.is_some() => {
@@ -145,7 +145,7 @@ impl ClientSession {
     pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
             ForwardError::Remote(failure) if failure.reports_commit() => AttemptError::Final(failure),
-            ForwardError::Remote(failure) if failures::had_no_effect(&failure) => AttemptError::NotDone,
+            ForwardError::Remote(failure) if failures::had_no_effect(&failure) => AttemptError::NoEffect,
             ForwardError::Remote(failure) if failure.code == codes::KEY_OUTDATED => AttemptError::StaleKey,
             ForwardError::Remote(failure) if failure.code != codes::COMMIT_FAILED => {
                 AttemptError::Failed(failure)
@@ -165,7 +165,7 @@ impl ClientSession {
         match error {
             ForwardError::Lost(reason) => {
                 tracing::debug!(node, %reason, "a write could not be forwarded yet");
-                AttemptError::NotDone
+                AttemptError::NoEffect
             }
             error => AttemptError::Failed(error.into_failure(node)),
         }

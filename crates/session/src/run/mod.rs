@@ -271,7 +271,7 @@ impl Session for ClientSession {
             return Err(failures::privileges_changed());
         }
         if let Mode::Composite(transaction) = &open.mode {
-            // Each part checks privileges on its own database.
+            // Each subquery checks privileges on its own database.
             self.client.security_context(&open.settings)?;
             let bookmark = Box::pin(transaction.commit()).await;
             self.client.registration.end(true);
@@ -493,7 +493,7 @@ impl ClientSession {
                 ResultState::Running(pending.into_running(rows, published.position()))
             }
             Execution::OnComposite => {
-                // After a failure the transaction is dropped, with all its parts.
+                // After a failure the transaction is dropped, with all its subtransactions.
                 Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
             }
             Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),

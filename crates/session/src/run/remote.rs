@@ -214,7 +214,7 @@ impl ClientSession {
         let node = remote.forward.node();
         match self.attempt_error(node, error) {
             AttemptError::Failed(failure) | AttemptError::Final(failure) => return Err(failure),
-            AttemptError::NotDone | AttemptError::Unknown | AttemptError::StaleKey => {}
+            AttemptError::NoEffect | AttemptError::Unknown | AttemptError::StaleKey => {}
         }
         self.forwarder.check_retry(node, sent_at)?;
         let interrupt = Arc::clone(&self.client.interrupt);
@@ -263,7 +263,7 @@ impl ClientSession {
             Ok::<_, ForwardError>(ReplayTarget::Remote(Box::new(forward)))
         };
         replaying.await.map_err(|error| match self.attempt_error(node, error) {
-            AttemptError::NotDone | AttemptError::Unknown => AttemptError::NotDone,
+            AttemptError::NoEffect | AttemptError::Unknown => AttemptError::NoEffect,
             // A previously successful statement failed or returned a different result.
             _ => AttemptError::Final(failures::replay_mismatch()),
         })
@@ -283,7 +283,7 @@ impl ClientSession {
             let (statement, transaction) = (Arc::new(statement), held.take());
             let response = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
                 Ok(Completion::Executed(response)) => *response,
-                Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
+                Err(AttemptError::NoEffect) => return Err(AttemptError::NoEffect),
                 Err(AttemptError::Failed(failure)) if failure.code == codes::LOCK_CLIENT_STOPPED => {
                     return Err(failure.into());
                 }

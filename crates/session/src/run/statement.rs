@@ -256,7 +256,7 @@ impl ClientSession {
         transaction_ns: i128,
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
-        let inherited_ns = settings.is_part.then(|| GraphQuery::clocks_ns(parameters)).flatten();
+        let inherited_ns = settings.is_subquery.then(|| GraphQuery::clocks_ns(parameters)).flatten();
         let client = admitted.user_scoped_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {

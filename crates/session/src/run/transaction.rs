@@ -130,7 +130,7 @@ impl ExplicitTransaction {
 pub(super) fn failover_failure(submit_error: SubmitError<Failure>) -> Failure {
     match submit_error {
         SubmitError::Failed(failure) => failure,
-        SubmitError::NotDone => failures::leader_lost(),
+        SubmitError::NoEffect => failures::leader_lost(),
         SubmitError::Unknown => failures::unknown(),
     }
 }
@@ -201,7 +201,7 @@ impl ClientSession {
     ) -> Result<LogIndex, Failure> {
         match self.write_target(database) {
             // The writer rejects the request if this node is not the leader.
-            Ok(_) | Err(AttemptError::NotDone) => {}
+            Ok(_) | Err(AttemptError::NoEffect) => {}
             Err(AttemptError::Final(failure)) => return Err(failure),
             Err(_) => return Err(failures::no_leader()),
         }
@@ -284,7 +284,7 @@ impl ClientSession {
             let failure = match self.client.interrupt.guard(retrying).await? {
                 Ok(()) => continue,
                 Err(SubmitError::Failed(failure)) => failure,
-                Err(SubmitError::NotDone | SubmitError::Unknown) => failures::no_leader(),
+                Err(SubmitError::NoEffect | SubmitError::Unknown) => failures::no_leader(),
             };
             return Err(explain_if_closed(&self.client.node_context, &database, failure));
         }
@@ -327,7 +327,7 @@ impl ClientSession {
                 open.mode = Mode::Writing(Writing::Duplicate(duplicate));
                 Ok(ResultState::Running(Box::new(running)))
             }
-            Err(AttemptError::NotDone) if is_first => Err(AttemptError::NotDone),
+            Err(AttemptError::NoEffect) if is_first => Err(AttemptError::NoEffect),
             Err(error) => Err(error.into_failure().into()),
         }
     }
@@ -443,7 +443,7 @@ impl submit::Transaction for OpenTransaction<'_> {
             }
             lost => {
                 self.open.mode = lost;
-                Err(AttemptError::NotDone)
+                Err(AttemptError::NoEffect)
             }
         }
     }

@@ -58,7 +58,7 @@ impl ClientSession {
         .await;
         decision.map_err(|submit_error| match submit_error {
             SubmitError::Failed(failure) => failure,
-            SubmitError::NotDone => failures::no_leader(),
+            SubmitError::NoEffect => failures::no_leader(),
             SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
             SubmitError::Unknown => failures::unknown(),
         })
@@ -130,7 +130,7 @@ impl ClientSession {
         let database = &pending.admitted.settings.database;
         let index = match (database.confirm(&response).await, self.pipeline.submitted()) {
             (Ok(Some(index)), _) => index,
-            (Ok(None), 0) => return Err(AttemptError::NotDone),
+            (Ok(None), 0) => return Err(AttemptError::NoEffect),
             (Err(error), 0) => return Err(from_read_error(&error).into()),
             // Later statements may have committed, so this one must not run again after them.
             _ => return Err(self.pipeline.extend_to_submitted(failures::unknown()).into()),

@@ -31,7 +31,7 @@ Example::
 
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.directory import Replay, Verdict, group_of, replay, snapshots_of, verify
+from samyama._ops.inspect.directory import Replay, DirectoryReport, group_of, replay, snapshots_of, verify
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama._ops.inspect.graph import Graph
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers
@@ -63,7 +63,7 @@ __all__ = [
     "Segment",
     "SnapshotHeader",
     "Transaction",
-    "Verdict",
+    "DirectoryReport",
     "Vote",
     "crc32c",
     "group_of",

@@ -19,7 +19,7 @@ from samyama._ops.inspect.parts import Collector, PartStatus
 from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
 from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
 
-__all__ = ["Replay", "Verdict", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
+__all__ = ["Replay", "DirectoryReport", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
 
 #: Called with the name of what is being read, the bytes read so far, and the total.
 Progress = Callable[[str, int, int], None]
@@ -81,7 +81,7 @@ class Replay:
 
 
 @dataclass(slots=True)
-class Verdict:
+class DirectoryReport:
     """The result of :func:`verify`. ``corruptions`` lists the problems; the other fields hold whatever was readable."""
 
     directory: Path
@@ -129,9 +129,9 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     return group
 
 
-def verify(directory: Path, progress: Progress | None = None) -> Verdict:
+def verify(directory: Path, progress: Progress | None = None) -> DirectoryReport:
     """Read and check everything: identity, all records with their proposals, all snapshots with their fingerprints."""
-    verdict = Verdict(Path(directory))
+    verdict = DirectoryReport(Path(directory))
     try:
         verdict.identity = read_identity(verdict.directory)
         verdict.peers = read_peers(verdict.directory)
@@ -149,7 +149,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Verdict:
     return verdict
 
 
-def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
+def _verify_log(verdict: DirectoryReport, progress: Progress | None) -> None:
     directory = verdict.directory / "log"
     if not directory.is_dir():
         verdict.corruptions.append(Corruption(directory, 0, "it is missing"))
@@ -188,7 +188,7 @@ def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> No
         parts.take(read_proposal(entry.payload, file, offset), file, offset)
 
 
-def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
+def _verify_snapshots(verdict: DirectoryReport, progress: Progress | None) -> None:
     for group in sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]:
         directory = snapshots_of(verdict.directory, group)
         if directory.is_dir():
@@ -202,7 +202,7 @@ def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
                 verdict.corruptions.append(corruption)
 
 
-def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) -> Content:
+def _verify_snapshot(verdict: DirectoryReport, file: Path, progress: Progress | None) -> Content:
 
     with open_snapshot(file) as snapshot:
         if verdict.identity and snapshot.file_header.cluster != verdict.identity.cluster:
@@ -210,7 +210,7 @@ def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) ->
         return snapshot.scan(None if progress is None else partial(progress, file.name))
 
 
-def _verify_snapshot_coverage(verdict: Verdict) -> None:
+def _verify_snapshot_coverage(verdict: DirectoryReport) -> None:
     """Check that everything purged from the log is in a snapshot."""
     for number, group in verdict.log.groups.items() if verdict.log else ():
         if (purged := group.state.purged) is None:

@@ -33,13 +33,13 @@ from samyama._ops.inspect.records import (
     read_record_header,
 )
 
-__all__ = ["GroupLog", "Log", "Segment", "Tear", "read_header", "read_log", "segment_files"]
+__all__ = ["GroupLog", "Log", "Segment", "TornTail", "read_header", "read_log", "segment_files"]
 
 HEADER_BYTES = 512
 _NAME = re.compile(r"([0-9a-f]{16})\.wal")
 
 
-class Tear(msgspec.Struct, frozen=True):
+class TornTail(msgspec.Struct, frozen=True):
     """An incomplete write at the end of the log. It was never acknowledged, so nothing is lost."""
 
     file: str
@@ -89,7 +89,7 @@ class Log:
     directory: Path
     segments: list[Segment] = field(default_factory=list)
     groups: dict[int, GroupLog] = field(default_factory=dict)
-    tear: Tear | None = None
+    torn_tail: TornTail | None = None
     corruption: Corruption | None = None
 
     @property
@@ -169,7 +169,7 @@ class _LogReader:
                 data = file.read_bytes()
                 self._read_segment(file, number, data)
                 if position == len(files) - 1:
-                    log.tear = self._check_tail(log.segments[-1], data)
+                    log.torn_tail = self._check_tail(log.segments[-1], data)
                 done += len(data)
                 if self.progress is not None:
                     self.progress(done, total)
@@ -241,13 +241,13 @@ class _LogReader:
         except ValueError as error:
             raise Corruption(segment.file, record.offset, str(error)) from None
 
-    def _check_tail(self, segment: Segment, data: bytes) -> Tear | None:
+    def _check_tail(self, segment: Segment, data: bytes) -> TornTail | None:
         """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Corruption."""
         at, expected = segment.end, self.sequence
         rest = data[at:].rstrip(b"\0")
         if not rest:
             return None
-        tear = Tear(str(segment.file), at, len(rest))
+        torn_tail = TornTail(str(segment.file), at, len(rest))
         seed = _seed(segment)
         for distance in range(8, len(rest) - RECORD_HEADER_BYTES + 1, 8):
             later = read_record_header(data, at + distance, seed)
@@ -261,14 +261,14 @@ class _LogReader:
         header = read_record_header(data, at, seed)
         if header is None:
             if not any(data[at : at + RECORD_HEADER_BYTES]):
-                return tear
+                return torn_tail
             extent = RECORD_HEADER_BYTES + 8
         else:
             self._reject_header(segment, header)
             extent = header.extent
         end_is_missing = len(rest) < extent or len(data) - at < extent
         if end_is_missing or _has_empty_block(data, at, extent):
-            return tear
+            return torn_tail
         raise Corruption(
             segment.file,
             at,

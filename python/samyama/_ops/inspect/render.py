@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.directory import Verdict
+from samyama._ops.inspect.directory import DirectoryReport
 from samyama._ops.inspect.effects import CreateNode, Effect, Names, SetNodeProperty, show_effect
 from samyama._ops.inspect.entry import (
     Membership,
@@ -182,8 +182,8 @@ def log_lines(log: Log, selection: Selection, *, effects: bool) -> Iterator[str]
                 what = f"{_group_label(record)}{_show_mark(value)}"
                 yield f"{_location(record, batch)} {record.kind.name:<10} {what}".rstrip()
             batch = record.batch_first
-    if log.tear is not None:
-        yield f"{log.tear.offset:>8}  torn: {log.tear.bytes} bytes of an incomplete write"
+    if log.torn_tail is not None:
+        yield f"{log.torn_tail.offset:>8}  torn: {log.torn_tail.bytes} bytes of an incomplete write"
 
 
 def _group_label(record: Record) -> str:
@@ -343,7 +343,7 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
         )
 
 
-def verdict_lines(verdict: Verdict) -> Iterator[str]:
+def verdict_lines(verdict: DirectoryReport) -> Iterator[str]:
     if verdict.identity is not None:
         identity = verdict.identity
         yield f"node {identity.node} of cluster {identity.cluster_id}, incarnation {identity.incarnation:016x}"
@@ -382,8 +382,8 @@ def _log_summary(log: Log, names: dict[int, str]) -> Iterator[str]:
     for number, group in sorted(log.groups.items()):
         yield f"  Raft group {number}: {names.get(number, '')}".rstrip()
         yield from (f"    {line}" for line in _group_summary(group))
-    if log.tear is not None:
+    if log.torn_tail is not None:
         yield (
-            f"  torn: {log.tear.bytes} bytes at {log.tear.file}, offset {log.tear.offset}: an incomplete, "
+            f"  torn: {log.torn_tail.bytes} bytes at {log.torn_tail.file}, offset {log.torn_tail.offset}: an incomplete, "
             "unacknowledged write; the next start truncates it"
         )

@@ -17,7 +17,7 @@ from samyama._transfer.migrate.findings import (
     problem,
 )
 from samyama._transfer.migrate.plan import (
-    Choices,
+    MigrationConfig,
     make_plan,
     trial_database,
 )
@@ -44,11 +44,11 @@ def check_files(files: Iterable[Path]) -> tuple[int, list[Finding]]:
 
 
 def check_source(
-    source: Endpoint, choices: Choices, progress: Progress, *, reads_graph: bool
+    source: Endpoint, config: MigrationConfig, progress: Progress, *, reads_graph: bool
 ) -> tuple[int, list[Finding]]:
     """Check a migration into a new server. Return the number of recent queries, and the findings."""
     queries, query_notes = recent_queries(source)
-    findings = [*make_plan(source, None, None, choices).findings, *query_notes]
+    findings = [*make_plan(source, None, None, config).findings, *query_notes]
     with trial_database() as trial:
         count, rejected = check_queries(queries, trial)
         findings += rejected + missing_extensions(source, trial)

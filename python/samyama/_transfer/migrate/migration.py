@@ -10,7 +10,7 @@ from samyama._client.base import BaseDatabase
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
 from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged, has_problems
-from samyama._transfer.migrate.plan import Choices, Plan, make_plan
+from samyama._transfer.migrate.plan import MigrationConfig, Plan, make_plan
 from samyama._transfer.migrate.schema import read_schema, schema_differences
 from samyama._transfer.pipeline import Progress
 from samyama._transfer.schema import SchemaStatement
@@ -32,8 +32,8 @@ class Outcome:
 class Migration:
     """The constructor checks both sides and makes the plan, without changing anything."""
 
-    def __init__(self, source: Endpoint, sink: SnapshotSink, choices: Choices) -> None:
-        self._source, self._sink, self._choices = source, sink, choices
+    def __init__(self, source: Endpoint, sink: SnapshotSink, config: MigrationConfig) -> None:
+        self._source, self._sink, self._config = source, sink, config
         self._bookmark = source.bookmark()
         if not self._bookmark:
             raise CannotMigrate(
@@ -46,7 +46,7 @@ class Migration:
     def _make_plan(self) -> Plan:
         client, name = self._sink.client, self._sink.name
         server = None if client is None else Endpoint(TARGET, client, name)
-        return make_plan(self._source, server, name, self._choices)
+        return make_plan(self._source, server, name, self._config)
 
     def run(self, progress: Progress) -> Outcome:
         """Raises: CannotMigrate, BadInput. Unfinished: the new database may still be read-only."""

@@ -21,7 +21,7 @@ from samyama._transfer.migrate.schema import Definition, read_schema, try_schema
 from samyama.errors import ClientError
 
 __all__ = [
-    "Choices",
+    "MigrationConfig",
     "Plan",
     "make_plan",
     "trial_database",
@@ -29,7 +29,7 @@ __all__ = [
 
 
 @dataclass(frozen=True)
-class Choices:
+class MigrationConfig:
     """What to copy. ``skipped`` names indexes and constraints."""
 
     skipped: tuple[str, ...] = ()
@@ -53,7 +53,7 @@ def trial_database() -> Iterator[Endpoint]:
 
 
 def make_plan(
-    source: Endpoint, server: Endpoint | None, database: str | None, choices: Choices
+    source: Endpoint, server: Endpoint | None, database: str | None, config: MigrationConfig
 ) -> Plan:
     """Plan a migration into ``database`` (default: the source's name) on ``server`` (default: a new one).
 
@@ -62,10 +62,10 @@ def make_plan(
     name = source.require_complete_view()
     database = database or name
     with trial_database() as trial:
-        schema, findings = try_schema(read_schema(source), choices.skipped, trial)
+        schema, findings = try_schema(read_schema(source), config.skipped, trial)
         roles = RolePlan(findings=[note("roles", "skipped (--skip-roles)")])
-        if not choices.skips_roles:
-            roles = _plan_roles(source, server or trial, (name, database), choices.role_prefix)
+        if not config.skips_roles:
+            roles = _plan_roles(source, server or trial, (name, database), config.role_prefix)
         findings += roles.findings
         if roles.roles:
             # A privilege can only name a database that exists.

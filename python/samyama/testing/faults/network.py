@@ -15,76 +15,76 @@ from typing import Literal
 from samyama.testing.cluster import Cluster
 from samyama.testing.faults.fault import Fault
 from samyama.testing.faults.processes import Choice, pick_follower, pick_leader
-from samyama.testing.links import Links, WireCounts
+from samyama.testing.links import Links, LinkCounts
 
 __all__ = ["Bridge", "CutOneWay", "Halves", "Isolate", "Lossy", "Reset", "Ring", "Slow"]
 
-Wire = tuple[int, int]
+Link = tuple[int, int]
 #: How long to wait for a fault to take effect.
 EFFECT_WAIT_S_MAX = 10.0
 
 
-class _WireFault(Fault):
-    """Base class of wire faults. ``counter`` names the counter that must increase on an affected wire."""
+class _LinkFault(Fault):
+    """Base class of link faults. ``counter`` names the counter that must increase on an affected link."""
 
     counter: Literal["held", "delayed", "dropped", "reset"] = "held"
 
     def begin(self, cluster: Cluster, random: random.Random) -> None:
-        self.wires: list[Wire] = list(self._choose(cluster, random))
-        assert self.wires, f"{self.name} touches no wire of {len(cluster.nodes)} nodes"
+        self.affected_links: list[Link] = list(self._choose(cluster, random))
+        assert self.affected_links, f"{self.name} touches no link of {len(cluster.nodes)} nodes"
         self._links = cluster.links
         self._before = self._links.counts()
-        for wire in self.wires:
-            self._inject(self._links, wire)
+        for link in self.affected_links:
+            self._inject(self._links, link)
 
     def end(self) -> None:
         # On a slow machine, nothing may have been sent yet. The fault lasts until it has had an effect.
         until = time.monotonic() + EFFECT_WAIT_S_MAX
         while self._affected(self._links.counts()) == 0 and time.monotonic() < until:
             time.sleep(0.01)
-        for wire in self.wires:
-            self._heal(self._links, wire)
+        for link in self.affected_links:
+            self._heal(self._links, link)
         self._after = self._links.counts()
 
     def evidence(self) -> str:
         affected = self._affected(self._after)
-        return f"{affected} {self.counter} on wires {self.wires}" if affected > 0 else ""
+        return f"{affected} {self.counter} on links {self.affected_links}" if affected > 0 else ""
 
-    def _affected(self, counts: dict[Wire, WireCounts]) -> int:
+    def _affected(self, counts: dict[Link, LinkCounts]) -> int:
         """Return the counter's increase since the fault began."""
 
-        def total(counts: dict[Wire, WireCounts]) -> int:
-            return sum(int(getattr(counts[wire], self.counter)) for wire in self.wires)
+        def total(counts: dict[Link, LinkCounts]) -> int:
+            return sum(int(getattr(counts[link], self.counter)) for link in self.affected_links)
 
         return total(counts) - total(self._before)
 
     @abstractmethod
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]: ...
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]: ...
 
-    def _inject(self, links: Links, wire: Wire) -> None:
-        links.cut(*wire)
+    def _inject(self, links: Links, link: Link) -> None:
+        links.cut(*link)
 
-    def _heal(self, links: Links, wire: Wire) -> None:
-        links.heal(*wire)
+    def _heal(self, links: Links, link: Link) -> None:
+        links.heal(*link)
 
 
 def _ids(cluster: Cluster) -> list[int]:
     return [node.id for node in cluster]
 
 
-class _NodeWireFault(_WireFault):
-    """Base class of faults that affect all wires of one node, which ``choice`` selects."""
+class _NodeLinkFault(_LinkFault):
+    """Base class of faults that affect all links of one node, which ``choice`` selects."""
 
     def __init__(self, name: str, choice: Choice) -> None:
         self._choice = choice
         self.name = f"{name} {choice.__name__.removeprefix('pick_')}"
 
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         self.node = self._choice(cluster, random)[0]
-        return [wire for wire in cluster.links.wires if self.node.id in wire]
+        return [link for link in cluster.links.by_pair if self.node.id in link]
 
 
-class Isolate(_NodeWireFault):
+class Isolate(_NodeLinkFault):
     """Cuts one node off from all others, in both directions.
 
     Args:
@@ -101,7 +101,7 @@ class Isolate(_NodeWireFault):
         super().__init__("isolate", choice)
 
 
-class CutOneWay(_NodeWireFault):
+class CutOneWay(_NodeLinkFault):
     """Cuts one direction of one node: the others do not hear it (``mute``), or it does not hear them (``deaf``).
 
     Args:
@@ -119,12 +119,12 @@ class CutOneWay(_NodeWireFault):
         super().__init__(direction, choice)
         self._end = 0 if direction == "mute" else 1
 
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
-        wires = super()._choose(cluster, random)
-        return [wire for wire in wires if wire[self._end] == self.node.id]
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
+        links = super()._choose(cluster, random)
+        return [link for link in links if link[self._end] == self.node.id]
 
 
-class Halves(_WireFault):
+class Halves(_LinkFault):
     """Divides the nodes into a majority and a minority that cannot reach each other. The leader may be in either.
 
     Examples:
@@ -136,16 +136,16 @@ class Halves(_WireFault):
 
     name = "halves"
 
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         self.majority = set(random.sample(_ids(cluster), cluster.quorum_size()))
         return [
             (source, target)
-            for source, target in cluster.links.wires
+            for source, target in cluster.links.by_pair
             if (source in self.majority) != (target in self.majority)
         ]
 
 
-class Bridge(_WireFault):
+class Bridge(_LinkFault):
     """Divides the nodes into two halves that cannot reach each other, and one node that reaches both.
 
     With five nodes, the old leader can be in a half without a majority while the node between the
@@ -161,7 +161,7 @@ class Bridge(_WireFault):
 
     name = "bridge"
 
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         leader = cluster.leader().id
         others = [id for id in _ids(cluster) if id != leader]
         random.shuffle(others)
@@ -169,13 +169,13 @@ class Bridge(_WireFault):
         self.bridge, with_leader, rest = others[0], {leader, *others[1:half]}, set(others[half:])
         return [
             (source, target)
-            for source, target in cluster.links.wires
+            for source, target in cluster.links.by_pair
             if (source in with_leader and target in rest)
             or (source in rest and target in with_leader)
         ]
 
 
-class Ring(_WireFault):
+class Ring(_LinkFault):
     """Lets every node reach only two neighbours. With five nodes, each sees a different majority.
 
     Examples:
@@ -189,21 +189,21 @@ class Ring(_WireFault):
 
     name = "ring"
 
-    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
+    def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         ids = _ids(cluster)
         random.shuffle(ids)
         position = {id: number for number, id in enumerate(ids)}
         size = len(ids)
         return [
             (source, target)
-            for source, target in cluster.links.wires
-            # Spares and removed nodes have wires too, but are not in the ring.
+            for source, target in cluster.links.by_pair
+            # Spares and removed nodes have links too, but are not in the ring.
             if {source, target} <= position.keys()
             and (position[source] - position[target]) % size not in (1, size - 1)
         ]
 
 
-class Slow(_NodeWireFault):
+class Slow(_NodeLinkFault):
     """Delays everything that one node sends and receives.
 
     Args:
@@ -226,15 +226,15 @@ class Slow(_NodeWireFault):
         super().__init__("slow links of", choice)
         self._delay_ms, self._jitter_ms = delay_ms, jitter_ms
 
-    def _inject(self, links: Links, wire: Wire) -> None:
-        links.delay(*wire, self._delay_ms, self._jitter_ms)
+    def _inject(self, links: Links, link: Link) -> None:
+        links.delay(*link, self._delay_ms, self._jitter_ms)
 
-    def _heal(self, links: Links, wire: Wire) -> None:
-        links.delay(*wire, 0.0)
+    def _heal(self, links: Links, link: Link) -> None:
+        links.delay(*link, 0.0)
 
 
-class Lossy(_WireFault):
-    """Drops each chunk on any wire with the given probability, which also breaks its connection.
+class Lossy(_LinkFault):
+    """Drops each chunk on any link with the given probability, which also breaks its connection.
 
     Args:
         probability: The probability for each chunk, from 0 to 1.
@@ -252,17 +252,17 @@ class Lossy(_WireFault):
         self._probability = probability
         self.name = f"lossy links ({probability:.0%})"
 
-    def _choose(self, cluster: Cluster, _: random.Random) -> Iterable[Wire]:
-        return list(cluster.links.wires)
+    def _choose(self, cluster: Cluster, _: random.Random) -> Iterable[Link]:
+        return list(cluster.links.by_pair)
 
-    def _inject(self, links: Links, wire: Wire) -> None:
-        links.drop(*wire, self._probability)
+    def _inject(self, links: Links, link: Link) -> None:
+        links.drop(*link, self._probability)
 
-    def _heal(self, links: Links, wire: Wire) -> None:
-        links.drop(*wire, 0.0)
+    def _heal(self, links: Links, link: Link) -> None:
+        links.drop(*link, 0.0)
 
 
-class Reset(_NodeWireFault):
+class Reset(_NodeLinkFault):
     """Closes all connections of one node, once at the beginning and once at the end.
 
     Args:
@@ -280,8 +280,8 @@ class Reset(_NodeWireFault):
     def __init__(self, choice: Choice = pick_leader) -> None:
         super().__init__("reset connections of", choice)
 
-    def _inject(self, links: Links, wire: Wire) -> None:
-        links.reset(*wire)
+    def _inject(self, links: Links, link: Link) -> None:
+        links.reset(*link)
 
-    def _heal(self, links: Links, wire: Wire) -> None:
-        links.reset(*wire)
+    def _heal(self, links: Links, link: Link) -> None:
+        links.reset(*link)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of
 from tests.support.generators.choices import Choices, Seeded
@@ -37,15 +37,15 @@ class Components:
         )
         return Query([f"MATCH {path}{where}", "RETURN count(*) AS c"], {"c": "integer"})
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         clauses = clauses_of(query)
         if len(clauses) != 2 or "count(*)" not in query.text or "{" in query.clauses[-1]:
             raise Inconclusive
         other = generate_graph(Choices(Seeded(choices.below(1 << 20))), 6)
         counts = []
         executed = []
-        for spec in (bench.spec, other, disjoint_union(bench.spec, other)):
-            result = bench.other(spec).run_query(query.text)
+        for spec in (harness.spec, other, disjoint_union(harness.spec, other)):
+            result = harness.other(spec).run_query(query.text)
             if result.error:
                 raise Inconclusive
             executed.append((query.text, result))

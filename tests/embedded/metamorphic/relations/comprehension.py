@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of
 from tests.support.generators.choices import Choices
@@ -37,7 +37,7 @@ class Comprehension:
         text = queries.expressions.list_comprehension(kind, scope, 2)
         return Query([*clauses, f"RETURN {text} AS c"], {"c": f"list of {kind}"})
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         tree = tree_of(query)
         name = fresh_name(tree, "acc")
         found = False
@@ -52,4 +52,4 @@ class Comprehension:
         changed = replace(tree, fold)
         if not found:
             raise Inconclusive
-        return check_equivalent(bench, query, [unparse_query(changed, "\n")])
+        return check_equivalent(harness, query, [unparse_query(changed, "\n")])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     Step,
@@ -50,7 +50,7 @@ class Directions:
         """Try to generate a query with an undirected relationship."""
         return linear_query_with((")--(", "]-("), choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         step = first_step(tree.parts[0].clauses, _is_undirected)
@@ -64,4 +64,4 @@ class Directions:
             changed = replace_node(tree, step, directed)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(unparse_query(changed, "\n"))
-        return check_partition(bench, query, parts)
+        return check_partition(harness, query, parts)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
@@ -24,7 +24,7 @@ class Distinct:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         if query.bags or any(kind in ("path", "inexact") for kind in query.columns.values()):
             raise Inconclusive
         tree = tree_of(query)
@@ -42,4 +42,4 @@ class Distinct:
             f"{plain}\nUNION\n{plain}" if len(tree.parts) == 1 else base,
             f"CALL () {{ {plain} }}\nWITH DISTINCT {columns}\nRETURN DISTINCT {columns}",
         )
-        return check_equivalent(bench, Query([base], query.columns), [choices.pick(forms)])
+        return check_equivalent(harness, Query([base], query.columns), [choices.pick(forms)])

@@ -6,7 +6,7 @@ MERGE is idempotent. CREATE followed by DELETE, a SET to the current value, and 
 from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
@@ -52,18 +52,18 @@ class EquivalentWrites:
         }
         return Query([text.format(**filled) for text in pair], writes=True)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         if len(query.clauses) != 2:
             raise Inconclusive
         committed = choices.chance(20)
         results: list[QueryResult] = []
         for text in query.clauses:
             if committed:
-                engine = bench.engine
-                bench.invalidate()
+                engine = harness.engine
+                harness.invalidate()
                 results.append(engine.write(text))
             else:
-                results.append(bench.engine.try_write(text))
+                results.append(harness.engine.try_write(text))
         executed = list(zip(query.clauses, results, strict=True))
         if any(result.error for result in results):
             return Violation("error", executed)

@@ -10,7 +10,7 @@ from __future__ import annotations
 import dataclasses
 from functools import reduce
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, replace_node, tree_of
 from tests.support.generators.choices import Choices
@@ -69,7 +69,7 @@ class Expressions:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         candidates = [node for node in _replaceable(tree) if not isinstance(node, ast.Literal)]
         if not candidates:
@@ -78,7 +78,7 @@ class Expressions:
         other = choices.pick(_equivalent(target))
         changed = replace_node(tree, target, other)
         assert isinstance(changed, ast.Query), "the rewrite returns a query"
-        return check_equivalent(bench, query, [unparse_query(changed, "\n")])
+        return check_equivalent(harness, query, [unparse_query(changed, "\n")])
 
 
 def _replaceable(node: ast.Node) -> list[ast.Expr]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.linear import append_return, compare_engines
 from tests.support.generators.choices import Choices
@@ -52,6 +52,6 @@ class Indexed:
             values = f"[{values}, {queries.expressions.of(kind, Scope(), 0)}]"
         return f"{name}.{key} {operator} {values}"
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
-        plain, indexed = (engine.run_query(query.text) for engine in (bench.engine, bench.indexed))
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
+        plain, indexed = (engine.run_query(query.text) for engine in (harness.engine, harness.indexed))
         return compare_engines(query, indexed, plain)

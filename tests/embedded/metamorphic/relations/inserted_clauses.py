@@ -3,7 +3,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of
 from tests.support.generators.choices import Choices
@@ -41,7 +41,7 @@ class InsertedClauses:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         part = choices.pick(tree.parts)
         positions = [
@@ -54,4 +54,4 @@ class InsertedClauses:
         body = parse(f"WITH 1 AS one {form} RETURN 1").body
         assert isinstance(body, ast.Query), "expected a query"
         part.clauses = [*part.clauses[:index], body.parts[0].clauses[1], *part.clauses[index:]]
-        return check_equivalent(bench, query, [unparse_query(tree, "\n")])
+        return check_equivalent(harness, query, [unparse_query(tree, "\n")])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     Step,
@@ -37,7 +37,7 @@ class Lengths:
         """Try to generate a query with a variable-length pattern."""
         return linear_query_with(("*", "){"), choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         step = first_step(tree.parts[0].clauses, _is_bounded)
@@ -57,4 +57,4 @@ class Lengths:
             changed = replace_node(tree, step, exact)
             assert isinstance(changed, ast.Query), "the rewrite returns a query"
             parts.append(unparse_query(changed, "\n"))
-        return check_partition(bench, query, parts)
+        return check_partition(harness, query, parts)

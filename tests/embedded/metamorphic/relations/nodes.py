@@ -5,7 +5,7 @@ Each query runs twice: with a fresh plan, and with a cached one.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import differ
 from tests.support.generators.choices import Choices
@@ -22,12 +22,12 @@ class Nodes:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
-        nodes, text = bench.nodes, query.text
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
+        nodes, text = harness.nodes, query.text
         executed = [
             (text, run_query(text))
             for run_query in (
-                bench.engine.run_query,
+                harness.engine.run_query,
                 nodes.query_leader,
                 nodes.query_leader,
                 nodes.query_follower,

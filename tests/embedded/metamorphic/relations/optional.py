@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     append_return,
@@ -39,7 +39,7 @@ class Optional:
         extra, after = queries.optional_match(scope)
         return append_return(queries, [text, extra], after)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         clauses = tree.parts[0].clauses
@@ -79,4 +79,4 @@ class Optional:
             tree.parts[0].clauses = [*clauses[:position], *middle, *clauses[position + 1 :]]
             return unparse_query(tree, "\n")
 
-        return check_partition(bench, query, [query_with(inner), query_with(missing, rest)])
+        return check_partition(harness, query, [query_with(inner), query_with(missing, rest)])

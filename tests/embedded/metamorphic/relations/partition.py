@@ -6,7 +6,7 @@ DISTINCT values. (Slutz's idea for SQL; Kamm and others, GDBMeter, ISSTA 2023, f
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import (
     append_return,
@@ -38,7 +38,7 @@ class Partition:
         predicate = queries.expressions.of("boolean", scope, 3)
         return append_return(queries, [*clauses, f"WITH * WHERE {predicate}"], scope)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         clauses = clauses_of(query)
         filters = [
             clause
@@ -65,7 +65,7 @@ class Partition:
             query_with(ast.Unary(0, 0, "IS NULL", predicate)),
         ]
         base = Query([unfiltered], query.columns)
-        violation = check_partition(bench, base, parts)
+        violation = check_partition(harness, base, parts)
         if violation is not None:
             # Report the query with the predicate.
             violation.executed[0], violation.executed[1] = (

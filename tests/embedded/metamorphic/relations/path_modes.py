@@ -5,7 +5,7 @@ Its acyclic paths are its trails without a repeated node.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent
 from tests.support.generators.choices import Choices
@@ -30,7 +30,7 @@ class PathModes:
         )
         return Query([_START + path, "RETURN walked"], {"walked": "path"})
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         pattern, separator, _ = query.text.partition("\nRETURN walked")
         if not separator or not pattern.startswith(_START):
             raise Inconclusive
@@ -38,9 +38,9 @@ class PathModes:
         if choices.chance(50):
             walks = f"MATCH REPEATABLE ELEMENTS walked = {path}"
             return check_equivalent(
-                bench, query, [f"{walks} {_all_distinct('relationships')} RETURN walked"]
+                harness, query, [f"{walks} {_all_distinct('relationships')} RETURN walked"]
             )
         acyclic = Query([f"{_START}ACYCLIC {path}", "RETURN walked"], query.columns)
         return check_equivalent(
-            bench, acyclic, [f"{pattern} {_all_distinct('nodes')} RETURN walked"]
+            harness, acyclic, [f"{pattern} {_all_distinct('nodes')} RETURN walked"]
         )

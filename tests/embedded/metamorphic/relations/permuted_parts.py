@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
@@ -45,7 +45,7 @@ class PermutedParts:
         text, columns, ordered = queries.projection("RETURN", after)
         return Query([*clauses, text], columns, ordered)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         found = False
 
         def shuffle(node: ast.Node) -> ast.Node | None:
@@ -63,4 +63,4 @@ class PermutedParts:
         tree = replace(tree_of(query), shuffle)
         if not found:
             raise Inconclusive
-        return check_equivalent(bench, query, [unparse_query(tree, "\n")])
+        return check_equivalent(harness, query, [unparse_query(tree, "\n")])

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Any
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
 from tests.support.generators.choices import Choices
@@ -42,19 +42,19 @@ class PlanCache:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         literals = _literals(tree)
-        executed: list[tuple[str, QueryResult]] = [(query.text, bench.engine.run_query(query.text))]
-        executed.append((query.text, bench.engine.run_query(query.text)))
+        executed: list[tuple[str, QueryResult]] = [(query.text, harness.engine.run_query(query.text))]
+        executed.append((query.text, harness.engine.run_query(query.text)))
         spaced = "/* again */ " + query.text.replace("\n", "  \n\t")
-        executed.append((spaced, bench.engine.run_query(spaced)))
+        executed.append((spaced, harness.engine.run_query(spaced)))
         if literals:
             text, parameters = self._with_parameters(tree, choices, literals)
-            executed.append((f"{text}\n// {parameters}", bench.engine.run_query(text, parameters)))
+            executed.append((f"{text}\n// {parameters}", harness.engine.run_query(text, parameters)))
             # In between, run the same shape with other literals.
-            bench.engine.run_query(self._with_other_literals(tree, literals))
-            executed.append((query.text, bench.engine.run_query(query.text)))
+            harness.engine.run_query(self._with_other_literals(tree, literals))
+            executed.append((query.text, harness.engine.run_query(query.text)))
         first = executed[0][1]
         if all(result.error for _, result in executed):
             raise Inconclusive

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from tests.embedded.differential.compare import compare
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.other_plans import other_plans
 from tests.embedded.metamorphic.relations.indexed import Indexed
@@ -171,7 +171,7 @@ class Replanned:
             return generate_write(choices)
         return Indexed().make(choices) if choices.chance(20) else generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         # A third of the cases keep all rules, a third none, and the rest a subset.
         mode = choices.below(3)
         disabled_rules = frozenset(
@@ -180,7 +180,7 @@ class Replanned:
         seed = choices.below(1 << 16)
         plain, other = (
             engine.try_write if query.writes else engine.run_query
-            for engine in (bench.engine, bench.replanned)
+            for engine in (harness.engine, harness.replanned)
         )
         results = [plain(query.text)]
         with other_plans(disabled_rules, seed):

@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from tests.embedded.differential.results import Engine, QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
@@ -126,10 +126,10 @@ def draw_rules(choices: Choices) -> Rules:
     return Rules(rules)
 
 
-def visible(bench: Bench, rules: Rules) -> Engine:
+def visible(harness: Harness, rules: Rules) -> Engine:
     """Return an engine with the visible subgraph. Entities keep their numbers in the whole graph."""
-    subgraph, nodes, relationships = rules.visible_subgraph(bench.spec)
-    other = bench.other(subgraph)
+    subgraph, nodes, relationships = rules.visible_subgraph(harness.spec)
+    other = harness.other(subgraph)
     other.numbers = {
         "node": {id: nodes[i] for id, i in other.numbers["node"].items()},
         "relationship": {id: relationships[i] for id, i in other.numbers["relationship"].items()},
@@ -138,7 +138,7 @@ def visible(bench: Bench, rules: Rules) -> Engine:
 
 
 def compare_with_visible(
-    bench: Bench,
+    harness: Harness,
     query: Query,
     choices: Choices,
     *,
@@ -156,7 +156,7 @@ def compare_with_visible(
         # The plan that is cached now must not leak the privileges of an administrator to the user.
         run_query(query.text)
     result = run_query(query.text, user=ROLE)
-    subgraph = visible(bench, rules)
+    subgraph = visible(harness, rules)
     subgraph.prepare(indexes)
     return compare_engines(query, subgraph.run_query(query.text), result)
 
@@ -167,8 +167,8 @@ class Restricted:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        engine = bench.engine
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        engine = harness.engine
         return compare_with_visible(
-            bench, query, choices, set_role=engine.set_role, run_query=engine.run_query
+            harness, query, choices, set_role=engine.set_role, run_query=engine.run_query
         )

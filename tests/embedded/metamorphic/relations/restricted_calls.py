@@ -6,7 +6,7 @@ be equal as well: they depend on all documents, so they could leak hidden ones.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.relations.restricted import compare_with_visible
 from tests.support.generators.choices import Choices
@@ -117,11 +117,11 @@ class RestrictedCalls:
     def make(self, choices: Choices) -> Query:
         return choices.weighted((50, _search), (15, _walk), (15, _run), (20, _table))(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        engine = bench.engine
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        engine = harness.engine
         engine.prepare(SEARCHES)
         return compare_with_visible(
-            bench,
+            harness,
             query,
             choices,
             set_role=engine.set_role,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.relations.restricted import compare_with_visible
 from tests.support.generators.choices import Choices
@@ -19,8 +19,8 @@ class RestrictedNodes:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        nodes = bench.nodes
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        nodes = harness.nodes
         return compare_with_visible(
-            bench, query, choices, set_role=nodes.set_role, run_query=nodes.query_follower
+            harness, query, choices, set_role=nodes.set_role, run_query=nodes.query_follower
         )

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
@@ -42,7 +42,7 @@ class ReversedPaths:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         found = False
 
         def reverse(node: ast.Node) -> ast.Node | None:
@@ -56,4 +56,4 @@ class ReversedPaths:
         tree = replace(tree_of(query), reverse)
         if not found:
             raise Inconclusive
-        return check_equivalent(bench, query, [unparse_query(tree, "\n")])
+        return check_equivalent(harness, query, [unparse_query(tree, "\n")])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.relations.replanned import shaped_query
 from tests.support.generators.choices import Choices
@@ -21,8 +21,8 @@ class Runtimes:
     def make(self, choices: Choices) -> Query:
         return shaped_query(choices) if choices.chance(30) else generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        engine = bench.indexed if choices.chance(30) else bench.engine
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        engine = harness.indexed if choices.chance(30) else harness.engine
         names = (choices.pick(("pipelined", "parallel")), "slotted")
         # Both queries must be new. A plan that was cached for an earlier graph may return the rows in another order.
         queries = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
@@ -25,8 +25,8 @@ class ShuffledGraph:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
-        spec = bench.spec
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
+        spec = harness.spec
         nodes = _permutation(choices, len(spec.nodes))
         relationships = _permutation(choices, len(spec.relationships))
         new_index = {old: new for new, old in enumerate(nodes)}
@@ -37,7 +37,7 @@ class ShuffledGraph:
                 for r in (spec.relationships[old] for old in relationships)
             ],
         )
-        other = bench.other(shuffled)
+        other = harness.other(shuffled)
         # Entities are identified by their number in the first graph.
         original = {"node": nodes, "relationship": relationships}
         other.numbers = {
@@ -45,5 +45,5 @@ class ShuffledGraph:
             for kind, numbers in other.numbers.items()
         }
         return compare_engines(
-            query, bench.engine.run_query(query.text), other.run_query(query.text)
+            query, harness.engine.run_query(query.text), other.run_query(query.text)
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import dataclasses
 from collections import Counter
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of, require_linear, run_all, tree_of
 from tests.embedded.metamorphic.relations.permuted_parts import PermutedParts
@@ -24,7 +24,7 @@ class SplitMatch:
     def make(self, choices: Choices) -> Query:
         return PermutedParts().make(choices)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         require_linear(clauses_of(query))
         tree = tree_of(query)
         clauses = tree.parts[0].clauses
@@ -37,7 +37,7 @@ class SplitMatch:
         rest = dataclasses.replace(clause, paths=clause.paths[1:])
         tree.parts[0].clauses = [*clauses[:index], first, rest, *clauses[index + 1 :]]
         queries = [query.text, unparse_query(tree, "\n")]
-        results = run_all(bench, queries)
+        results = run_all(harness, queries)
         executed = list(zip(queries, results, strict=True))
         if any(result.error for result in results):
             # A part may refer to a variable of a later part.

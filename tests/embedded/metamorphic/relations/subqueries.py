@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
@@ -61,7 +61,7 @@ class Subqueries:
         returned, columns, ordered = queries.projection("RETURN", scope)
         return Query([text, f"WITH * WHERE {condition}", returned], columns, ordered)
 
-    def run(self, bench: Bench, query: Query, _: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
         tree = tree_of(query)
         others = [
             text
@@ -70,4 +70,4 @@ class Subqueries:
         ]
         if not others:
             raise Inconclusive
-        return check_equivalent(bench, query, others)
+        return check_equivalent(harness, query, others)

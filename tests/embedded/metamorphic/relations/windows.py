@@ -6,7 +6,7 @@ Only equal rows tie, so each page is deterministic.
 from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.linear import clauses_of, differ, run_all, tree_of
 from tests.support.generators.choices import Choices
@@ -38,13 +38,13 @@ class Windows:
         returned = f"RETURN {distinct}{', '.join(items)}\nORDER BY {', '.join(order)}"
         return Query([*clauses, returned], columns, ordered=True)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         last = clauses_of(query)[-1]
         if not isinstance(last, ast.Projection) or not last.order or last.skip or last.limit:
             raise Inconclusive
         if len(last.order) < len(last.items):
             raise Inconclusive
-        full = bench.engine.run_query(query.text)
+        full = harness.engine.run_query(query.text)
         size = choices.between(1, 4)
         count = len(full.rows) // size + 1
         if full.error or count > WINDOWS_MAX:
@@ -56,7 +56,7 @@ class Windows:
             assert isinstance(end, ast.Projection), "checked above"
             end.skip, end.limit = ast.Literal(0, 0, number * size), ast.Literal(0, 0, size)
             queries.append(unparse_query(tree, "\n"))
-        results = run_all(bench, queries)
+        results = run_all(harness, queries)
         executed = [(query.text, full), *zip(queries, results, strict=True)]
         if any(result.error for result in results):
             return Violation("error", executed)

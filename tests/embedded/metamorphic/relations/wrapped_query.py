@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
@@ -19,7 +19,7 @@ class WrappedQuery:
     def make(self, choices: Choices) -> Query:
         return generate_query(choices)
 
-    def run(self, bench: Bench, query: Query, choices: Choices) -> Violation | None:
+    def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         inner = unparse_query(tree_of(query), "\n")
         columns = ", ".join(map(quoted, query.columns))
         forms = (
@@ -30,4 +30,4 @@ class WrappedQuery:
         )
         # The order of a subquery's rows is not guaranteed.
         unordered = Query(query.clauses, query.columns)
-        return check_equivalent(bench, unordered, [choices.pick(forms)])
+        return check_equivalent(harness, unordered, [choices.pick(forms)])

@@ -202,8 +202,8 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             self.prefilter(changes(&self.from) <= changes(&self.to), context)?;
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
-            for side in self.plan.direction.directions() {
-                self.filter.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *side, *id));
+            for dir in self.plan.direction.directions() {
+                self.filter.types.iter().for_each(|id| self.graph.prefetch_adjacency(&self.from, *dir, *id));
             }
         }
         (self.input, self.at) = (input, 0);

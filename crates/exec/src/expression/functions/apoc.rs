@@ -326,7 +326,7 @@ fn relationship_types(node: &Value, context: &mut Context<'_>) -> Result<Value, 
     let list = |direction| AdjList { node, direction, types: None };
     BOTH.into_iter().for_each(|direction| context.record_read(|| Read::Adjacency(list(direction))));
     let graph = context.graph();
-    let is_present = |id: &TypeId| BOTH.iter().any(|side| graph.degree(node, *side, Some(*id)) > 0);
+    let is_present = |id: &TypeId| BOTH.iter().any(|dir| graph.degree(node, *dir, Some(*id)) > 0);
     let types = (0..graph.token_counts().1).map(|id| TypeId(id as u16)).filter(is_present);
     let names = Vec::from_iter(types.map(|id| Value::String(Arc::clone(graph.relationship_type_name(id)))));
     context.check_if_due()?;
@@ -346,12 +346,12 @@ fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
     let name = text.trim_matches(['<', '>', ':']);
     let name = name.strip_prefix('`').and_then(|quoted| quoted.strip_suffix('`')).unwrap_or(name);
     let has = |arrow| text.starts_with(arrow) || text.ends_with(arrow);
-    let sides: &[Direction] = match (has('<'), has('>')) {
+    let dirs: &[Direction] = match (has('<'), has('>')) {
         (true, false) => &BOTH[1..],
         (false, true) => &BOTH[..1],
         _ => &BOTH,
     };
-    (sides, (!name.is_empty()).then_some(name))
+    (dirs, (!name.is_empty()).then_some(name))
 }
 
 fn degree(
@@ -366,13 +366,13 @@ fn degree(
         return Err(deleted_node(*node));
     }
     let mut count = 0;
-    for (sides, name) in relationship_filter(filter) {
+    for (dirs, name) in relationship_filter(filter) {
         context.step()?;
-        for side in sides.iter().filter(|side| directions.contains(side)) {
-            count += relationships(*node, *side, name, context);
+        for dir in dirs.iter().filter(|dir| directions.contains(dir)) {
+            count += relationships(*node, *dir, name, context);
         }
         // A self-loop appears in both directions but counts once.
-        let (graph, is_undirected) = (context.graph(), sides.len() == 2 && directions.len() == 2);
+        let (graph, is_undirected) = (context.graph(), dirs.len() == 2 && directions.len() == 2);
         let kind = name.map(|name| graph.relationship_type(name));
         if is_undirected && kind != Some(None) {
             graph.adjacency_towards(*node, Direction::Outgoing, kind.flatten(), *node, |loops| {

@@ -150,7 +150,7 @@ pub struct HnswBuilder {
     /// The index and the vector dimension.
     pub space: (IndexId, usize),
     similarity: Similarity,
-    /// A new HNSW graph, which replaces one with many vacant points when it is complete.
+    /// A new HNSW graph, which replaces one with many tombstones when it is complete.
     replacement: Option<BuiltGraph>,
 }
 
@@ -227,7 +227,7 @@ impl HnswBuilder {
             let mut replacement = replacement.unwrap_or_else(empty);
             let is_ready = replacement.advance(target);
             // Under sustained writes the replacement may never complete. Adopt it anyway once it has many
-            // vacant points itself, to bound memory.
+            // tombstones itself, to bound memory.
             if is_ready || replacement.hnsw.needs_rebuild() {
                 replacement.changes += built.changes;
                 return (replacement, is_ready);

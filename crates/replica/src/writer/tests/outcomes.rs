@@ -253,7 +253,7 @@ fn error_code(rejection: &Rejection) -> &'static str {
 fn retryable_rejections_never_commit() {
     let all = [
         Rejection::NotLeader,
-        Rejection::LostBase,
+        Rejection::SnapshotLost,
         Rejection::Outdated("it".into()),
         Rejection::Deadlock,
         Rejection::LockTimeout,
@@ -278,7 +278,7 @@ fn retryable_rejections_never_commit() {
         let (may_be_committed, retried) = match rejection {
             Rejection::Unknown => (true, false),
             Rejection::NotLeader
-            | Rejection::LostBase
+            | Rejection::SnapshotLost
             | Rejection::Outdated(_)
             | Rejection::Deadlock
             | Rejection::LockTimeout

@@ -107,7 +107,7 @@ async fn open_transactions_abort_with_their_epoch() {
     let step =
         spawn_job(&fixture, JobKind::Step { statement: statement(increment(1)), transaction: Some(open) });
     assert_eq!(expect_rejection(commit).await, Rejection::Unknown);
-    assert_eq!(expect_rejection(step).await, Rejection::LostBase);
+    assert_eq!(expect_rejection(step).await, Rejection::SnapshotLost);
     fixture.release();
     assert_recovers(&fixture, (1, 0)).await;
 }

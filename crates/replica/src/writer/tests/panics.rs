@@ -82,7 +82,7 @@ async fn the_writer_reopens_after_a_panic_and_reports_an_unknown_outcome() {
         expect_response(fixture.write(increment(0)).await);
         assert_eq!((fixture.counter(0), epochs_since(&fixture, before)), (count + 1, 1), "{behavior:?}");
         let rejection = fixture.commit(transaction).await.expect_err("its base was discarded");
-        assert_eq!(rejection, Rejection::LostBase);
+        assert_eq!(rejection, Rejection::SnapshotLost);
         fixture.check_replica();
     }
 }

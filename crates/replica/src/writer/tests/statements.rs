@@ -333,7 +333,7 @@ async fn a_transaction_ends_with_its_leadership() {
     let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
     fixture.elect(2, None);
     let rejection = fixture.commit(transaction).await.expect_err("its base may be gone");
-    assert_eq!(rejection, Rejection::LostBase);
+    assert_eq!(rejection, Rejection::SnapshotLost);
     assert_eq!(fixture.counter(0), 0);
     expect_response(fixture.write(increment(0)).await);
     fixture.check_replica();
@@ -497,7 +497,7 @@ async fn a_reopened_writer_does_not_reuse_ids() {
     // The rejection makes the writer reopen under the same leader and rerun the write.
     fixture.next(&[ProposalScript::Reject]);
     expect_response(fixture.write(create_node(2)).await);
-    assert!(matches!(fixture.commit(lost).await, Err(Rejection::LostBase)));
+    assert!(matches!(fixture.commit(lost).await, Err(Rejection::SnapshotLost)));
     let view = fixture.replica.published().view.clone();
     assert!(view.node_count() == 1 && !view.node_exists(NodeId(0)), "the lost transaction had the id 0");
     fixture.check_replica();

@@ -29,37 +29,37 @@ fn too_long() -> ExecError {
 /// A number that stays an exact integer until it is combined with a fraction.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Amount {
-    Whole(i128),
-    Real(f64),
+    Integer(i128),
+    Float(f64),
 }
 
 impl Amount {
     fn from_value(value: &Value) -> Result<Amount, ExecError> {
         match value {
-            Value::Integer(i) => Ok(Amount::Whole(i128::from(*i))),
-            Value::Float(f) => Ok(Amount::Real(*f)),
+            Value::Integer(i) => Ok(Amount::Integer(i128::from(*i))),
+            Value::Float(f) => Ok(Amount::Float(*f)),
             other => Err(wrong_type("duration", "numbers", other)),
         }
     }
 
-    fn real(self) -> f64 {
+    fn as_f64(self) -> f64 {
         match self {
-            Amount::Whole(whole) => whole as f64,
-            Amount::Real(real) => real,
+            Amount::Integer(integer) => integer as f64,
+            Amount::Float(float) => float,
         }
     }
 
     fn times(self, factor: i64) -> Amount {
         match self {
-            Amount::Whole(whole) => Amount::Whole(whole.saturating_mul(i128::from(factor))),
-            Amount::Real(real) => Amount::Real(real * factor as f64),
+            Amount::Integer(integer) => Amount::Integer(integer.saturating_mul(i128::from(factor))),
+            Amount::Float(float) => Amount::Float(float * factor as f64),
         }
     }
 
     fn plus(self, other: Amount) -> Amount {
         match (self, other) {
-            (Amount::Whole(a), Amount::Whole(b)) => Amount::Whole(a.saturating_add(b)),
-            (a, b) => Amount::Real(a.real() + b.real()),
+            (Amount::Integer(a), Amount::Integer(b)) => Amount::Integer(a.saturating_add(b)),
+            (a, b) => Amount::Float(a.as_f64() + b.as_f64()),
         }
     }
 }
@@ -75,7 +75,7 @@ pub(super) struct Amounts {
 
 impl Default for Amounts {
     fn default() -> Self {
-        let zero = Amount::Whole(0);
+        let zero = Amount::Integer(0);
         Amounts { months: zero, days: zero, seconds: zero, nanoseconds: zero }
     }
 }
@@ -113,18 +113,18 @@ impl Amounts {
     /// Returns the duration. The fraction of each part is converted to the next smaller one.
     pub(super) fn duration(self) -> Result<Duration, ExecError> {
         if let Amounts {
-            months: Amount::Whole(months),
-            days: Amount::Whole(days),
-            seconds: Amount::Whole(seconds),
-            nanoseconds: Amount::Whole(nanoseconds),
+            months: Amount::Integer(months),
+            days: Amount::Integer(days),
+            seconds: Amount::Integer(seconds),
+            nanoseconds: Amount::Integer(nanoseconds),
         } = self
         {
             return checked(months, days, seconds.saturating_mul(NS).saturating_add(nanoseconds));
         }
-        let months = self.months.real();
-        let days = self.days.real() + (months - months.trunc()) * MONTH_NS / DAY_NS;
-        let seconds = self.seconds.real() + (days - days.trunc()) * DAY_NS / 1e9;
-        let nanoseconds = self.nanoseconds.real() + (seconds - seconds.trunc()) * 1e9;
+        let months = self.months.as_f64();
+        let days = self.days.as_f64() + (months - months.trunc()) * MONTH_NS / DAY_NS;
+        let seconds = self.seconds.as_f64() + (days - days.trunc()) * DAY_NS / 1e9;
+        let nanoseconds = self.nanoseconds.as_f64() + (seconds - seconds.trunc()) * 1e9;
         // The casts convert NaN to 0 and saturate on overflow, which `checked` then rejects.
         checked(
             months as i128,
@@ -196,7 +196,7 @@ pub(super) fn negate_duration(duration: &Duration) -> Result<Duration, ExecError
 
 /// Multiplies or divides each part. Fractions are converted to smaller units. A division always uses floats.
 pub(super) fn scale(duration: &Duration, operand: &Value, is_division: bool) -> Result<Value, ExecError> {
-    let whole = |part: i64| Amount::Whole(i128::from(part));
+    let whole = |part: i64| Amount::Integer(i128::from(part));
     let parts = Amounts {
         months: whole(duration.months),
         days: whole(duration.days),
@@ -207,9 +207,9 @@ pub(super) fn scale(duration: &Duration, operand: &Value, is_division: bool) -> 
         (Value::Integer(0), true) => return Err(ExecError::division_by_zero()),
         (Value::Integer(factor), false) => parts.map(|part| part.times(*factor)),
         (operand, is_division) => {
-            let operand = Amount::from_value(operand)?.real();
+            let operand = Amount::from_value(operand)?.as_f64();
             parts.map(|part| {
-                Amount::Real(if is_division { part.real() / operand } else { part.real() * operand })
+                Amount::Float(if is_division { part.as_f64() / operand } else { part.as_f64() * operand })
             })
         }
     };

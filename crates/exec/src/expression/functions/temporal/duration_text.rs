@@ -39,8 +39,8 @@ pub(super) fn parse(text: &str) -> Result<Value, ExecError> {
     };
     let factor = if sign.is_some_and(|sign| sign.as_str() == "-") { -1 } else { 1 };
     let negated = |amount| match amount {
-        Amount::Whole(whole) => Amount::Whole(whole * factor),
-        Amount::Real(real) => Amount::Real(real * factor as f64),
+        Amount::Integer(integer) => Amount::Integer(integer * factor),
+        Amount::Float(float) => Amount::Float(float * factor as f64),
     };
     amounts.map(negated).duration().map(value)
 }
@@ -80,18 +80,18 @@ fn parse_date_form(found: &Captures<'_>) -> Result<Amounts, ExecError> {
 fn add(amounts: &mut Amounts, unit: &str, number: &str) -> Option<()> {
     let number = number.replace(',', ".");
     let Some((whole, fraction)) = number.split_once('.') else {
-        amounts.add(unit, Amount::Whole(number.parse().ok()?));
+        amounts.add(unit, Amount::Integer(number.parse().ok()?));
         return Some(());
     };
     if unit != "seconds" {
-        amounts.add(unit, Amount::Real(number.parse().ok()?));
+        amounts.add(unit, Amount::Float(number.parse().ok()?));
         return Some(());
     }
     // The decimals of a second are converted to nanoseconds digit by digit, without
     // floats, so they are exact.
     let nanoseconds: i128 = format!("{fraction:0<9}").parse().ok()?;
-    amounts.add(unit, Amount::Whole(whole.parse().ok()?));
+    amounts.add(unit, Amount::Integer(whole.parse().ok()?));
     amounts
-        .add("nanoseconds", Amount::Whole(if whole.starts_with('-') { -nanoseconds } else { nanoseconds }));
+        .add("nanoseconds", Amount::Integer(if whole.starts_with('-') { -nanoseconds } else { nanoseconds }));
     Some(())
 }

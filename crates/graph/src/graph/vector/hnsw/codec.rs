@@ -31,7 +31,7 @@ impl Hnsw {
     }
 
     /// Decodes a possibly stale graph and keeps the entities whose vectors are still the same. The other
-    /// points become vacant.
+    /// points become tombstones.
     pub(in crate::graph::vector) fn decode(
         mut bytes: &[u8],
         similarity: Similarity,
@@ -63,14 +63,14 @@ impl Hnsw {
             hnsw.entities.push(entities);
             vectors_by_point.push(vector);
         }
-        hnsw.vacant = vectors_by_point.iter().filter(|vector| vector.is_none()).count();
+        hnsw.tombstones = vectors_by_point.iter().filter(|vector| vector.is_none()).count();
         let Some(any) =
-            vectors_by_point.iter().flatten().next().filter(|_| 2 * hnsw.vacant < vectors_by_point.len())
+            vectors_by_point.iter().flatten().next().filter(|_| 2 * hnsw.tombstones < vectors_by_point.len())
         else {
             return malformed("most vectors have changed");
         };
         for (point, vector) in (0..).zip(&vectors_by_point) {
-            // A vacant point is only used for routing, so it can borrow a neighbor's position.
+            // A tombstone is only used for routing, so it can borrow a neighbor's position.
             let near =
                 || hnsw.bottom.get(point).as_slice().iter().find_map(|link| vectors_by_point[*link as usize]);
             hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), similarity));

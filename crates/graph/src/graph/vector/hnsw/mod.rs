@@ -4,7 +4,7 @@
 //! sixteenth of the one below. A search follows the links towards the query, from the top layer down.
 //!
 //! Entities with equal vectors share one point, because many equal points would only link to each other. A point
-//! whose entities were all removed is vacant: searches still pass through it.
+//! whose entities were all removed is a tombstone: searches still pass through it.
 
 mod codec;
 
@@ -63,7 +63,7 @@ pub(super) struct Beam<'a> {
     pub(super) width: usize,
     /// The search aborts after visiting this many points.
     pub(super) visits_max: usize,
-    /// Filters results by entity. None accepts all points, including vacant ones.
+    /// Filters results by entity. None accepts all points, including tombstones.
     pub(super) accepts: Option<&'a dyn Fn(u64) -> bool>,
 }
 
@@ -80,7 +80,7 @@ pub(super) struct Hnsw {
     point_of: OrdMap<u64, u32>,
     /// A point of the top layer.
     entry: Option<u32>,
-    vacant: usize,
+    tombstones: usize,
 }
 
 impl Hnsw {
@@ -93,13 +93,13 @@ impl Hnsw {
             entities: ChunkedVec::new(),
             point_of: OrdMap::new(),
             entry: None,
-            vacant: 0,
+            tombstones: 0,
         }
     }
 
-    /// Returns true if more than a third of the points are vacant.
+    /// Returns true if more than a third of the points are tombstones.
     pub(super) fn needs_rebuild(&self) -> bool {
-        self.vacant * 3 > self.points.len()
+        self.tombstones * 3 > self.points.len()
     }
 
     pub(super) fn remove(&mut self, entity: u64) {
@@ -108,7 +108,7 @@ impl Hnsw {
         if let Ok(position) = entities.binary_search(&entity) {
             entities.remove(position);
         }
-        self.vacant += usize::from(entities.is_empty());
+        self.tombstones += usize::from(entities.is_empty());
     }
 
     /// Adds an entity, or replaces its vector.
@@ -125,7 +125,7 @@ impl Hnsw {
         }
         if let Some(duplicate) = nearest.first().filter(|candidate| candidate.distance_bits == 0) {
             let entities = self.entities.get_mut(duplicate.point);
-            self.vacant -= usize::from(entities.is_empty());
+            self.tombstones -= usize::from(entities.is_empty());
             entities.insert(entities.partition_point(|other| *other < entity), entity);
             self.point_of.insert(entity, duplicate.point);
             return;

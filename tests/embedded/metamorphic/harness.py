@@ -1,4 +1,4 @@
-"""The test bench: a generated graph, loaded on demand into the engines and the reference."""
+"""The test harness: a generated graph, loaded on demand into the engines and the reference."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from tests.embedded.metamorphic.three_nodes import ThreeNodes
 from tests.support.generators.graphs import GraphSpec
 from tests.support.generators.schema import KEYS, LABELS, TYPES
 
-__all__ = ["Bench"]
+__all__ = ["Harness"]
 
 #: The reference interpreter's step budget for a random check.
 STEPS_MAX = 10_000
@@ -20,7 +20,7 @@ INDEXES = [
 ]
 
 
-class Bench:
+class Harness:
     """``load`` sets the graph, and each engine loads it lazily."""
 
     def __init__(self) -> None:

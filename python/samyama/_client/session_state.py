@@ -16,7 +16,7 @@ from samyama._client.results import Result
 if TYPE_CHECKING:
     from samyama._core import ArrowEncoder
 
-__all__ = ["Conversation", "Backend"]
+__all__ = ["SessionState", "Backend"]
 
 
 _FAILED = "a later statement in the session failed"
@@ -40,7 +40,7 @@ class Backend(Protocol):
     def close(self) -> None: ...
 
 
-class Conversation:
+class SessionState:
     """One session's open results and transaction, and the engine that runs its statements.
 
     ``transaction`` identifies the explicit transaction from its start until it ends or fails, and is None otherwise.
