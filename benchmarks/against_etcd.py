@@ -36,8 +36,8 @@ from samyama._ops.load_generator import (
     run_load,
 )
 from samyama.testing import Cluster, wait_until
-from samyama.testing.guard import Guard
 from samyama.testing.ports import PortBlock
+from samyama.testing.reaper import Reaper
 
 SOURCES = Path(__file__).parent / "etcd"
 PROGRAMS = Path(__file__).parents[1] / "target" / "etcd"
@@ -93,7 +93,7 @@ class Etcd:
         self._next_key = KEYS + 10_000
 
     def __enter__(self) -> Etcd:
-        self._ports, self._guard = PortBlock(6), Guard()
+        self._ports, self._reaper = PortBlock(6), Reaper()
         clients, peers = self._ports.ports[:3], self._ports.ports[3:]
         members = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(peers))
         self._processes = []
@@ -116,7 +116,7 @@ class Etcd:
                 process = subprocess.Popen(
                     [PROGRAMS / "server", *arguments], stdout=output, stderr=output
                 )
-            self._guard.watch(process.pid)
+            self._reaper.watch(process.pid)
             self._processes.append(process)
         self.endpoint = f"127.0.0.1:{clients[0]}"
         wait_until("an etcd leader", lambda: self._find_leader(clients), 60)
@@ -139,7 +139,7 @@ class Etcd:
         for process in self._processes:
             process.kill()
             process.wait()
-        self._guard.close()
+        self._reaper.close()
         self._ports.close()
 
     def run(self, workload: Workload, duration_ms: int) -> Rate:

@@ -57,12 +57,12 @@ def measure_partitions(
 ) -> Partitions:
     """Fill the databases on a dedicated node, and measure them alternately."""
     with Cluster(1, directory=directory) as cluster, _connect(cluster) as connection:
-        names = [f"part{number}" for number in range(partitions)]
-        connection.run("CREATE COMPOSITE DATABASE parts WAIT")
+        names = [f"shard{number}" for number in range(partitions)]
+        connection.run("CREATE COMPOSITE DATABASE shards WAIT")
         for name in ["whole", *names]:
             connection.run(f"CREATE DATABASE {name} WAIT")
         for name in names:
-            connection.run(f"CREATE ALIAS parts.{name} FOR DATABASE {name}")
+            connection.run(f"CREATE ALIAS shards.{name} FOR DATABASE {name}")
         on_progress(
             f"filling one database and {partitions} partitions with {sales:,} nodes each time"
         )
@@ -73,9 +73,9 @@ def measure_partitions(
         joined = "UNWIND graph.names() AS g CALL (g) {{ USE graph.byName(g) {} }} {}"
         queries = {
             "unpartitioned": ("whole", f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
-            "joined": ("parts", joined.format(SUBQUERY, TOTAL)),
+            "joined": ("shards", joined.format(SUBQUERY, TOTAL)),
             "single": (names[0], f"CALL () {{ {SUBQUERY} }} {TOTAL}"),
-            "overhead": ("parts", joined.format(EMPTY_QUERY, "RETURN count(*)")),
+            "overhead": ("shards", joined.format(EMPTY_QUERY, "RETURN count(*)")),
         }
         unpartitioned, partitioned = (
             connection.run(queries[variant][1], db=queries[variant][0]).rows

@@ -63,8 +63,13 @@ def print_suite(console: Console, suite: Suite) -> None:
         if times:
             output = ", then ".join(map(_number, dict.fromkeys(times)))
             console.print(f"{name}: {description}: {output} us", highlight=False)
-    for phase, latency in (("before", suite.sync_latency_before), ("after", suite.sync_latency_after)):
-        console.print(f"This disk makes 4 KiB durable, {phase}: {_latency(latency)}", highlight=False)
+    for phase, latency in (
+        ("before", suite.sync_latency_before),
+        ("after", suite.sync_latency_after),
+    ):
+        console.print(
+            f"This disk makes 4 KiB durable, {phase}: {_latency(latency)}", highlight=False
+        )
 
 
 def _baseline_term(name: str, count: float) -> str:

@@ -7,8 +7,8 @@ import inspect
 from msgspec import NODEFAULT
 from msgspec.structs import fields
 
-from samyama._engine.gds.configuration import JobKeys, Keys
-from samyama._engine.gds.modes import SubgraphKeys, mode_keys
+from samyama._engine.gds.configuration import Config, JobConfig
+from samyama._engine.gds.modes import SubgraphConfig, mode_configs
 from samyama._engine.gds.procedures import ALGORITHMS
 from samyama._engine.procedures.defined import constant
 
@@ -33,7 +33,7 @@ Two limitations apply to all of them:
 """
 
 
-def _keys(*kinds: type[Keys]) -> str:
+def _keys(*kinds: type[Config]) -> str:
     entries = []
     for field in (field for kind in kinds for field in fields(kind)):
         default = field.default if field.default_factory is NODEFAULT else field.default_factory()
@@ -45,14 +45,14 @@ def _keys(*kinds: type[Keys]) -> str:
 
 def render() -> str:
     """Returns the whole page as Markdown."""
-    parts = [_INTRODUCTION.format(common=_keys(SubgraphKeys, JobKeys))]
+    parts = [_INTRODUCTION.format(common=_keys(SubgraphConfig, JobConfig))]
     for kind in ALGORITHMS:
         parts += [
             f"\n## gds.{kind.NAME}\n\n{' '.join(inspect.cleandoc(kind.__doc__ or '').split())}\n\n"
         ]
         lines = {
             "Keys": _keys(kind),
-            **{f"Keys of `{mode}`": _keys(keys) for mode, keys in mode_keys(kind).items()},
+            **{f"Keys of `{mode}`": _keys(keys) for mode, keys in mode_configs(kind).items()},
             "Columns of `stream`": f"`{kind.STREAM}`",
             "Columns of the other modes": kind.STATISTICS and f"`{kind.STATISTICS}`",
         }

@@ -77,7 +77,7 @@ pub struct TransactionOptions {
     pub received: Option<Instant>,
     /// Metadata added by a forwarding member. Null for a direct connection.
     pub forward: Value,
-    /// The id of the client's session, if this transaction runs a part of one of its statements. A client cannot set it.
+    /// The id of the client's session, if this transaction runs a subquery of one of its statements. A client cannot set it.
     pub parent_session: Option<i64>,
 }
 

@@ -2,7 +2,7 @@
 //! between nodes. All numbers are little-endian.
 //!
 //! [`WriteBytes`] appends fields to a buffer. [`ReadBytes`] takes them from the start of a slice, and checks
-//! every length against the bytes that are left. [`sealed`] wraps the content with a magic number, a version
+//! every length against the bytes that are left. [`envelope()`] wraps the content with a magic number, a version
 //! and a checksum. Callers define the meaning of the fields.
 //!
 //! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields
@@ -10,13 +10,13 @@
 //! (`docs/architecture/storage.md`).
 
 mod block;
+mod envelope;
 mod read;
-mod sealed;
 mod write;
 
 pub use block::{read_block, write_block};
+pub use envelope::{ENVELOPE_BYTES, EnvelopeError, checked, envelope, open_envelope, put_checksum};
 pub use read::{FormatError, ReadBytes, malformed};
-pub use sealed::{ENVELOPE_BYTES, SealError, checked, open_sealed, put_checksum, sealed};
 pub use write::{WriteBytes, to_borsh};
 
 #[cfg(test)]
@@ -93,18 +93,18 @@ mod tests {
 
     #[test]
     fn envelope_errors_are_specific() {
-        let encoded = sealed(b"SAMYTEST", 3, &[1, 2]);
+        let encoded = envelope(b"SAMYTEST", 3, &[1, 2]);
         assert_eq!(encoded.len(), ENVELOPE_BYTES + 2);
-        assert_eq!(open_sealed(b"SAMYTEST", 3, &encoded), Ok(&[1, 2][..]));
-        assert_eq!(open_sealed(b"SAMYTEST", 4, &encoded), Err(SealError::Version(3)));
-        assert_eq!(open_sealed(b"SAMYTES2", 3, &encoded), Err(SealError::Magic));
+        assert_eq!(open_envelope(b"SAMYTEST", 3, &encoded), Ok(&[1, 2][..]));
+        assert_eq!(open_envelope(b"SAMYTEST", 4, &encoded), Err(EnvelopeError::Version(3)));
+        assert_eq!(open_envelope(b"SAMYTES2", 3, &encoded), Err(EnvelopeError::Magic));
         for length in 0..encoded.len() {
-            open_sealed(b"SAMYTEST", 3, &encoded[..length]).unwrap_err();
+            open_envelope(b"SAMYTEST", 3, &encoded[..length]).unwrap_err();
         }
         for bit in 0..encoded.len() * 8 {
             let mut corrupt = encoded.clone();
             corrupt[bit / 8] ^= 1 << (bit % 8);
-            open_sealed(b"SAMYTEST", 3, &corrupt).unwrap_err();
+            open_envelope(b"SAMYTEST", 3, &corrupt).unwrap_err();
         }
     }
 }

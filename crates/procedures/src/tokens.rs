@@ -87,7 +87,12 @@ fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
             let by_direction = [Direction::Outgoing, Direction::Incoming]
                 .map(|direction| graph.pattern_count(label, direction, Some(*id)));
             if by_direction != [0, 0] {
-                found.push(vec![name.clone(), type_name(*id), number(by_direction[0]), number(by_direction[1])]);
+                found.push(vec![
+                    name.clone(),
+                    type_name(*id),
+                    number(by_direction[0]),
+                    number(by_direction[1]),
+                ]);
             }
         }
     }

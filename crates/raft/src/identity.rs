@@ -22,7 +22,7 @@ use std::path::Path;
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
 use samyama_base::directory::Directory;
-use samyama_bytes::{SealError, WriteBytes, open_sealed, sealed, to_borsh};
+use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
@@ -145,18 +145,18 @@ impl Identity {
     }
 
     fn encode(&self) -> Vec<u8> {
-        sealed(IDENTITY_MAGIC, VERSION, &to_borsh(self))
+        envelope(IDENTITY_MAGIC, VERSION, &to_borsh(self))
     }
 
     fn decode(bytes: &[u8]) -> Result<Identity, String> {
         const INVALID: &str =
             "invalid or corrupt identity file: restore it from a copy, or use an empty directory";
-        let content = open_sealed(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
-            SealError::Magic => INVALID.into(),
-            SealError::Checksum => {
+        let content = open_envelope(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
+            EnvelopeError::Magic => INVALID.into(),
+            EnvelopeError::Checksum => {
                 "checksum mismatch: restore it from a copy, or use an empty directory and a new id".into()
             }
-            SealError::Version(version) => format!(
+            EnvelopeError::Version(version) => format!(
                 "the directory has format version {version}, but this program reads {VERSION}: start the \
                  version of Samyama that wrote it, take a backup (samyama backup), and restore that into a \
                  new directory"
@@ -295,7 +295,7 @@ impl KnownPeers {
         {
             let bytes = read_file(&**disk, "PEERS")?;
             let corrupt = || Self::unusable(&**disk, "corrupt");
-            let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| corrupt())?;
+            let content = open_envelope(PEERS_MAGIC, VERSION, &bytes).map_err(|_| corrupt())?;
             known = borsh::from_slice(content).map_err(|_| corrupt())?;
         }
         Ok(KnownPeers { disk, known: Mutex::new(known) })
@@ -326,7 +326,7 @@ impl KnownPeers {
 
     fn write(&self, known: &BTreeMap<MemberId, u64>) -> io::Result<()> {
         let Some(disk) = &self.disk else { return Ok(()) };
-        write_atomically(&**disk, "PEERS", &sealed(PEERS_MAGIC, VERSION, &to_borsh(known)))
+        write_atomically(&**disk, "PEERS", &envelope(PEERS_MAGIC, VERSION, &to_borsh(known)))
     }
 
     /// Returns whether no peers are known.

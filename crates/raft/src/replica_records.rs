@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use samyama_bytes::{open_sealed, sealed, to_borsh};
+use samyama_bytes::{envelope, open_envelope, to_borsh};
 
 use crate::disk::{Disk, Disks, read_file, write_atomically};
 use crate::identity::{has_log, lost_log_error};
@@ -100,11 +100,11 @@ impl RecordFile {
 }
 
 fn encode(records: &ReplicaRecords) -> Vec<u8> {
-    sealed(MAGIC, VERSION, &to_borsh(records))
+    envelope(MAGIC, VERSION, &to_borsh(records))
 }
 
 fn decode(bytes: &[u8]) -> Option<ReplicaRecords> {
-    borsh::from_slice(open_sealed(MAGIC, VERSION, bytes).ok()?).ok()
+    borsh::from_slice(open_envelope(MAGIC, VERSION, bytes).ok()?).ok()
 }
 
 /// The state retained from a deleted replica.

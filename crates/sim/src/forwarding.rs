@@ -66,7 +66,9 @@ pub async fn forward_write(cluster: Arc<Cluster>, running: Running, write: Write
             member.cluster.world.count("forwarded writes without a response");
         }
         let attempt_error = match member.cluster.setup.defect {
-            Some(Defect::UnknownAsFailure) if attempt_error == AttemptError::Unknown => AttemptError::NoEffect,
+            Some(Defect::UnknownAsFailure) if attempt_error == AttemptError::Unknown => {
+                AttemptError::NoEffect
+            }
             _ => attempt_error,
         };
         submit::prepare_retry(&member, &mut submission, attempted_leader, attempt_error).await?;

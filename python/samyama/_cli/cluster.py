@@ -216,11 +216,11 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
         else:
             nodes = {member.id for member in database.members} - database.quarantined.keys()
             endpoints = sorted(http_by_id[node] for node in nodes & http_by_id.keys())
-            verdict = verify(endpoints, current_login(), deadline - time.monotonic(), database.name)
-            missing = sorted(nodes - verdict.fingerprints.keys())
-            is_equal = verdict.equal and not missing and not database.quarantined
-            results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
-            lines = list(_describe_verification(verdict, missing))
+            outcome = verify(endpoints, current_login(), deadline - time.monotonic(), database.name)
+            missing = sorted(nodes - outcome.fingerprints.keys())
+            is_equal = outcome.equal and not missing and not database.quarantined
+            results[database.name] = {"equal": is_equal, **msgspec.to_builtins(outcome)}
+            lines = list(_describe_verification(outcome, missing))
         results[database.name]["quarantined"] = database.quarantined
         lines += [
             f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()
@@ -358,25 +358,25 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
         console.print(Text(f"  {finding.advice}"))
 
 
-def _describe_verification(verdict: VerificationResult, missing: Sequence[int]) -> Iterator[str]:
-    for address, reason in verdict.unreachable.items():
+def _describe_verification(outcome: VerificationResult, missing: Sequence[int]) -> Iterator[str]:
+    for address, reason in outcome.unreachable.items():
         yield f"no response from {address}: {reason}"
-    if missing and not verdict.unreachable:
+    if missing and not outcome.unreachable:
         yield f"not compared: node {', '.join(map(str, missing))}"
-    if verdict.index is None:
+    if outcome.index is None:
         yield "timed out finding a common log index: a replica is far behind"
         return
     groups: dict[str, list[int]] = {}
-    for id, fingerprint in sorted(verdict.fingerprints.items()):
+    for id, fingerprint in sorted(outcome.fingerprints.items()):
         groups.setdefault(fingerprint, []).append(id)
     if len(groups) == 1:
         fingerprint, ids = next(iter(groups.items()))
         nodes = "node" if len(ids) == 1 else "nodes"
         same = "has this graph" if len(ids) == 1 else "have the same graph"
         names = ", ".join(map(str, ids))
-        yield f"{nodes} {names} {same} at log index {verdict.index}: {fingerprint}"
+        yield f"{nodes} {names} {same} at log index {outcome.index}: {fingerprint}"
         return
-    yield f"DIFFERENT graphs at log index {verdict.index}:"
+    yield f"DIFFERENT graphs at log index {outcome.index}:"
     for fingerprint, ids in groups.items():
         yield f"  {fingerprint}  node {', '.join(map(str, ids))}"
     yield "keep the data directories of all nodes, and report a bug"

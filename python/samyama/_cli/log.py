@@ -24,7 +24,7 @@ from samyama._ops.inspect.render import (
     log_lines,
     plain,
     record_documents,
-    verdict_lines,
+    report_lines,
 )
 from samyama._ops.salvage import SalvagedDatabase, salvage
 from samyama.errors import Rejected
@@ -128,15 +128,15 @@ def verify_command(directory: Path, as_json: bool) -> None:
     Example: samyama log verify data
     """
     with progress_bar() as on_progress:
-        verdict = verify(directory, on_progress)
+        report = verify(directory, on_progress)
     if as_json:
-        log = verdict.log
+        log = report.log
         document = {
-            "identity": plain(verdict.identity),
+            "identity": plain(report.identity),
             "groups": [
                 {
                     "group": number,
-                    "database": verdict.names.get(number),
+                    "database": report.names.get(number),
                     "state": plain(group.state),
                 }
                 for number, group in sorted(log.groups.items() if log else ())
@@ -145,15 +145,15 @@ def verify_command(directory: Path, as_json: bool) -> None:
             "tear": plain(log.torn_tail) if log else None,
             "snapshots": {
                 str(file): plain(content) | {"fingerprint": f"{content.fingerprint:032x}"}
-                for file, content in verdict.snapshots.items()
+                for file, content in report.snapshots.items()
             },
-            "corruptions": [describe_corruption(corruption) for corruption in verdict.corruptions],
+            "corruptions": [describe_corruption(corruption) for corruption in report.corruptions],
         }
         echo_json(document)
     else:
-        for line in verdict_lines(verdict):
+        for line in report_lines(report):
             echo(line)
-    sys.exit(Exit.FAILED if verdict.corruptions else Exit.OK)
+    sys.exit(Exit.FAILED if report.corruptions else Exit.OK)
 
 
 @command.command()

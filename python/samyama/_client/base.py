@@ -7,11 +7,11 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Literal, Self, TypeVar, overload
 
-from samyama._client.session_state import Backend
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, EagerResult, Result
 from samyama._client.retry import DEFAULT_RETRY, IDEMPOTENCY_KEY
 from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of
+from samyama._client.session_state import Backend
 from samyama._core import KEY_RETENTION_S
 
 __all__ = ["BaseDatabase"]

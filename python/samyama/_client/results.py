@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     import pandas
     import pyarrow
 
-    from samyama._client.session_state import SessionState
     from samyama._client.convert.notebook import Plan
+    from samyama._client.session_state import SessionState
 
 __all__ = ["EagerResult", "Result"]
 

@@ -6,10 +6,10 @@ from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
 
-from samyama._client.session_state import Backend, SessionState
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, Result
 from samyama._client.retry import RetryPolicy
+from samyama._client.session_state import Backend, SessionState
 
 __all__ = ["AccessMode", "Query", "Session", "Transaction", "access_mode_of"]
 

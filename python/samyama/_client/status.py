@@ -11,13 +11,13 @@ from samyama._base.database_names import SYSTEM_DATABASE
 __all__ = [
     "DatabaseStatus",
     "Fingerprints",
-    "Follower",
+    "MemberStatus",
     "ListedDatabase",
     "NodeStatus",
 ]
 
 
-class Follower(msgspec.Struct, frozen=True, kw_only=True):
+class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
     """A member as seen by the responding node. Only the leader knows the replication lag."""
 
     id: int
@@ -53,7 +53,7 @@ class _ReplicaStatus(msgspec.Struct, frozen=True, kw_only=True):
     fingerprint: str = ""
     #: Milliseconds since a majority last acknowledged the leader; None if the node does not lead.
     quorum_acked_ms_ago: int | None = None
-    members: list[Follower] = []
+    members: list[MemberStatus] = []
     #: The membership change in progress, if any.
     change: str | None = None
 
@@ -141,7 +141,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, quarantined=reason, **fields)
 
     @property
-    def own_member(self) -> Follower | None:
+    def own_member(self) -> MemberStatus | None:
         """This node's entry among the members, or None if it has been removed."""
         return next((member for member in self.members if member.id == self.id), None)
 

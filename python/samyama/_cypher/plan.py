@@ -27,7 +27,7 @@ from typing import Literal as Lit
 import msgspec
 
 __all__ = [
-    "BOX_AROUND",
+    "BOUNDING_BOX",
     "RELATIONSHIPS_BY_ID",
     "HAS_ALL_LABELS",
     "HAS_ANY_LABEL",
@@ -169,7 +169,7 @@ class HasLabels(Node_, tag="HasLabels", frozen=True):
 #: Functions that only the planner uses. The semantic analysis does not know them, so no query can
 #: call them.
 MAP_PROJECTION, HAS_ALL_LABELS, HAS_ANY_LABEL = "map projection", "has all labels", "has any label"
-BOX_AROUND, RELATIONSHIPS_BY_ID = "box around", "relationships by id"
+BOUNDING_BOX, RELATIONSHIPS_BY_ID = "box around", "relationships by id"
 
 
 class Function(Node_, tag="Function", frozen=True):
@@ -987,7 +987,7 @@ class CreateIndex(Operator_, tag="CreateIndex", frozen=True):
     name_from: Expression | None = None
 
 
-class Described(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class SchemaDescriptor(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Identifies an index or constraint by its label and keys. ``kind`` is set for a constraint only."""
 
     entity: Lit["node", "relationship"]
@@ -1002,7 +1002,7 @@ class DropIndex(Operator_, tag="DropIndex", frozen=True):
     name: str
     if_exists: bool
     name_from: Expression | None = None
-    described: Described | None = None
+    described: SchemaDescriptor | None = None
 
 
 class CreateConstraint(Operator_, tag="CreateConstraint", frozen=True):
@@ -1024,7 +1024,7 @@ class DropConstraint(Operator_, tag="DropConstraint", frozen=True):
     name: str
     if_exists: bool
     name_from: Expression | None = None
-    described: Described | None = None
+    described: SchemaDescriptor | None = None
 
 
 class ProduceResults(Operator_, tag="ProduceResults", frozen=True):

@@ -34,7 +34,7 @@ For simulated clusters in virtual time see ``crates/sim``.
 
 from samyama.testing.cluster import Cluster
 from samyama.testing.idle import wait_until_idle
-from samyama.testing.links import Links, LinkCounts
+from samyama.testing.links import LinkCounts, Links
 from samyama.testing.node import Node, StartFailed, Timeout, wait_until
 from samyama.testing.outcomes import classify_error
 from samyama.testing.worker import Worker, WorkerFailed, serve

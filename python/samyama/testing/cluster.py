@@ -17,10 +17,10 @@ from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.login import Login
 from samyama._client.status import DatabaseStatus, NodeStatus
 from samyama._ops.cluster.change import Members, add_member, remove_member
-from samyama.testing.guard import Guard
 from samyama.testing.links import Links
 from samyama.testing.node import Node, wait_until
 from samyama.testing.ports import PortBlock
+from samyama.testing.reaper import Reaper
 
 if TYPE_CHECKING:
     import neo4j
@@ -38,7 +38,7 @@ class Cluster:
     ``{"cluster": {"secret_file": ""}}`` in ``settings``.
 
     Use it as a context manager: it starts all nodes, waits until they are ready, and kills all their processes when
-    it is closed. If the test's own process is killed, a guard process kills them.
+    it is closed. If the test's own process is killed, a reaper process kills them.
 
     Each database elects its own leader. Methods that take a ``database`` default to ``neo4j``.
 
@@ -87,7 +87,7 @@ class Cluster:
         if not self.secret_file.exists():
             self.secret_file.touch(0o600)
             self.secret_file.write_bytes(base64.b64encode(secrets.token_bytes(32)) + b"\n")
-        self._guard = Guard()
+        self._reaper = Reaper()
         self._ports = PortBlock((size + spares) * 3)
         ports = self._ports.ports
         nodes = [
@@ -95,7 +95,7 @@ class Cluster:
                 i + 1,
                 self.directory / f"node-{i + 1}",
                 *(f"127.0.0.1:{ports[3 * i + k]}" for k in range(3)),
-                guard=self._guard,
+                reaper=self._reaper,
             )
             for i in range(size + spares)
         ]
@@ -166,7 +166,7 @@ class Cluster:
             if self._links is not None:
                 stack.callback(self._links.close)
             stack.callback(self._ports.close)
-            stack.callback(self._guard.close)
+            stack.callback(self._reaper.close)
             for node in self.all_nodes:
                 stack.callback(node.kill)
 

@@ -16,7 +16,7 @@ from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
 from samyama._client.status import NodeStatus
 from samyama.errors import SamyamaError, Unreachable
-from samyama.testing.guard import Guard
+from samyama.testing.reaper import Reaper
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
 
@@ -98,11 +98,11 @@ class Node:
         peer: str,
         http: str,
         *,
-        guard: Guard | None = None,
+        reaper: Reaper | None = None,
     ) -> None:
-        """``guard`` ends the node's process if the test's process dies first."""
+        """``reaper`` ends the node's process if the test's process dies first."""
         self.id = id
-        self._guard = guard
+        self._reaper = reaper
         self.directory = directory
         self.bolt, self.peer, self.http = bolt, peer, http
         self.config_file = directory / "samyama.toml"
@@ -178,8 +178,8 @@ class Node:
                 cwd=self.directory,
                 start_new_session=True,  # Ctrl-C in the terminal is meant for the test, not for the node.
             )
-        if self._guard is not None:
-            self._guard.watch(self._process.pid)
+        if self._reaper is not None:
+            self._reaper.watch(self._process.pid)
         self.paused = False
 
     def wait_ready(self, timeout_s: float = 30.0) -> None:
@@ -351,8 +351,8 @@ class Node:
             return 0
         try:
             code = self._process.wait(timeout_s)
-            if self._guard is not None:
-                self._guard.unwatch(self._process.pid)
+            if self._reaper is not None:
+                self._reaper.unwatch(self._process.pid)
             return code
         except subprocess.TimeoutExpired:
             self._signal(signal.SIGKILL)

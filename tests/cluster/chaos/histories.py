@@ -102,13 +102,13 @@ def run_history(
     records, injected, seconds = record_history(
         cluster, number, seed, names, lambda nemesis: nemesis.run(classes, faults)
     )
-    verdict = check_history(f"{'+'.join(classes)} seed {seed}", seed, records, injected, seconds)
-    if verdict.violations:
+    report = check_history(f"{'+'.join(classes)} seed {seed}", seed, records, injected, seconds)
+    if report.violations:
         FAILURES_DIRECTORY.mkdir(parents=True, exist_ok=True)
         path = FAILURES_DIRECTORY / f"history-{'-'.join(classes)}-{seed}.json"
-        path.write_bytes(msgspec.json.encode({"verdict": asdict(verdict), "records": records}))
-        verdict.violations.append(f"the record is in {path}")
-    return verdict
+        path.write_bytes(msgspec.json.encode({"verdict": asdict(report), "records": records}))
+        report.violations.append(f"the record is in {path}")
+    return report
 
 
 def record_history(
@@ -197,7 +197,7 @@ def check_history(
         if record.kind in ("add", "get")
         if (operation := _operation(record)) is not None
     ]
-    verdict = HistoryReport(
+    report = HistoryReport(
         name, seed, seconds,
         operations=sum(1 for record in records if not record.client.startswith("end-")),
         keys=len(used),
@@ -206,10 +206,10 @@ def check_history(
         unknown=sum(1 for op in registers + counters if op.returned is None),
     )  # fmt: skip
     started = time.monotonic()
-    verdict.violations += map(str, check_register(registers, initial=0))
-    verdict.violations += map(str, check_counter(counters))
+    report.violations += map(str, check_register(registers, initial=0))
+    report.violations += map(str, check_counter(counters))
     completed = [record for record in records if record.outcome == "acknowledged"]
-    verdict.violations += [
+    report.violations += [
         f"read of node {read.node} with a bookmark of {read.at_least} saw {read.value}"
         for read in check_bookmarks(
             BookmarkRead(record.value[0], record.value[1], record.node, record.called_ns / 1e9)
@@ -217,7 +217,7 @@ def check_history(
             if record.kind == "bookmark"
         )
     ]
-    verdict.violations += [
+    report.violations += [
         f"stale reads of {later.observer} went back from {earlier.value} to {later.value}"
         for earlier, later in check_monotonic_reads(
             Observation(
@@ -227,8 +227,8 @@ def check_history(
             if record.kind == "stale"
         )
     ]
-    verdict.check_s = time.monotonic() - started
-    return verdict
+    report.check_s = time.monotonic() - started
+    return report
 
 
 def _operation(record: RegisterOperation) -> Operation | None:
@@ -266,27 +266,27 @@ def main(
 ) -> None:
     """Record and check histories under faults. Exits with 1 on a violation."""
     console = Console()
-    verdicts: list[HistoryReport] = []
+    reports: list[HistoryReport] = []
     with Cluster(nodes, links=True, seed=seed, settings=settings_for(snapshots)) as cluster:
         for number in range(count):
-            verdict = run_history(
+            report = run_history(
                 cluster, number, classes.split(","), seed + number, faults, databases
             )
-            verdicts.append(verdict)
-            console.print(f"{number + 1:>4} {verdict}", highlight=False)
-            for line in verdict.violations:
+            reports.append(report)
+            console.print(f"{number + 1:>4} {report}", highlight=False)
+            for line in report.violations:
                 console.print(f"     [red]BROKEN[/red] {line}", highlight=False)
-    errors = sum((Counter(verdict.errors) for verdict in verdicts), Counter())
-    injected = Counter(fault.name for verdict in verdicts for fault in verdict.faults)
+    errors = sum((Counter(report.errors) for report in reports), Counter())
+    injected = Counter(fault.name for report in reports for fault in report.faults)
     console.print(
-        f"{len(verdicts)} histories, {sum(v.operations for v in verdicts)} operations, "
-        f"{sum(v.unknown for v in verdicts)} of unknown outcome; broken: {sum(bool(v.violations) for v in verdicts)}"
+        f"{len(reports)} histories, {sum(v.operations for v in reports)} operations, "
+        f"{sum(v.unknown for v in reports)} of unknown outcome; broken: {sum(bool(v.violations) for v in reports)}"
     )
     console.print(f"faults: {dict(injected)}", highlight=False)
     console.print(f"errors: {dict(errors)}", highlight=False)
     if path is not None:
-        write_report(path, verdicts)
-    sys.exit(any(verdict.violations for verdict in verdicts))
+        write_report(path, reports)
+    sys.exit(any(report.violations for report in reports))
 
 
 if __name__ == "__main__":

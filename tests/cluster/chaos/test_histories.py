@@ -27,10 +27,10 @@ def test_a_history_has_no_violations(
 ) -> None:
     with Cluster(nodes, links=True, settings=settings_for(snapshots)) as cluster:
         for number in range(HISTORIES_MAX):
-            verdict = run_history(cluster, number, [classes], seed=number, databases=databases)
-            print(verdict)
-            assert verdict.violations == []
-            assert len(verdict.faults) == 2, "a history without its faults proves nothing"
+            report = run_history(cluster, number, [classes], seed=number, databases=databases)
+            print(report)
+            assert report.violations == []
+            assert len(report.faults) == 2, "a history without its faults proves nothing"
             snapshot_index = max(status.snapshot_index for status in cluster.statuses().values())
             if snapshot_index > 0 or snapshots == 0:
                 break

@@ -42,11 +42,11 @@ def kill(node: Node) -> Kill:
 def check(
     cluster: Cluster, databases: list[str], inject_faults: Callable[[Nemesis], object]
 ) -> None:
-    verdict = check_history(
+    report = check_history(
         "many databases", 0, *record_history(cluster, 0, 0, databases, inject_faults)
     )
-    print(verdict)
-    assert verdict.violations == []
+    print(report)
+    assert report.violations == []
 
 
 def test_databases_lose_their_leaders_one_by_one_and_together() -> None:

@@ -181,12 +181,12 @@ def test_a_transaction_on_a_composite_database_does_not_follow_a_changed_alias(
     client: BoltConnection, admin: BoltConnection
 ) -> None:
     admin.run("CREATE COMPOSITE DATABASE whole WAIT")
-    admin.run("CREATE ALIAS whole.part FOR DATABASE one")
+    admin.run("CREATE ALIAS whole.shard FOR DATABASE one")
     client.begin(db="whole")
-    client.run("USE whole.part MATCH (n) RETURN count(n)")
-    admin.run("ALTER ALIAS whole.part SET DATABASE TARGET neo4j")
+    client.run("USE whole.shard MATCH (n) RETURN count(n)")
+    admin.run("ALTER ALIAS whole.shard SET DATABASE TARGET neo4j")
     with pytest.raises(BoltFailure, match="Outdated"):
-        client.run("USE whole.part CREATE (:Misplaced)")
+        client.run("USE whole.shard CREATE (:Misplaced)")
 
 
 def test_use_is_obeyed_or_rejected(admin: BoltConnection) -> None:

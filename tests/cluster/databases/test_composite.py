@@ -194,9 +194,9 @@ def test_an_open_result_does_not_see_later_writes_and_a_bookmark_covers_every_da
 
 def test_writes_to_a_constituent_fail_cleanly_and_are_seen_by_later_reads() -> None:
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=30) as connection:
-        connection.run("CREATE DATABASE part WAIT")
+        connection.run("CREATE DATABASE shard WAIT")
         connection.run("CREATE COMPOSITE DATABASE whole WAIT")
-        connection.run("CREATE ALIAS whole.p FOR DATABASE part")
+        connection.run("CREATE ALIAS whole.p FOR DATABASE shard")
         count = "CALL { USE whole.p MATCH (n:P) RETURN count(n) AS c }"
         create = "CALL { USE whole.p CREATE (:P) }"
         assert connection.run(f"{create} {count} RETURN c", db="whole").value == 1
@@ -229,7 +229,7 @@ def test_writes_to_a_constituent_fail_cleanly_and_are_seen_by_later_reads() -> N
 def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE COMPOSITE DATABASE spread WAIT")
-        shards = [f"part{i}" for i in range(4)]
+        shards = [f"shard{i}" for i in range(4)]
         for name in shards:
             driver.execute_query(f"CREATE DATABASE {name} TOPOLOGY 1 PRIMARY WAIT")
             driver.execute_query(f"CREATE ALIAS spread.{name} FOR DATABASE {name}")
@@ -246,7 +246,7 @@ def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
                 ]
                 with session.begin_transaction() as transaction:
                     before = transaction.run(SUMS).values()
-                    transaction.run("CALL { USE spread.part0 CREATE (:Other) }").consume()
+                    transaction.run("CALL { USE spread.shard0 CREATE (:Other) }").consume()
                     assert transaction.run(SUMS).values() == before
                 # The LIMIT leaves rows unread in a constituent, which is then committed, or written to.
                 for name in shards:
@@ -255,11 +255,11 @@ def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
                     with session.begin_transaction() as transaction:
                         assert transaction.run(limited).value() == [1, 2]
                         transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
-        address = next(row["address"] for row in hosts if row["name"] == "part0")
+        address = next(row["address"] for row in hosts if row["name"] == "shard0")
         other = next(node for node in cluster if node.bolt != address)
         with BoltConnection(other.bolt, timeout_s=60) as connection:
             # The failure is in rows that were read ahead. It has ended the transaction of that constituent.
-            early = "CALL { USE spread.part0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
+            early = "CALL { USE spread.shard0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
             with pytest.raises(BoltFailure, match="/ by zero"):
                 connection.run(early, db="spread")
             connection.begin(db="spread")

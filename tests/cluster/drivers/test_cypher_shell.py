@@ -14,8 +14,8 @@ from tests.cluster.drivers.scripts import fetch_or_skip
 from tests.embedded.shell.terminal import Terminal
 from tests.support.command import samyama_command
 
-from samyama.testing.guard import Guard
 from samyama.testing.node import Node
+from samyama.testing.reaper import Reaper
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
@@ -77,9 +77,9 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     store = ("-keystore", str(trust_store), "-storepass", "changeit")
     subprocess.run(["keytool", "-importcert", "-noprompt", *certificate, *store], check=True)
 
-    guard = Guard()
+    reaper = Reaper()
     addresses = (f"{host}:{port}" for port in (7687, 7688, 7474))
-    node = Node(1, directory / "node-1", *addresses, guard=guard)
+    node = Node(1, directory / "node-1", *addresses, reaper=reaper)
     node.requires_tls = True
     node.environment |= {
         "SAMYAMA_SECURITY__AUTHENTICATION": "on",
@@ -93,7 +93,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
             yield Shell(command, node, trust_store)
         finally:
             node.kill()
-            guard.close()
+            reaper.close()
 
 
 def test_encryption_is_needed_and_certificates_are_checked(shell: Shell) -> None:

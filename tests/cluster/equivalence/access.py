@@ -24,13 +24,13 @@ SET_UP = [
     f"CREATE DATABASE {SUBJECT} WAIT",
     f"CREATE ALIAS nickname FOR DATABASE {SUBJECT}",
     "CREATE COMPOSITE DATABASE whole IF NOT EXISTS WAIT",
-    f"CREATE ALIAS whole.part FOR DATABASE {SUBJECT}",
+    f"CREATE ALIAS whole.shard FOR DATABASE {SUBJECT}",
     f"CREATE USER resident IF NOT EXISTS SET PASSWORD 'not a secret' CHANGE NOT REQUIRED SET HOME DATABASE {SUBJECT}",
     "GRANT ROLE admin TO resident",
 ]
 TEAR_DOWN = [
     "DROP ALIAS nickname FOR DATABASE",
-    "DROP ALIAS whole.part FOR DATABASE",
+    "DROP ALIAS whole.shard FOR DATABASE",
     f"DROP DATABASE {SUBJECT} WAIT",
     "MATCH (n) DETACH DELETE n",
 ]
@@ -41,7 +41,7 @@ _ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
     "alias": ({"db": "nickname"}, ""),
     "home": ({"imp_user": "resident"}, ""),
     "use": ({"db": "neo4j"}, f"USE {SUBJECT} "),
-    "composite": ({"db": "whole"}, "USE whole.part "),
+    "composite": ({"db": "whole"}, "USE whole.shard "),
 }
 _DELIVERIES = ["auto-commit", "pipelined", "transaction", "http", "http-transaction"]
 _NODES = ["leader", "system-leader", "follower"]

@@ -172,13 +172,13 @@ def _names(snapshots: Path) -> set[str]:
 
 def _interrupted_work(node: Node) -> tuple[str, int]:
     """Infer the interrupted work from a dead node's directory. Raises: AssertionError: it is corrupt."""
-    verdict = verify(node.directory / "data")
-    assert not verdict.corruptions, f"a kill caused corruption: {verdict.corruptions}"
-    log = verdict.log
+    checked = verify(node.directory / "data")
+    assert not checked.corruptions, f"a kill caused corruption: {checked.corruptions}"
+    log = checked.log
     assert log is not None, "the log exists"
     torn_bytes = log.torn_tail.bytes if log.torn_tail is not None else 0
     newest = log.segments[-1]
-    if verdict.unfinished:
+    if checked.unfinished:
         return "a snapshot", torn_bytes
     if newest.sealed or not newest.records:
         return "a rotation", torn_bytes

@@ -9,14 +9,14 @@ from typing import Any
 import msgspec
 import pytest
 
-from samyama._client.status import Fingerprints, Follower, ListedDatabase, NodeStatus
+from samyama._client.status import Fingerprints, ListedDatabase, MemberStatus, NodeStatus
 from samyama._ops.cluster.diagnosis import diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse
 from samyama._ops.cluster.verification import VerificationResult, compare
 
 
-def member(id: int, **other: Any) -> Follower:
-    return Follower(id=id, http=f"h{id}:7474", **other)
+def member(id: int, **other: Any) -> MemberStatus:
+    return MemberStatus(id=id, http=f"h{id}:7474", **other)
 
 
 def node(id: int, size: int = 3, **other: Any) -> NodeStatus:
@@ -177,7 +177,7 @@ def test_nodes_of_two_clusters_are_not_diagnosed_together() -> None:
 
 
 def test_a_member_without_an_http_address_cannot_be_queried() -> None:
-    members = [member(1), member(2), Follower(id=3)]
+    members = [member(1), member(2), MemberStatus(id=3)]
     actual = state(node(1, members=members), node(2, members=members))
     assert messages(actual) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
 

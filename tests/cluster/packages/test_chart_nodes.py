@@ -19,8 +19,8 @@ import yaml
 from tests.support.command import cluster_command
 from tools.render_chart import RENDERED, render
 
-from samyama.testing.guard import Guard
 from samyama.testing.node import Node, wait_until
+from samyama.testing.reaper import Reaper
 
 pytestmark = pytest.mark.cluster
 
@@ -35,7 +35,7 @@ class Pods:
         first, second = random.SystemRandom().sample(range(1, 255), 2)
         self._network = f"127.{first}.{second}"
         self._directory = directory
-        self._guard = Guard()
+        self._reaper = Reaper()
         self.running: dict[str, Node] = {}
         self.password = self._write("secret/password", PASSWORD)
         self._write("secret/secret", base64.b64encode(os.urandom(32)))
@@ -69,7 +69,7 @@ class Pods:
         pod_directory.mkdir(exist_ok=True)
         text = text.replace('"/data/', f'"{pod_directory}/')
         addresses = (f"{self._network}.{pod}:{port}" for port in PORTS)
-        node = Node(pod, pod_directory, *addresses, guard=self._guard)
+        node = Node(pod, pod_directory, *addresses, reaper=self._reaper)
         node.config_file.write_text(text, "utf-8")
         node.requires_tls = "[tls]" in text
         node.start()
@@ -79,7 +79,7 @@ class Pods:
     def close(self) -> None:
         for node in self.running.values():
             node.kill()
-        self._guard.close()
+        self._reaper.close()
 
 
 @pytest.fixture

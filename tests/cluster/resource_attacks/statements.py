@@ -28,7 +28,7 @@ FIXTURE = (
     "CREATE TEXT INDEX FOR (n:Junk) ON n.text",
     "CREATE FULLTEXT INDEX words FOR (n:Junk) ON EACH [n.words]",
     "CREATE COMPOSITE DATABASE everything WAIT",
-    "CREATE ALIAS everything.part FOR DATABASE neo4j",
+    "CREATE ALIAS everything.shard FOR DATABASE neo4j",
 )
 _QUERY_BYTES_MAX = 7 << 20
 _CHARACTERS = ("x", "\x01", "-", "\u0390", "😀", "a ", '"', "(", "[", "1", "<", "\n")
@@ -136,7 +136,7 @@ class Attack:
 
     @property
     def database(self) -> str:
-        return "everything" if "USE everything.part" in self.query else "neo4j"
+        return "everything" if "USE everything.shard" in self.query else "neo4j"
 
 
 def generate(rng: random.Random, routines: Sequence[Routine]) -> Attack:
@@ -299,7 +299,7 @@ class _Generator:
                 batches = f"IN TRANSACTIONS OF {self._size(100_000)} ROWS {recovery}"
                 return f"{rows} CALL () {{ {query} }} {batches} RETURN *"
             case 2:
-                return f"CALL () {{ USE everything.part {query} }} RETURN *"
+                return f"CALL () {{ USE everything.shard {query} }} RETURN *"
         parameters = "{" + ", ".join(f"{name}: ${name}" for name in self._parameters) + "}"
         return self._rng.choice(_INNER_QUERIES).format(
             query=self._parameter(query), parameters=parameters

@@ -58,7 +58,7 @@ AMPLIFIERS = {
         "bolt",
     ),
     "labels": (LABELS, "bolt"),
-    "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),
+    "labels through a composite database": (f"USE everything.shard {LABELS}", "bolt"),
     "relationship types": ("MATCH ()-[r]->() RETURN [i IN range(1, 60000) | r] LIMIT 1", "bolt"),
     "vectors in Arrow": (
         "CYPHER 25 WITH vector([i IN range(1, 4096) | 1], 4096, INT8) AS v RETURN [i IN range(1, 5000) | v]",
@@ -225,7 +225,7 @@ def test_a_list_that_would_take_minutes_to_hash_is_rejected(
 
 
 def test_the_properties_of_a_copied_node_count_as_parts(cluster: Cluster) -> None:
-    query = """CALL () { USE everything.part MATCH (n:Blob) RETURN n }
+    query = """CALL () { USE everything.shard MATCH (n:Blob) RETURN n }
         RETURN [i IN range(1, 100000) | n] IS NULL"""
     with (
         connect(cluster.nodes[0]) as connection,

@@ -94,7 +94,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         admin.query("CREATE DATABASE theirs WAIT")
         admin.query("CREATE COMPOSITE DATABASE whole WAIT")
         admin.query("CREATE ALIAS nickname FOR DATABASE theirs")
-        admin.query("CREATE ALIAS whole.part FOR DATABASE theirs")
+        admin.query("CREATE ALIAS whole.shard FOR DATABASE theirs")
         admin.query("CREATE (:Secret)", "theirs")
         yield cluster.nodes[0]
 
@@ -185,16 +185,16 @@ def test_a_composite_database_is_dropped_only_with_its_privilege(admin: Client, 
 
 def test_aliases_are_dropped_with_a_database_only_with_their_privilege(admin: Client) -> None:
     standard, composite = admin.database(), admin.database("COMPOSITE")
-    admin.query(f"CREATE ALIAS {composite}.part FOR DATABASE {standard}")
+    admin.query(f"CREATE ALIAS {composite}.shard FOR DATABASE {standard}")
     user = admin.user("GRANT DATABASE MANAGEMENT ON DBMS")
     assert user.is_rejected(f"DROP DATABASE {standard} CASCADE ALIASES")
     assert user.is_rejected(f"CREATE OR REPLACE COMPOSITE DATABASE {composite}")
 
 
-@pytest.mark.parametrize("alias", ["nickname", "whole.part"])
+@pytest.mark.parametrize("alias", ["nickname", "whole.shard"])
 def test_a_privilege_that_names_an_alias_applies_to_its_target(admin: Client, alias: str) -> None:
     user = admin.user("GRANT ROLE reader", f"DENY TRAVERSE ON GRAPH {alias}")
-    assert user.query(COUNT, "nickname") == user.query(f"USE whole.part {COUNT}", "whole") == [0]
+    assert user.query(COUNT, "nickname") == user.query(f"USE whole.shard {COUNT}", "whole") == [0]
     assert set(admin.query(f"SHOW ROLE {user.name} PRIVILEGES YIELD graph")) == {"theirs"}
     admin.query(f"REVOKE TRAVERSE ON GRAPH {alias} FROM {user.name}")
     assert user.query(COUNT, "theirs") == [1]
@@ -214,10 +214,10 @@ def test_a_deny_without_effect_is_rejected(admin: Client, privilege: str, reason
         admin.user(f"DENY {privilege}")
 
 
-@pytest.mark.parametrize("name", ["whole", "whole.part"])
+@pytest.mark.parametrize("name", ["whole", "whole.shard"])
 def test_a_constituent_needs_access_to_both_databases(admin: Client, name: str) -> None:
     user = admin.user("GRANT ROLE reader", f"DENY ACCESS ON DATABASE {name}")
-    assert user.is_rejected(f"USE whole.part {COUNT}", "whole")
+    assert user.is_rejected(f"USE whole.shard {COUNT}", "whole")
 
 
 @pytest.mark.parametrize("verbs", [["DROP", "CREATE"], ["CREATE OR REPLACE"]], ids=" ".join)

@@ -48,7 +48,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
             "CREATE INDEX FOR (n:Item) ON (n.key)",
             "UNWIND range(1, 30000) AS i CREATE (:Item {key: i})",
             "CREATE COMPOSITE DATABASE whole",
-            "CREATE ALIAS whole.part FOR DATABASE neo4j",
+            "CREATE ALIAS whole.shard FOR DATABASE neo4j",
         )
         yield node
 
@@ -71,7 +71,7 @@ def test_keys_take_a_small_part_of_the_memory_and_readers_get_none(node: Node) -
 @pytest.mark.parametrize(
     ("database", "query"),
     [
-        ("whole", "USE whole.part RETURN size($text)"),
+        ("whole", "USE whole.shard RETURN size($text)"),
         ("neo4j", "MATCH (n:Item {key: 1}) RETURN n[$text]"),
         ("neo4j", "UNWIND range(1, 30000) AS i MATCH (n:Item {key: -i}) RETURN n"),
     ],
@@ -144,7 +144,7 @@ def test_pages_that_are_copied_repeatedly_count_once(node: Node) -> None:
             connection.run("CREATE (n:Item {key: $key}) RETURN n", {"key": -number})
 
 
-@pytest.mark.parametrize("graph", ["neo4j", "whole.part"])
+@pytest.mark.parametrize("graph", ["neo4j", "whole.shard"])
 def test_transactions_that_keep_too_many_old_snapshots_are_terminated(
     node: Node, graph: str
 ) -> None:
@@ -275,11 +275,11 @@ def test_the_catalog_is_charged_to_the_statement(node: Node) -> None:
 @pytest.mark.parametrize(
     ("database", "query"),
     [
-        ("whole", "USE whole.part UNWIND range(1, 300) AS i RETURN $text + i"),
+        ("whole", "USE whole.shard UNWIND range(1, 300) AS i RETURN $text + i"),
         (
             "whole",
             "UNWIND range(1, 32) AS i WITH $text AS t"
-            " CALL (t) { USE whole.part CALL apoc.util.sleep(5000) RETURN t AS u } FINISH",
+            " CALL (t) { USE whole.shard CALL apoc.util.sleep(5000) RETURN t AS u } FINISH",
         ),
         (
             "neo4j",

@@ -250,12 +250,12 @@ def test_open_statements_cannot_read_a_denied_or_dropped_database(cluster: Clust
     node = cluster.nodes[0]
     administer(
         node,
-        "CREATE DATABASE part WAIT",
+        "CREATE DATABASE shard WAIT",
         "CREATE COMPOSITE DATABASE whole WAIT",
-        "CREATE ALIAS whole.one FOR DATABASE part",
+        "CREATE ALIAS whole.one FOR DATABASE shard",
         "CREATE ROLE limited",
-        "DENY READ {secret} ON GRAPH part TO limited",
-        "USE part CREATE ({secret: 1})",
+        "DENY READ {secret} ON GRAPH shard TO limited",
+        "USE shard CREATE ({secret: 1})",
     )
     create_user(node, "ada", "editor", "limited")
     with connect(node, "ada") as connection:
@@ -265,15 +265,16 @@ def test_open_statements_cannot_read_a_denied_or_dropped_database(cluster: Clust
         )
         connection.send(ALL)
         wait_until(
-            "the subquery", lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'part'").rows
+            "the subquery",
+            lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'shard'").rows,
         )
         administer(node, "DENY ACCESS ON DATABASE whole TO limited")
-        count = administer(node, "USE part MATCH (n) RETURN count(n)").value
+        count = administer(node, "USE shard MATCH (n) RETURN count(n)").value
         with suppress(BoltFailure):
             connection.summary([])
-        connection.begin(db="part", mode="r")
+        connection.begin(db="shard", mode="r")
         assert connection.run("MATCH (n) RETURN n.secret").rows == [[None]] * count
-        administer(node, "DROP DATABASE part CASCADE ALIASES")
+        administer(node, "DROP DATABASE shard CASCADE ALIASES")
         with pytest.raises(BoltFailure, match="closed"):
             connection.run("MATCH (n) RETURN n.secret")
 

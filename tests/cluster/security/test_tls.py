@@ -18,8 +18,8 @@ from tests.support.command import samyama_command
 from samyama._client.admin import Admin
 from samyama.errors import Unreachable
 from samyama.testing import Cluster, wait_until
-from samyama.testing.guard import Guard
 from samyama.testing.node import Node
+from samyama.testing.reaper import Reaper
 
 pytestmark = pytest.mark.cluster
 
@@ -167,14 +167,14 @@ def hosts() -> list[str]:
 
 
 @pytest.fixture
-def guard() -> Iterator[Guard]:
-    instance = Guard()
+def reaper() -> Iterator[Reaper]:
+    instance = Reaper()
     yield instance
     instance.close()
 
 
 def test_a_created_cluster_starts_unmodified(
-    tmp_path: Path, hosts: list[str], guard: Guard, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, hosts: list[str], reaper: Reaper, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory = tmp_path / "people"
     (unrelated := directory.with_suffix(".part")).mkdir()
@@ -195,7 +195,7 @@ def test_a_created_cluster_starts_unmodified(
             id,
             directory / f"node-{id}",
             *(f"{host}:{port}" for port in (7687, 7688, 7474)),
-            guard=guard,
+            reaper=reaper,
         )
         for id, host in enumerate(hosts, 1)
     ]

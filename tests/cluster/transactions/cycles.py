@@ -99,7 +99,7 @@ def run_history(
     ]
     started = time.monotonic()
     anomalies = check_list_append(history, _final(cluster, specification))
-    verdict = CycleReport(
+    report = CycleReport(
         f"{shape} on {len(cluster.nodes)} nodes, seed {seed}",
         len(history),
         dict(Counter(record.outcome for record in appended)),
@@ -111,8 +111,8 @@ def run_history(
     if anomalies:
         FAILURES_DIRECTORY.mkdir(parents=True, exist_ok=True)
         path = FAILURES_DIRECTORY / f"appends-{shape}-{len(cluster.nodes)}-{seed}.json"
-        path.write_bytes(msgspec.json.encode({"verdict": asdict(verdict), "history": appended}))
-    return verdict
+        path.write_bytes(msgspec.json.encode({"report": asdict(report), "history": appended}))
+    return report
 
 
 def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]]:
@@ -142,10 +142,10 @@ def main(count: int, nodes: int, classes: str, faults: int, seed: int, **limits:
     with Cluster(nodes, links=nodes > 1, seed=seed, settings={"limits": limits}) as cluster:
         for number in range(count):
             shape = ("property", "chain")[number % 2]
-            verdict = run_history(cluster, number, shape, classes.split(","), seed + number, faults)
-            anomalies += len(verdict.anomalies)
-            console.print(f"{number + 1:>4} {verdict}", highlight=False)
-            for anomaly in verdict.anomalies[:5]:
+            report = run_history(cluster, number, shape, classes.split(","), seed + number, faults)
+            anomalies += len(report.anomalies)
+            console.print(f"{number + 1:>4} {report}", highlight=False)
+            for anomaly in report.anomalies[:5]:
                 console.print(f"     [red]ANOMALY[/red] {anomaly}", highlight=False)
     console.print(f"{count} histories, {anomalies} anomalies")
     sys.exit(anomalies > 0)

@@ -17,14 +17,19 @@ from typing import TypeVar
 
 import click
 from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
-from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.cases import case_files
+from tests.embedded.against_neo4j.connections import (
+    Combination,
+    ServerConnection,
+    clear_graph,
+    prepare,
+)
 from tests.embedded.against_neo4j.forms import Form, all_forms
+from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, Neo4jUnavailable
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.report import DifferenceReport
-from tests.embedded.against_neo4j.connections import Combination, ServerConnection, clear_graph, prepare
 from tests.embedded.features.scripts import SETTINGS, load_all
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
@@ -102,7 +107,9 @@ def compare_expressions(
     prepare(ours)
     prepare(theirs)
 
-    def run_query(form: Form, connections: tuple[ServerConnection, ServerConnection]) -> tuple[Form, Comparison, Comparison]:
+    def run_query(
+        form: Form, connections: tuple[ServerConnection, ServerConnection]
+    ) -> tuple[Form, Comparison, Comparison]:
         samyama, neo4j = connections
         expected = recorded[form.text]
         combinations = matrix.informative_combinations(form, {} if record else expected)
@@ -146,7 +153,9 @@ def compare_queries(
 
 
 def _run_parallel(
-    work: Callable[[Task, Connections], Result], tasks: Iterable[Task], connect: Callable[[], Connections]
+    work: Callable[[Task, Connections], Result],
+    tasks: Iterable[Task],
+    connect: Callable[[], Connections],
 ) -> Iterator[Result]:
     """Results in task order. Each thread has its own connections."""
     local = threading.local()

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from tests.embedded.against_neo4j.connections import error_text
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import results_match
-from tests.embedded.against_neo4j.connections import error_text
 from tests.embedded.against_neo4j.wire import text_of
 from tests.embedded.features.scripts import Script, parameters_of
 from tests.support.markdown import blocks, statements
@@ -35,7 +35,7 @@ def compare(
         queries, parameters = parameters_of(source)
         for statement in statements(queries):
             number += 1
-            ours, theirs = (_result(connection, statement, parameters) for connection in (samyama, neo4j))
+            ours, theirs = (_result(conn, statement, parameters) for conn in (samyama, neo4j))
             if _results_match(ours, theirs):
                 yield None
                 continue
@@ -49,13 +49,13 @@ def compare(
                 return
 
 
-def _state(connection: BoltConnection) -> list[Any]:
+def _state(conn: BoltConnection) -> list[Any]:
     """Return the entity counts, and the names of constraints and indexes."""
-    counts = connection.run(
+    counts = conn.run(
         "MATCH (n) OPTIONAL MATCH (n)-[r]->() RETURN count(DISTINCT n), count(r)"
     ).rows
     names = [
-        connection.run(
+        conn.run(
             f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name ORDER BY name"
         ).rows
         for kinds in ("CONSTRAINTS", "INDEXES")
@@ -69,24 +69,24 @@ def _results_match(ours: str, theirs: str) -> bool:
     return results_match(ours, theirs)
 
 
-def _result(connection: BoltConnection, statement: str, expressions: dict[str, str]) -> str:
+def _result(conn: BoltConnection, statement: str, expressions: dict[str, str]) -> str:
     """Return the columns and the unordered rows."""
     try:
         parameters: dict[str, Any] = {
-            name: connection.run(f"RETURN {text}").value for name, text in expressions.items()
+            name: conn.run(f"RETURN {text}").value for name, text in expressions.items()
         }
-        reply = connection.run(statement, parameters, tx_timeout=TIMEOUT_MS)
+        reply = conn.run(statement, parameters, tx_timeout=TIMEOUT_MS)
     except BoltFailure as failure:
         return f"{error_text(failure)}: {failure.message}"
     rows = sorted(" | ".join(map(text_of, row)) for row in reply.rows)
     return "\n".join([" | ".join(reply.fields), *rows])
 
 
-def clear_database(connection: BoltConnection) -> None:
-    connection.run("MATCH (n) DETACH DELETE n")
+def clear_database(conn: BoltConnection) -> None:
+    conn.run("MATCH (n) DETACH DELETE n")
     for kind, kinds in (("CONSTRAINT", "CONSTRAINTS"), ("INDEX", "INDEXES")):
-        names = connection.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows
+        names = conn.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows
         for (name,) in names:
-            connection.run(f"DROP {kind} `{name}`")
+            conn.run(f"DROP {kind} `{name}`")
     # One script drops this index in Neo4j.
-    connection.run("CREATE LOOKUP INDEX IF NOT EXISTS FOR (n) ON EACH labels(n)")
+    conn.run("CREATE LOOKUP INDEX IF NOT EXISTS FOR (n) ON EACH labels(n)")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import dataclasses
 from collections import Counter
 
-from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.dialect import rewrite_query
+from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table

@@ -7,11 +7,11 @@ import itertools
 import msgspec
 import pytest
 from tests.embedded.against_neo4j.cases import case_files
+from tests.embedded.against_neo4j.connections import ServerConnection, prepare
 from tests.embedded.against_neo4j.forms import all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import differences
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results
-from tests.embedded.against_neo4j.connections import ServerConnection, prepare
 from tests.embedded.tck.suite import find_suite
 
 import samyama

@@ -138,11 +138,11 @@ def test_a_projection_is_read_as_arrays_and_a_result_is_written_back(
 
 
 def test_a_node_of_another_database_can_be_read_and_not_returned(db: samyama.Database) -> None:
-    for command in ("COMPOSITE DATABASE all", "ALIAS all.part FOR DATABASE neo4j"):
+    for command in ("COMPOSITE DATABASE all", "ALIAS all.shard FOR DATABASE neo4j"):
         db.execute(f"CREATE {command}")
     db.execute("CREATE (:P {name: 'Ada'})")
     query, session = (
-        "CALL () { USE all.part MATCH (n) RETURN n } RETURN ",
+        "CALL () { USE all.shard MATCH (n) RETURN n } RETURN ",
         db.session(database="all"),
     )
     assert session.run(query + "user.name(n)").value() == ["Ada"]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.support.generators.choices import Choices
 from tests.support.generators.cypher25 import generate_cypher25
 from tests.support.generators.queries import Query, generate_query

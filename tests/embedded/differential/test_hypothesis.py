@@ -8,8 +8,8 @@ import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 from tests.embedded.differential.checks import Reads, Writes
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive
+from tests.embedded.metamorphic.harness import Harness
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import generate_graph
 from tests.support.generators.hypothesis_source import HypothesisSource

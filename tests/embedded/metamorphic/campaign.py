@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from tests.embedded.differential.results import LIMIT_ERRORS, StepLimitExceeded
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.catalogue import CHECKS
 from tests.embedded.metamorphic.check import Check, Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.other_plans import small_chunks
 from tests.support.generators.choices import Choices, Recorded, Seeded
 from tests.support.generators.graphs import GraphSpec, generate_graph

@@ -9,8 +9,8 @@ from pathlib import Path
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
 from tests.embedded.differential.results import Oracle, QueryResult, StepLimitExceeded
-from tests.embedded.metamorphic.harness import INDEXES
 from tests.embedded.metamorphic.campaign import Finding
+from tests.embedded.metamorphic.harness import INDEXES
 from tests.embedded.regressions.cases import page
 from tests.support.generators.queries import Query
 

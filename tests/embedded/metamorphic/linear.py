@@ -12,8 +12,8 @@ from collections.abc import Callable
 
 from tests.embedded.differential.canonical import as_bag, rows_differ
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.scope import Scope

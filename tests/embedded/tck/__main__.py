@@ -63,7 +63,7 @@ def main(
     if not (folder or name or failed or stop):
         write_json(path, adapter_name, outcomes, time.monotonic() - started)
         click.echo(f"Report: {path}")
-    sys.exit(0 if all(verdict.passed for _, verdict in outcomes) else EXIT_FAILED)
+    sys.exit(0 if all(result.passed for _, result in outcomes) else EXIT_FAILED)
 
 
 def _run(
@@ -73,11 +73,11 @@ def _run(
     outcomes: Outcomes = []
     try:
         for scenario in scenarios:
-            verdict = run_scenario(suite, scenario, adapter)
-            outcomes.append((scenario, verdict))
-            if verbose and not verdict.passed:
-                click.echo(side_by_side(scenario, verdict))
-            if stop and not verdict.passed:
+            result = run_scenario(suite, scenario, adapter)
+            outcomes.append((scenario, result))
+            if verbose and not result.passed:
+                click.echo(side_by_side(scenario, result))
+            if stop and not result.passed:
                 break
     finally:
         adapter.close()

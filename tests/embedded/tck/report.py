@@ -20,15 +20,15 @@ QUERY_LINES_MAX = 20
 def summary(outcomes: Outcomes) -> str:
     """One line per folder, then the failed scenarios and the total."""
     by_folder: dict[str, Counter[bool]] = {}
-    for scenario, verdict in outcomes:
-        by_folder.setdefault(scenario.folder, Counter())[verdict.passed] += 1
+    for scenario, result in outcomes:
+        by_folder.setdefault(scenario.folder, Counter())[result.passed] += 1
     lines = [f"{'':{WIDTH - 16}}{'passed':>8}{'failed':>8}"]
     for folder, counts in by_folder.items():
         lines.append(f"{folder:{WIDTH - 16}}{counts[True]:8,}{counts[False]:8,}")
-    failed = [(scenario, verdict) for scenario, verdict in outcomes if not verdict.passed]
+    failed = [(scenario, result) for scenario, result in outcomes if not result.passed]
     if failed:
         lines += ["", "Failed:"]
-        lines += [f"  {scenario}  ({verdict.mismatch})" for scenario, verdict in failed]
+        lines += [f"  {scenario}  ({result.mismatch})" for scenario, result in failed]
     passed = len(outcomes) - len(failed)
     lines += [
         "",
@@ -38,14 +38,14 @@ def summary(outcomes: Outcomes) -> str:
     return "\n".join(lines)
 
 
-def side_by_side(scenario: Scenario, verdict: ScenarioResult) -> str:
+def side_by_side(scenario: Scenario, result: ScenarioResult) -> str:
     """Format a failure: the query, then the expected and actual results side by side."""
     half = WIDTH // 2
-    query = verdict.query.splitlines()
+    query = result.query.splitlines()
     if len(query) > QUERY_LINES_MAX:
         query = [*query[:QUERY_LINES_MAX], f"... ({len(query)} lines)"]
-    lines = [f"--- {scenario}", f"    wrong: {verdict.mismatch}", *_indent(query)]
-    left, right = verdict.expected.splitlines(), verdict.actual.splitlines()
+    lines = [f"--- {scenario}", f"    wrong: {result.mismatch}", *_indent(query)]
+    left, right = result.expected.splitlines(), result.actual.splitlines()
     if max(map(len, left + right), default=0) >= half:
         return "\n".join(
             [*lines, "    expected:", *_indent(left), "    actual:", *_indent(right), ""]
@@ -67,18 +67,18 @@ def write_json(path: Path, adapter: str, outcomes: Outcomes, seconds: float) -> 
         {
             "id": scenario.id,
             "name": scenario.name,
-            "wrong": verdict.mismatch,
-            "query": verdict.query,
-            "expected": verdict.expected,
-            "actual": verdict.actual,
+            "wrong": result.mismatch,
+            "query": result.query,
+            "expected": result.expected,
+            "actual": result.actual,
         }
-        for scenario, verdict in outcomes
-        if not verdict.passed
+        for scenario, result in outcomes
+        if not result.passed
     ]
     folders: dict[str, dict[str, int]] = {}
-    for scenario, verdict in outcomes:
+    for scenario, result in outcomes:
         counts = folders.setdefault(scenario.folder, {"passed": 0, "failed": 0})
-        counts["passed" if verdict.passed else "failed"] += 1
+        counts["passed" if result.passed else "failed"] += 1
     document = {
         "adapter": adapter,
         "scenarios": len(outcomes),

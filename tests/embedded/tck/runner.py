@@ -47,7 +47,7 @@ class _Mismatch(Exception):
 
 
 def run_scenario(suite: Suite, scenario: Scenario, adapter: Adapter) -> ScenarioResult:
-    """Run a scenario. The verdict captures every failure, including bugs in the runner."""
+    """Run a scenario. The result captures every failure, including bugs in the runner."""
     run = None
     try:
         actions = [read(step) for step in scenario.steps]

@@ -22,5 +22,5 @@ def test_no_scenario_is_missing() -> None:
 
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.id)
 def test_scenario(scenario: Scenario) -> None:
-    verdict = run_scenario(SUITE, scenario, Embedded())
-    assert verdict.passed, side_by_side(scenario, verdict)
+    result = run_scenario(SUITE, scenario, Embedded())
+    assert result.passed, side_by_side(scenario, result)

@@ -23,9 +23,8 @@ def in_sample(scenario: Scenario) -> bool:
 @pytest.mark.parametrize("folder", ["clauses", "expressions", "useCases"])
 def test_the_reference_passes_the_sample(folder: str) -> None:
     failures = [
-        side_by_side(scenario, verdict)
+        side_by_side(scenario, result)
         for scenario in SUITE.scenarios(folder)
-        if in_sample(scenario)
-        and not (verdict := run_scenario(SUITE, scenario, Reference())).passed
+        if in_sample(scenario) and not (result := run_scenario(SUITE, scenario, Reference())).passed
     ]
     assert not failures, "\n\n".join(failures)

@@ -152,7 +152,7 @@ def operators() -> list[p.Operator]:
             name_from=p.Parameter("name"),
         ),
         p.DropIndex(name="i", if_exists=False, name_from=ONE),
-        p.DropIndex(name="", if_exists=False, described=p.Described("node", "A", ["k"])),
+        p.DropIndex(name="", if_exists=False, described=p.SchemaDescriptor("node", "A", ["k"])),
         p.CreateConstraint(
             name="c",
             kind="unique",
@@ -165,7 +165,9 @@ def operators() -> list[p.Operator]:
         ),
         p.DropConstraint(name="c", if_exists=True, name_from=ONE),
         p.DropConstraint(
-            name="", if_exists=False, described=p.Described("relationship", "T", ["k"], "exists")
+            name="",
+            if_exists=False,
+            described=p.SchemaDescriptor("relationship", "T", ["k"], "exists"),
         ),
     ]
 

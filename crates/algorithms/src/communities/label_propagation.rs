@@ -2,7 +2,7 @@
 
 use samyama_exec::ExecError;
 
-use super::{Seeds, Votes};
+use super::{CommunityWeights, Seeds};
 use crate::adjacency::Topology;
 use crate::array::{Array, NO_INTEGER};
 use crate::computation::Computation;
@@ -43,7 +43,7 @@ pub fn propagate(
     sorted_labels.sort_unstable();
     let mut labels: Vec<_> =
         initial.iter().map(|label| sorted_labels.partition_point(|name| name < label) as u32).collect();
-    let (mut votes, mut round, mut has_changed) = (Votes::new(labels.len()), 0, true);
+    let (mut votes, mut round, mut has_changed) = (CommunityWeights::new(labels.len()), 0, true);
     while has_changed && round < rounds {
         job.begin_round(round, rounds)?;
         (round, has_changed) = (round + 1, false);

@@ -4,7 +4,7 @@ use rand::RngExt;
 use rand::rngs::Xoshiro256PlusPlus;
 use samyama_exec::ExecError;
 
-use super::Votes;
+use super::CommunityWeights;
 use crate::adjacency::{Adjacency, OwnedTopology, Topology};
 use crate::computation::Computation;
 
@@ -73,7 +73,7 @@ impl<'a, 'c> Level<'a, 'c> {
         rounds: usize,
         tolerance: f64,
     ) -> Result<(), ExecError> {
-        let (mut volumes, mut votes) = (self.volumes(communities), Votes::new(communities.len()));
+        let (mut volumes, mut sums) = (self.volumes(communities), CommunityWeights::new(communities.len()));
         let mut is_due = vec![true; communities.len()];
         for _ in 0..rounds {
             let mut gained = 0.0;
@@ -83,12 +83,12 @@ impl<'a, 'c> Level<'a, 'c> {
                 }
                 self.job.step(self.graph.adjacency.degree(node))?;
                 let others = self.graph.edges(node).filter(|(target, _)| *target != node);
-                others.for_each(|(target, weight)| votes.add(communities[target], weight));
+                others.for_each(|(target, weight)| sums.add(communities[target], weight));
                 let (current, strength) = (communities[node], self.strengths[node]);
                 volumes[current as usize] -= strength;
                 let cost = strength * self.penalty;
-                let stay_gain = votes.weight_of(current) - cost * volumes[current as usize];
-                let (best, gain) = votes.drain().fold((current, stay_gain), |best, (community, weight)| {
+                let stay_gain = sums.weight_of(current) - cost * volumes[current as usize];
+                let (best, gain) = sums.drain().fold((current, stay_gain), |best, (community, weight)| {
                     // Volumes are nonnegative, so skip the lookup unless the weight alone could win.
                     let gain =
                         if weight > best.1 { weight - cost * volumes[community as usize] } else { weight };
@@ -123,7 +123,7 @@ impl<'a, 'c> Level<'a, 'c> {
         let cut =
             |node| self.weight_to(node, |target| target != node && communities[target] == communities[node]);
         let mut cuts = (0..count).map(cut).collect::<Result<Vec<_>, _>>()?;
-        let (mut is_singleton, mut votes) = (vec![true; count], Votes::new(count));
+        let (mut is_singleton, mut sums) = (vec![true; count], CommunityWeights::new(count));
         for node in 0..count {
             let (community, strength) = (communities[node], self.strengths[node]);
             let is_well_connected = |part: usize| {
@@ -138,8 +138,8 @@ impl<'a, 'c> Level<'a, 'c> {
                 .graph
                 .edges(node)
                 .filter(|(target, _)| *target != node && communities[*target] == community);
-            inside.for_each(|(target, weight)| votes.add(parts[target], weight));
-            let candidates = votes.drain().filter_map(|(part, weight)| {
+            inside.for_each(|(target, weight)| sums.add(parts[target], weight));
+            let candidates = sums.drain().filter_map(|(part, weight)| {
                 let gain = weight - strength * self.penalty * volumes[part as usize];
                 // The Gumbel-max trick samples from the desired distribution.
                 (gain >= 0.0 && is_well_connected(part as usize))
@@ -159,13 +159,13 @@ impl<'a, 'c> Level<'a, 'c> {
         let mut members: Vec<u32> = (0..parts.len() as u32).collect();
         members.sort_by_key(|node| parts[*node as usize]);
         let mut coarse = OwnedTopology { adjacency: Adjacency::new(true), weights: Some(Vec::new()) };
-        let mut votes = Votes::new(count);
+        let mut sums = CommunityWeights::new(count);
         for part in members.chunk_by(|left, right| parts[*left as usize] == parts[*right as usize]) {
             for &node in part {
                 self.job.step(self.graph.adjacency.degree(node as usize))?;
-                self.graph.edges(node as usize).for_each(|(target, weight)| votes.add(parts[target], weight));
+                self.graph.edges(node as usize).for_each(|(target, weight)| sums.add(parts[target], weight));
             }
-            coarse.push_node(votes.drain().map(|(target, weight)| (target as usize, weight)));
+            coarse.push_node(sums.drain().map(|(target, weight)| (target as usize, weight)));
         }
         Ok(coarse)
     }

@@ -66,13 +66,13 @@ fn community_ids(communities: &[u32], seeds: Option<Seeds<'_>>) -> Vec<i64> {
 }
 
 /// Accumulates weights by community, for one node at a time.
-struct Votes {
+struct CommunityWeights {
     /// NaN for a community without a vote.
     weights: Vec<f64>,
     communities: Vec<u32>,
 }
 
-impl Votes {
+impl CommunityWeights {
     fn new(count: usize) -> Self {
         Self { weights: vec![f64::NAN; count], communities: Vec::new() }
     }

@@ -159,7 +159,8 @@ impl Graph {
             for lists in &self.adjacency {
                 let found: u64 = lists.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
                 if found != lists.degree(node, None) {
-                    problem = Some(format!("node {id}: degree {}, {found} entries", lists.degree(node, None)));
+                    problem =
+                        Some(format!("node {id}: degree {}, {found} entries", lists.degree(node, None)));
                 }
             }
         });

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
-use samyama_bytes::{ReadBytes, WriteBytes, open_sealed, sealed};
+use samyama_bytes::{ReadBytes, WriteBytes, envelope, open_envelope};
 
 use crate::disk::{Disk, read_file, write_atomically};
 use crate::runtime::{Runtime, offloaded};
@@ -42,7 +42,7 @@ impl PromiseRecord {
         if disk.list()?.iter().any(|name| name == NAME) {
             let bytes = read_file(&*disk, NAME)?;
             let read =
-                open_sealed(MAGIC, VERSION, &bytes).ok().and_then(|mut content| content.take_u64().ok());
+                open_envelope(MAGIC, VERSION, &bytes).ok().and_then(|mut content| content.take_u64().ok());
             longest = Duration::from_millis(read.ok_or_else(|| {
                 let text = format!(
                     "{}: corrupt; remove it and leave the node stopped for a minute before restarting",
@@ -72,7 +72,7 @@ impl PromiseRecord {
             let written = offloaded::<T, _>(move || {
                 let mut content = Vec::new();
                 content.put_u64(duration.as_millis() as u64);
-                write_atomically(&*disk, NAME, &sealed(MAGIC, VERSION, &content))
+                write_atomically(&*disk, NAME, &envelope(MAGIC, VERSION, &content))
             });
             let written = written.await.and_then(|written| written);
             match written {

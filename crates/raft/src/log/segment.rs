@@ -12,7 +12,9 @@
 use std::io;
 use std::sync::Arc;
 
-use samyama_bytes::{ENVELOPE_BYTES, FormatError, ReadBytes, SealError, WriteBytes, open_sealed, sealed};
+use samyama_bytes::{
+    ENVELOPE_BYTES, EnvelopeError, FormatError, ReadBytes, WriteBytes, envelope, open_envelope,
+};
 
 use super::checkpoint::Checkpoint;
 use crate::disk::{Disk, DiskFile};
@@ -114,7 +116,7 @@ fn encode_header(first_sequence: u64, owner: &[u8; 24], checkpoint: &Checkpoint)
     let length = HEADER_BYTES as usize - ENVELOPE_BYTES;
     assert!(content.len() <= length, "{} bytes do not fit in a segment header", content.len());
     content.resize(length, 0);
-    sealed(MAGIC, VERSION, &content)
+    envelope(MAGIC, VERSION, &content)
 }
 
 /// Returns the checkpoint in a segment's header, or a description of what is wrong with the header.
@@ -124,10 +126,10 @@ pub(super) fn decode_header(
     owner: &[u8; 24],
 ) -> Result<Checkpoint, String> {
     let header = bytes.get(..HEADER_BYTES as usize).ok_or("the file is shorter than a header")?;
-    let mut content = open_sealed(MAGIC, VERSION, header).map_err(|error| match error {
-        SealError::Magic => "bad magic number for a log segment".into(),
-        SealError::Checksum => "header checksum mismatch".into(),
-        SealError::Version(version) => format!("format version {version}; this program reads {VERSION}"),
+    let mut content = open_envelope(MAGIC, VERSION, header).map_err(|error| match error {
+        EnvelopeError::Magic => "bad magic number for a log segment".into(),
+        EnvelopeError::Checksum => "header checksum mismatch".into(),
+        EnvelopeError::Version(version) => format!("format version {version}; this program reads {VERSION}"),
     })?;
     let inconsistent = |error: FormatError| format!("the header is inconsistent: {error}");
     let number = content.take_u64().map_err(inconsistent)?;

@@ -17,7 +17,9 @@ use std::io;
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use samyama_bytes::{ENVELOPE_BYTES, ReadBytes, SealError, WriteBytes, open_sealed, sealed, to_borsh};
+use samyama_bytes::{
+    ENVELOPE_BYTES, EnvelopeError, ReadBytes, WriteBytes, envelope, open_envelope, to_borsh,
+};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use super::Channel;
@@ -113,7 +115,7 @@ impl Credentials {
         let mut payload = caller.to_vec();
         payload.put_u8(u8::from(keys.primary().is_some()));
         payload.put_slice(&HELLO_PADDING);
-        write_flushed(stream, &sealed(MAGIC, PEER_PROTOCOL_VERSION, &payload)).await?;
+        write_flushed(stream, &envelope(MAGIC, PEER_PROTOCOL_VERSION, &payload)).await?;
         match stream.read_u8().await? {
             CHALLENGE => {}
             TLS_REQUIRED => {
@@ -209,13 +211,15 @@ impl Credentials {
             write_flushed(stream, &[TLS_REQUIRED]).await?;
             return Err(rejected("it connected without TLS, which this node requires"));
         }
-        match open_sealed(MAGIC, PEER_PROTOCOL_VERSION, &hello) {
+        match open_envelope(MAGIC, PEER_PROTOCOL_VERSION, &hello) {
             Ok(payload) => self.challenge(stream, payload).await,
             Err(error) => {
                 let reason = match error {
-                    SealError::Magic => "this is Samyama's peer port; clients use the Bolt port".to_owned(),
-                    SealError::Checksum => "the hello has the wrong checksum".to_owned(),
-                    SealError::Version(version) => format!(
+                    EnvelopeError::Magic => {
+                        "this is Samyama's peer port; clients use the Bolt port".to_owned()
+                    }
+                    EnvelopeError::Checksum => "the hello has the wrong checksum".to_owned(),
+                    EnvelopeError::Version(version) => format!(
                         "peer protocol {version} was offered but this node uses {PEER_PROTOCOL_VERSION}: \
                          upgrade the older node"
                     ),

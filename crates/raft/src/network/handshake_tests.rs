@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::Membership;
-use samyama_bytes::sealed;
+use samyama_bytes::envelope;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -229,7 +229,7 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
 #[tokio::test]
 async fn a_node_of_another_protocol_version_is_rejected_with_both_versions() {
     for version in [PEER_PROTOCOL_VERSION - 1, PEER_PROTOCOL_VERSION + 1] {
-        let (response, is_accepted) = send(&sealed(MAGIC, version, &[0; 41])).await;
+        let (response, is_accepted) = send(&envelope(MAGIC, version, &[0; 41])).await;
         let reason =
             format!("peer protocol {version} was offered but this node uses {PEER_PROTOCOL_VERSION}");
         assert!(!is_accepted && String::from_utf8_lossy(&response).contains(&reason));

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use samyama_base::directory::Directory;
 use samyama_base::os_usage::file_system;
-use samyama_bytes::{ReadBytes, open_sealed, sealed};
+use samyama_bytes::{ReadBytes, envelope, open_envelope};
 use samyama_graph::vector::HnswBuilder;
 use samyama_graph::{IndexId, View};
 
@@ -54,7 +54,7 @@ impl VectorFiles {
     fn read(&self, builder: &mut HnswBuilder) -> io::Result<()> {
         let mut bytes = Vec::new();
         self.data.open(self.path(builder))?.read_to_end(&mut bytes)?;
-        let mut content = open_sealed(MAGIC, VERSION, &bytes)
+        let mut content = open_envelope(MAGIC, VERSION, &bytes)
             .map_err(|error| io::Error::other(format!("wrong {error:?}")))?;
         let (saved_at, mut progress) = (content.take_u64()?, (0, Instant::now()));
         while let Some(reached) = builder.unbuilt_at().filter(|reached| *reached < saved_at)
@@ -71,7 +71,7 @@ impl VectorFiles {
     /// Saves the graph of a builder if enough of it has changed.
     pub(super) fn save(&self, builder: &mut HnswBuilder) {
         let Some((transaction, links)) = builder.save() else { return };
-        let bytes = sealed(MAGIC, VERSION, &[&transaction.to_le_bytes()[..], &links].concat());
+        let bytes = envelope(MAGIC, VERSION, &[&transaction.to_le_bytes()[..], &links].concat());
         let (path, unfinished) = (self.path(builder), self.path(builder).with_extension("tmp"));
         let write = || {
             // Do not recreate the directory of a dropped database.

@@ -66,7 +66,8 @@ async fn retry_until_error(
 async fn an_unaccepted_write_times_out_as_not_done() {
     let leader = Scripted::new([]);
     let mut submission = Submission::auto_commit(None);
-    let (submit_error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
+    let (submit_error, elapsed) =
+        retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
     assert_eq!(submit_error, SubmitError::NoEffect);
     assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&elapsed), "{elapsed:?}");
 }
@@ -80,7 +81,8 @@ async fn a_write_is_retried_with_its_key_after_failover() {
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     let second = submission.forward_metadata(leader.keys());
     assert_eq!((second.key, second.is_retry), (first.key, true));
-    let (submit_error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
+    let (submit_error, elapsed) =
+        retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
     assert_eq!(submit_error, SubmitError::Unknown, "the lost attempt may have succeeded");
     // The timeout started at the loss, just before this measurement.
     assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&elapsed), "{elapsed:?}");

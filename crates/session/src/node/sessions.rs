@@ -265,7 +265,7 @@ impl SessionRegistration {
         }
     }
 
-    /// Records that the current work was aborted. The session gets a new id, because the parts of a composite
+    /// Records that the current work was aborted. The session gets a new id, because the subqueries of a composite
     /// query may still run under the old one, and their Python workers are about to be killed.
     pub fn abort(&self) {
         self.end(true);

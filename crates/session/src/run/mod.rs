@@ -14,7 +14,7 @@
 //!    - `CALL { } IN TRANSACTIONS` becomes many writes (`batches.rs`).
 //!    - In an explicit transaction (`transaction.rs`), statements run on one view if the access mode is READ.
 //!      Otherwise they run on the leader, which may be another member (`remote.rs`).
-//!    - On a composite database, each part of the query that runs on a graph gets a separate session
+//!    - On a composite database, each subquery that runs on a graph gets a separate session
 //!      (`composite`).
 //! 4. Each PULL sends rows (`result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
 //!    response contains the summary (`summary.rs`, `timeline.rs`, `summary_keys.rs`).

@@ -35,7 +35,7 @@ def history_file() -> Path:
 
 def run_terminal(shell: Shell) -> None:
     """Read and run statements until the user exits."""
-    lines = _Lines(shell)
+    lines = _LineEditor(shell)
     shell.history = lines if lines.can_edit else None
     splitter = Splitter()
     entry = ""
@@ -78,7 +78,7 @@ def _prompt(shell: Shell, splitter: Splitter) -> str:
     return prompt if not splitter.pending else " " * (len(prompt) - 2) + "| "
 
 
-class _Lines:
+class _LineEditor:
     """Line editing and history, if the platform has them. A multi-line statement is one history entry."""
 
     def __init__(self, shell: Shell) -> None:

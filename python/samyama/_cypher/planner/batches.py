@@ -20,7 +20,7 @@ from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.graphs import writes
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
-from samyama._cypher.planner.query import Part
+from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.planner.rules import optimize
 from samyama._cypher.semantic.signatures import CSV_POSITION
 from samyama._cypher.tree import walk
@@ -99,7 +99,7 @@ class _Stages:
 
     def _plan_clauses(
         self, clauses: list[ast.Clause], committing_call: ast.ProcedureCall | None = None
-    ) -> Part:
+    ) -> SingleQueryPlanner:
         if len(self.found) >= STAGES_MAX:
             message = (
                 f"More than {STAGES_MAX} CALL {{ }} IN TRANSACTIONS in a query are not supported"
@@ -108,14 +108,14 @@ class _Stages:
         stage_context = _stage_context(self.context)
         stage_context.committing_call = committing_call
         part = (
-            Part(stage_context, p.Argument(), {}, top=True)
+            SingleQueryPlanner(stage_context, p.Argument(), {}, top=True)
             if self.names is None
             else _unwind_rows(stage_context, self.names)
         )
         part.run(clauses)
         return part
 
-    def _plan_returning(self, part: Part, used: set[str]) -> p.Plan:
+    def _plan_returning(self, part: SingleQueryPlanner, used: set[str]) -> p.Plan:
         """Returns a plan that outputs the variables needed later."""
         if not (names := sorted(used & set(part.names))):
             # A row needs at least one column, so that it can be passed on.
@@ -224,7 +224,7 @@ def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[
     return _plan(stage_context, part.source, columns, "rw"), all_names
 
 
-def _unwind_rows(context: Context, names: list[str]) -> Part:
+def _unwind_rows(context: Context, names: list[str]) -> SingleQueryPlanner:
     """Returns a part of a query whose variables come from the parameter, in the order of ``names``."""
     row = context.new_slot()
     bound: Names = {name: context.new_slot() for name in names}
@@ -233,7 +233,7 @@ def _unwind_rows(context: Context, names: list[str]) -> Part:
         p.Index(p.Slot(row), p.Literal(index)) for index in range(len(bound))
     ]
     source = p.Projection(input=source, slots=list(bound.values()), expressions=values)
-    part = Part(context, source, bound, top=True)
+    part = SingleQueryPlanner(context, source, bound, top=True)
     part.single = False
     return part
 

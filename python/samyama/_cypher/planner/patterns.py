@@ -17,6 +17,7 @@ from typing import cast
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.access_paths import AccessPaths
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.estimates import Estimates
 from samyama._cypher.planner.expressions import Lowering, add_filters
@@ -44,7 +45,6 @@ from samyama._cypher.planner.rules import (
 )
 from samyama._cypher.planner.selectors import plan_selected
 from samyama._cypher.planner.slots import is_volatile
-from samyama._cypher.planner.starts import Starts
 from samyama._cypher.planner.steps import bound_step, shortest_step, step
 from samyama._cypher.tree import conjuncts
 
@@ -60,7 +60,7 @@ class Patterns:
     def __init__(self, context: Context) -> None:
         self.context = context
         self.single = True  # each input row gives at most one row
-        self.starts = Starts(context)
+        self.access_paths = AccessPaths(context)
         self.outer: Names = {}  # the variables from before the clause
         self.walked: list[Relationship] = []  # relationships that were used before this pattern
         self.rows = 1.0  # the estimated rows so far
@@ -97,7 +97,7 @@ class Patterns:
             reader.add_path_conditions(lowering, path, *slots)
         for condition in conjuncts(where):
             reader.add_predicate(lowering.lower(condition))
-        self.starts.hints = usable_hints(self.context, names, hints)
+        self.access_paths.hints = usable_hints(self.context, names, hints)
         bound = set(outer.values())
         # A predicate has to wait only for slots that this clause binds.
         local_slots = self._bound_slots(graph) - bound
@@ -120,7 +120,7 @@ class Patterns:
 
     def rows_at(self, node: int, graph: QueryGraph, bound: set[int]) -> float:
         """Returns the estimated number of nodes that satisfy the predicates on one node."""
-        access = self.starts.node_access(node, graph, bound)
+        access = self.access_paths.node_access(node, graph, bound)
         return access.cost * Estimates(self.context.catalog, graph).residual_selectivity(access)
 
     def bind(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
@@ -218,7 +218,7 @@ class Patterns:
         start, end, _ = expand_direction.orient(relationship, bound)
         if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.disabled:
             return source
-        access = self.starts.node_access(end, graph, bound)
+        access = self.access_paths.node_access(end, graph, bound)
         if not seek_neighbour.is_cheaper(
             access, self.rows, self.estimates.fan_out(relationship, start), self.estimates
         ):
@@ -295,8 +295,8 @@ class Patterns:
         """Returns the best way to begin a new part of the pattern."""
         if "start_point" in self.context.disabled:
             free = next(slot for slot in graph.nodes if slot not in bound)
-            return self.starts.node_access(free, graph, bound)
-        accesses: Sequence[Access] = self.starts.accesses(graph, pending, bound)
+            return self.access_paths.node_access(free, graph, bound)
+        accesses: Sequence[Access] = self.access_paths.accesses(graph, pending, bound)
         if bound and len(accesses) > 1 and self._may_hash():
             accesses = hash_join.probe_side_accesses(accesses, graph, pending, bound)
         return start_point.choose(accesses, pending, bound, self.estimates)
@@ -329,7 +329,7 @@ class Patterns:
         is_small = 2 <= len(graph.relationships) <= hash_join.SPLIT_RELATIONSHIPS_MAX
         if not is_small or not self._may_hash():
             return
-        accesses = self.starts.accesses(graph, graph.relationships, set())
+        accesses = self.access_paths.accesses(graph, graph.relationships, set())
         found = hash_join.find_split(graph, accesses, self.estimates)
         if found is None:
             return
@@ -374,7 +374,7 @@ class Patterns:
         estimates = Estimates(self.context.catalog, subgraph)
         nested = start_point.estimate_from(access, pending, bound, self.estimates)[0]
         best = start_point.choose(
-            self.starts.accesses(subgraph, part.relationships, set()),
+            self.access_paths.accesses(subgraph, part.relationships, set()),
             part.relationships,
             set(),
             estimates,
@@ -392,7 +392,7 @@ class Patterns:
         ):
             return None
         inner = Patterns(self.context)
-        inner.starts, inner.estimates, inner.mode = self.starts, estimates, self.mode
+        inner.access_paths, inner.estimates, inner.mode = self.access_paths, estimates, self.mode
         right = inner._join(p.Argument(), subgraph, set())
         for predicate in [*join_on, *filters]:
             graph.predicates.remove(predicate)

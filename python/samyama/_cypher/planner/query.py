@@ -29,10 +29,10 @@ from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.semantic.queries import WRITES
 from samyama._cypher.semantic.signatures import CSV_POSITION
 
-__all__ = ["Part", "plan_inner", "plan_query"]
+__all__ = ["SingleQueryPlanner", "plan_inner", "plan_query"]
 
 
-class Part:
+class SingleQueryPlanner:
     """The plan of a single query, which grows clause by clause.
 
     ``source`` is the topmost operator. ``names`` holds the slot of every variable so far. It still
@@ -274,7 +274,7 @@ def _union(
 ) -> tuple[p.Operator, list[Column]]:
     parts = []
     for single in query.parts:
-        part = Part(context, p.Argument(), names, top=top)
+        part = SingleQueryPlanner(context, p.Argument(), names, top=top)
         if single.use is not None:
             part.source, part.columns = plan_on_graph(context, part.source, names, single, top=top)
             parts.append(part)
@@ -303,7 +303,7 @@ def _union(
     return source, [(name, slot, item) for (name, _, item), slot in zip(first, slots, strict=True)]
 
 
-def _csv_position(part: Part, outer: Names) -> list[Column]:
+def _csv_position(part: SingleQueryPlanner, outer: Names) -> list[Column]:
     """Returns hidden columns for ``file()`` and ``linenumber()`` if a subquery loads a file."""
     slots = {name: part.names[name] for name in CSV_POSITION.values() if name in part.names}
     return [(name, slot, None) for name, slot in slots.items() if slot != outer.get(name)]

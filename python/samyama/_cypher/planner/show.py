@@ -10,7 +10,7 @@ from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
-from samyama._cypher.planner.query import Part
+from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.procedures.show import SHOW_COMMANDS, SYSTEM_COMMANDS
 from samyama._cypher.procedures.tables import rows
 
@@ -35,7 +35,7 @@ def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Col
             yield_slots=list(found.values()),
         )
     bound: list[Column] = [(variable, found[column], None) for column, variable in command.yields]
-    part = Part(context, source, {name: slot for name, slot, _ in bound}, top=True)
+    part = SingleQueryPlanner(context, source, {name: slot for name, slot, _ in bound}, top=True)
     if command.where is not None:
         # Without YIELD, WHERE can use the columns that are shown.
         predicate = Lowering(context, part.names, Patterns).lower(command.where)

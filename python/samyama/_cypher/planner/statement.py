@@ -125,11 +125,13 @@ def _name(context: Context, column: Column) -> list[str | int]:
     return context.pieces(item.start, item.end)
 
 
-def _drop_target(target: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
+def _drop_target(
+    target: ast.CreateIndex | ast.CreateConstraint | None,
+) -> p.SchemaDescriptor | None:
     if target is None:
         return None
     kind = target.kind if isinstance(target, ast.CreateConstraint) else None
-    return p.Described(target.entity, target.label, target.keys, kind)  # type: ignore[arg-type]
+    return p.SchemaDescriptor(target.entity, target.label, target.keys, kind)  # type: ignore[arg-type]
 
 
 def _schema(context: Context, command: ast.Command) -> p.Operator:

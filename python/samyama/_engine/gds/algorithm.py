@@ -6,7 +6,7 @@ import secrets
 from collections.abc import Callable, Mapping
 from typing import Any, ClassVar, NamedTuple, TypeVar
 
-from samyama._engine.gds.configuration import Keys, Name
+from samyama._engine.gds.configuration import Config, Name
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
 from samyama._engine.gds.requests import Operation
@@ -29,14 +29,14 @@ class Outcome(NamedTuple):
     statistics: Callable[[], Mapping[str, Any]] = dict
 
 
-class Algorithm(Keys, kw_only=True):
+class Algorithm(Config, kw_only=True):
     """The docstring of a subclass is the description of its procedures."""
 
     #: The name after ``gds.``.
     NAME: ClassVar[str]
     RESULT: ClassVar[type[Result]] = NodeResult
     #: Overrides the result type's configuration keys for ``mutate`` and ``write`` modes.
-    MODE_KEYS: ClassVar[Mapping[str, type[Keys]] | None] = None
+    MODE_CONFIGS: ClassVar[Mapping[str, type[Config]] | None] = None
     #: The columns of ``stream`` mode, and those that the other modes return besides timings.
     STREAM: ClassVar[str]
     STATISTICS: ClassVar[str] = ""

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from samyama._engine.gds.configuration import JobKeys
+from samyama._engine.gds.configuration import JobConfig
 from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
 from samyama._engine.gds.projection import Projection
 from samyama._engine.gds.requests import DescribeCaller, HasNewNodes, MayTerminate
@@ -131,15 +131,15 @@ class Caller:
         ]
 
     @contextmanager
-    def job(self, task: str, keys: JobKeys) -> Iterator[None]:
+    def job(self, task: str, config: JobConfig) -> Iterator[None]:
         """Applies the thread limits, and shows the call in ``gds.listProgress``."""
-        limits = (keys.concurrency, keys.read_concurrency, self.engine.threads)
+        limits = (config.concurrency, config.read_concurrency, self.engine.threads)
         self.engine.threads = min(limit for limit in limits if limit)
-        keys.job_id, token = keys.job_id or str(uuid.uuid4()), object()
+        config.job_id, token = config.job_id or str(uuid.uuid4()), object()
         try:
-            if keys.log_progress:
+            if config.log_progress:
                 self._catalog.jobs[token] = Job(
-                    keys.job_id, self._user_id, self.user, task, self.engine.gauge
+                    config.job_id, self._user_id, self.user, task, self.engine.gauge
                 )
             yield
         finally:

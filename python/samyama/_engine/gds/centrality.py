@@ -9,7 +9,7 @@ import msgspec
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
-from samyama._engine.gds.configuration import Count, Keys, Name, NodeId, NonNegative, Positive
+from samyama._engine.gds.configuration import Config, Count, Name, NodeId, NonNegative, Positive
 from samyama._engine.gds.distribution import distribution
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.native import ORIENTATIONS, choice
@@ -146,11 +146,11 @@ class Closeness(Algorithm, kw_only=True):
         return _score_outcome(graph, self.compute(graph, operation))
 
 
-class _MutateSuffix(Keys, kw_only=True):
+class _MutateSuffix(Config, kw_only=True):
     mutate_property: str = ""
 
 
-class _WriteSuffix(Keys, kw_only=True):
+class _WriteSuffix(Config, kw_only=True):
     write_property: str = ""
 
 
@@ -163,7 +163,10 @@ class Hits(Algorithm, kw_only=True):
         _ITERATIONS,
         (24, 4, 0),
     )
-    MODE_KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateSuffix, "write": _WriteSuffix}
+    MODE_CONFIGS: ClassVar[Mapping[str, type[Config]]] = {
+        "mutate": _MutateSuffix,
+        "write": _WriteSuffix,
+    }
 
     hits_iterations: Positive = 20
     auth_property: Name = "auth"

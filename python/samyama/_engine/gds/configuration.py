@@ -13,8 +13,8 @@ from samyama._engine.procedures import Map, ProcedureError
 __all__ = [
     "Count",
     "Fraction",
-    "JobKeys",
-    "Keys",
+    "JobConfig",
+    "Config",
     "Name",
     "Names",
     "NodeId",
@@ -36,11 +36,11 @@ Name = Annotated[str, msgspec.Meta(min_length=1, max_length=1_000)]
 Names = Name | list[Name]
 
 
-class Keys(msgspec.Struct, rename="camel", kw_only=True):
+class Config(msgspec.Struct, rename="camel", kw_only=True):
     """Base class for configurations. Its fields are the keys."""
 
 
-class JobKeys(Keys, kw_only=True):
+class JobConfig(Config, kw_only=True):
     """The keys that every procedure has."""
 
     #: Each of these limits the thread count. By default, all free cores are used.
@@ -61,17 +61,17 @@ class JobKeys(Keys, kw_only=True):
             raise ValueError("`sudo` and `writeToResultStore` must be false")
 
 
-K = TypeVar("K", bound=Keys)
+K = TypeVar("K", bound=Config)
 
 
-def read_all(config: Map | None, *kinds: type[Keys]) -> list[Any]:
+def read_all(config: Map | None, *kinds: type[Config]) -> list[Any]:
     """Returns an instance of each class. Null selects the default, and unknown keys are rejected."""
     known = {
         field.encode_name.lower(): (kind, field.encode_name)
         for kind in kinds
         for field in fields(kind)
     }
-    parts: dict[type[Keys], dict[str, Any]] = {kind: {} for kind in kinds}
+    parts: dict[type[Config], dict[str, Any]] = {kind: {} for kind in kinds}
     for key, value in (config or {}).items():
         if key.lower() not in known:
             names = sorted(name for _, name in known.values())
@@ -97,7 +97,7 @@ def read(config: Map | None, kind: type[K]) -> K:
     return keys
 
 
-def as_map(*parts: Keys) -> dict[str, Any]:
+def as_map(*parts: Config) -> dict[str, Any]:
     """Returns the configuration with its defaults, for the column ``configuration``."""
     return {key: value for part in parts for key, value in msgspec.to_builtins(part).items()}
 

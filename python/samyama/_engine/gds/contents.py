@@ -9,8 +9,8 @@ from typing import Any
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.configuration import (
-    JobKeys,
-    Keys,
+    Config,
+    JobConfig,
     Name,
     as_map,
     parse_names,
@@ -49,7 +49,7 @@ def _node_values(
     return dict.fromkeys(properties, Subgraph(engine, projection, names, ()))
 
 
-class _StreamKeys(JobKeys, kw_only=True):
+class _StreamConfig(JobConfig, kw_only=True):
     list_node_labels: bool = False
 
 
@@ -57,7 +57,7 @@ def _stream_nodes(
     caller: Caller, name: str, keys: list[str], labels: object, config: Map, *, has_key: bool
 ) -> None:
     engine, projection, label_lists = caller.engine, caller.get(name), None
-    if read(config, _StreamKeys).list_node_labels:
+    if read(config, _StreamConfig).list_node_labels:
         memory_bytes = 96 * projection.ids.count + 8 * sum(
             positions.memory_bytes for positions in projection.labels.values()
         )
@@ -126,7 +126,7 @@ def write_node_properties(
     """Write projected properties to the database in separate transactions. Pass a map to rename them."""
     stopwatch, job, projection, renamed = (
         Stopwatch(),
-        read(config, JobKeys),
+        read(config, JobConfig),
         caller.get(name),
         dict[str, str](),
     )
@@ -160,7 +160,7 @@ def _name(config: object) -> str:
     return parse_names(config, "a property")[0]
 
 
-class _DropKeys(JobKeys, kw_only=True):
+class _DropConfig(JobConfig, kw_only=True):
     fail_if_missing: bool = True
 
 
@@ -173,7 +173,7 @@ def drop_node_properties(
 ) -> Iterator[Map]:
     """Drop node properties from a projection."""
     projection, keys = caller.get(name), parse_names(properties, "`nodeProperties`")
-    if not read(config, _DropKeys).fail_if_missing:
+    if not read(config, _DropConfig).fail_if_missing:
         keys = [key for key in keys if key in projection.node_properties]
     dropped = select_entries(keys, projection.node_properties, "node properties")
     for key in dropped:
@@ -197,7 +197,7 @@ def _stream_relationships(
     caller: Caller, name: str, keys: list[str], types: object, config: Map, *, has_key: bool
 ) -> None:
     """With ``*``, it streams the types that have all the properties."""
-    read(config, JobKeys)
+    read(config, JobConfig)
     projection, names = caller.get(name), parse_names(types or "*", "`relationshipTypes`")
     selected = select_entries(names, projection.relationships, "`relationshipTypes`")
     matching = {
@@ -256,7 +256,7 @@ def _find_type(projection: Projection, name: str) -> Relationships:
 def _write_type(
     caller: Caller, name: str, type_name: str, keys: list[str], config: Map
 ) -> dict[str, Any]:
-    stopwatch, job, projection = Stopwatch(), read(config, JobKeys), caller.get(name)
+    stopwatch, job, projection = Stopwatch(), read(config, JobConfig), caller.get(name)
     require_stored(projection)
     relationships = _find_type(projection, type_name)
     properties = {
@@ -328,7 +328,7 @@ def drop_relationships(caller: Caller, name: str, type_name: str) -> Iterator[Ma
     }
 
 
-class _UndirectedKeys(Keys, kw_only=True):
+class _UndirectedConfig(Config, kw_only=True):
     relationship_type: Name
     mutate_relationship_type: Name
     #: A single aggregation, or one per property. Defaults to the projection's.
@@ -362,7 +362,7 @@ def to_undirected(caller: Caller, name: str, config: Map) -> Iterator[Map]:
     """Add an undirected copy of one type to a projection."""
     stopwatch, (keys, job), projection = (
         Stopwatch(),
-        read_all(config, _UndirectedKeys, JobKeys),
+        read_all(config, _UndirectedConfig, JobConfig),
         caller.get(name),
     )
     source = _find_type(projection, keys.relationship_type)

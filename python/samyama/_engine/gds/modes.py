@@ -10,7 +10,14 @@ from msgspec import field
 
 from samyama._engine.gds.algorithm import Algorithm, Size
 from samyama._engine.gds.catalog import Caller
-from samyama._engine.gds.configuration import JobKeys, Keys, Names, as_map, parse_names, read_all
+from samyama._engine.gds.configuration import (
+    Config,
+    JobConfig,
+    Names,
+    as_map,
+    parse_names,
+    read_all,
+)
 from samyama._engine.gds.declaration import (
     ESTIMATE,
     GdsProcedure,
@@ -18,11 +25,11 @@ from samyama._engine.gds.declaration import (
     estimate_row,
     gds,
 )
-from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
+from samyama._engine.gds.native import NativeConfig, NativeProjection, SizeConfig
 from samyama._engine.gds.projection import Projection, Subgraph
 from samyama._engine.procedures import Map, ProcedureError
 
-__all__ = ["SubgraphKeys", "mode_keys", "procedures_of", "require_stored", "subgraph_of"]
+__all__ = ["SubgraphConfig", "mode_configs", "procedures_of", "require_stored", "subgraph_of"]
 
 _TIMES = (
     "postProcessingMillis :: INTEGER, preProcessingMillis :: INTEGER, computeMillis :: INTEGER,"
@@ -36,12 +43,12 @@ _PURPOSES = {
 }
 
 
-class SubgraphKeys(Keys, kw_only=True):
+class SubgraphConfig(Config, kw_only=True):
     node_labels: Names = field(default_factory=lambda: ["*"])
     relationship_types: Names = field(default_factory=lambda: ["*"])
 
 
-class _AnonymousKeys(Keys, kw_only=True):
+class _AnonymousConfig(Config, kw_only=True):
     """An anonymous projection, which lasts for one call."""
 
     node_projection: Any = "*"
@@ -49,19 +56,19 @@ class _AnonymousKeys(Keys, kw_only=True):
 
 
 def _native(
-    caller: Caller, config: object, *kinds: type[Keys]
+    caller: Caller, config: object, *kinds: type[Config]
 ) -> tuple[NativeProjection, list[Any]]:
     if not isinstance(config, Mapping):
         raise ProcedureError(
             "the graph must be a name, or a map with `nodeProjection` and `relationshipProjection`"
         )
-    anonymous, keys, *others = read_all(config, _AnonymousKeys, NativeKeys, *kinds)
+    anonymous, keys, *others = read_all(config, _AnonymousConfig, NativeConfig, *kinds)
     return NativeProjection(
         caller.engine, anonymous.node_projection, anonymous.relationship_projection, keys
     ), others
 
 
-def subgraph_of(caller: Caller, graph: object, keys: SubgraphKeys) -> Subgraph:
+def subgraph_of(caller: Caller, graph: object, keys: SubgraphConfig) -> Subgraph:
     """``graph`` is the name of a projection, or describes one."""
     projection = caller.get(graph) if isinstance(graph, str) else _native(caller, graph)[0].load()
     labels = parse_names(keys.node_labels, "`nodeLabels`")
@@ -82,19 +89,19 @@ def require_stored(projection: Projection) -> None:
         )
 
 
-def mode_keys(kind: type[Algorithm]) -> Mapping[str, type[Keys]]:
+def mode_configs(kind: type[Algorithm]) -> Mapping[str, type[Config]]:
     """Returns the keys of the modes ``mutate`` and ``write``, if the algorithm has them."""
-    return kind.MODE_KEYS or kind.RESULT.KEYS
+    return kind.MODE_CONFIGS or kind.RESULT.CONFIGS
 
 
 def _read(kind: type[Algorithm], mode: str, config: Map) -> list[Any]:
-    return read_all(config, kind, mode_keys(kind).get(mode, Keys), SubgraphKeys, JobKeys)
+    return read_all(config, kind, mode_configs(kind).get(mode, Config), SubgraphConfig, JobConfig)
 
 
 def _run(
     kind: type[Algorithm], mode: str, caller: Caller, graph: object, config: Map
 ) -> Iterator[Map]:
-    stopwatch, (algorithm, mode_keys, selection, job) = Stopwatch(), _read(kind, mode, config)
+    stopwatch, (algorithm, mode_config, selection, job) = Stopwatch(), _read(kind, mode, config)
     if mode == "mutate" and not isinstance(graph, str):
         raise ProcedureError("mutate mode requires a named projection")
     with caller.job(kind.NAME, job):
@@ -110,12 +117,12 @@ def _run(
                 "postProcessingMillis": stopwatch.lap_ms(),
             }
         if mode in ("mutate", "write"):
-            count = result.mutate(mode_keys) if mode == "mutate" else result.write(mode_keys)
+            count = result.mutate(mode_config) if mode == "mutate" else result.write(mode_config)
             row |= {kind.RESULT.COUNT: count, f"{mode}Millis": stopwatch.lap_ms()}
     if mode == "stream":
         result.stream()
     else:
-        yield row | {"configuration": as_map(algorithm, mode_keys, selection, job)}
+        yield row | {"configuration": as_map(algorithm, mode_config, selection, job)}
 
 
 def _estimate(
@@ -126,7 +133,7 @@ def _estimate(
     if isinstance(graph, str):
         counted, projection_bytes = subgraph_of(caller, graph, selection), 0
     else:
-        counted, (size, _) = _native(caller, graph, SizeKeys, JobKeys)
+        counted, (size, _) = _native(caller, graph, SizeConfig, JobConfig)
         counted.override_counts(size)
         projection_bytes = counted.memory_bytes
     nodes, relationships = counted.node_count, counted.relationship_count
@@ -144,7 +151,7 @@ def _columns(kind: type[Algorithm], mode: str) -> str:
 
 def procedures_of(kind: type[Algorithm]) -> Iterator[GdsProcedure]:
     description = " ".join((kind.__doc__ or "").split())
-    for mode in ("stream", "stats", *mode_keys(kind)):
+    for mode in ("stream", "stats", *mode_configs(kind)):
         name = f"gds.{kind.NAME}.{mode}"
         yield gds(
             f"{name}(graphName :: ANY, configuration = {{}} :: MAP) :: ({_columns(kind, mode)})",

@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._base.escaping import quoted_name
 from samyama._engine.gds import operations as ops
-from samyama._engine.gds.configuration import Count, Keys, Name, as_map, parse_names, read
+from samyama._engine.gds.configuration import Config, Count, Name, as_map, parse_names, read
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.projection import (
     ALL,
@@ -22,7 +22,14 @@ from samyama._engine.gds.projection import (
 )
 from samyama._engine.procedures import ProcedureError
 
-__all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "SizeKeys", "choice"]
+__all__ = [
+    "AGGREGATIONS",
+    "ORIENTATIONS",
+    "NativeConfig",
+    "NativeProjection",
+    "SizeConfig",
+    "choice",
+]
 
 ORIENTATIONS = ("NATURAL", "REVERSE", "UNDIRECTED")
 AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
@@ -38,7 +45,7 @@ def choice(config: str, choices: tuple[str, ...], what: str) -> str:
     return config.upper()
 
 
-class NativeKeys(Keys, kw_only=True):
+class NativeConfig(Config, kw_only=True):
     #: Additional properties for all labels, and for all types.
     node_properties: Any = None
     relationship_properties: Any = None
@@ -46,19 +53,19 @@ class NativeKeys(Keys, kw_only=True):
     validate_relationships: bool = False
 
 
-class SizeKeys(Keys, kw_only=True):
+class SizeConfig(Config, kw_only=True):
     """The size of a graph that does not exist yet, for an estimate."""
 
     node_count: Count | None = None
     relationship_count: Annotated[int, msgspec.Meta(ge=0, le=2**62)] | None = None
 
 
-class _NodePropertyKeys(Keys, kw_only=True):
+class _NodePropertyConfig(Config, kw_only=True):
     property: Name
     default_value: int | float | list[int | float] | None = None
 
 
-class _RelationshipPropertyKeys(Keys, kw_only=True):
+class _RelationshipPropertyConfig(Config, kw_only=True):
     property: Name
     default_value: float | None = None
     aggregation: str = "DEFAULT"
@@ -72,12 +79,12 @@ class _RelationshipPropertyKeys(Keys, kw_only=True):
         return self.default_value
 
 
-class _LabelKeys(Keys, kw_only=True):
+class _LabelConfig(Config, kw_only=True):
     label: Name
     properties: Any = None
 
 
-class _TypeKeys(Keys, kw_only=True):
+class _TypeConfig(Config, kw_only=True):
     type: Name
     orientation: str = "NATURAL"
     aggregation: str = "DEFAULT"
@@ -86,7 +93,7 @@ class _TypeKeys(Keys, kw_only=True):
     properties: Any = None
 
 
-def _entries(config: object, kind: type[Keys], what: str) -> dict[str, Any]:
+def _entries(config: object, kind: type[Config], what: str) -> dict[str, Any]:
     """Reads a name, a map from new names to names or to keys, or a list of these. The first key is the name."""
     found, first_key = dict[str, Any](), kind.__struct_encode_fields__[0]
     for item in [] if config is None else config if isinstance(config, list) else [config]:
@@ -106,7 +113,7 @@ def _entries(config: object, kind: type[Keys], what: str) -> dict[str, Any]:
     return found
 
 
-def _properties(specific: object, common: object, kind: type[Keys]) -> dict[str, Any]:
+def _properties(specific: object, common: object, kind: type[Config]) -> dict[str, Any]:
     both = [
         item
         for part in (specific, common)
@@ -116,7 +123,7 @@ def _properties(specific: object, common: object, kind: type[Keys]) -> dict[str,
     return _entries(both, kind, "`properties`")
 
 
-def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
+def _aggregations(name: str, keys: _TypeConfig) -> tuple[str, ...] | None:
     """Sets the aggregation of each property, and returns them. Returns None if parallel relationships are kept."""
     keys.aggregation = choice(keys.aggregation, AGGREGATIONS, "aggregation")
     for mapping in keys.properties.values():
@@ -142,12 +149,12 @@ class NativeProjection:
     """A projection specification. The constructor validates it and counts the nodes and relationships."""
 
     def __init__(
-        self, engine: Engine, nodes: object, relationships: object, keys: NativeKeys
+        self, engine: Engine, nodes: object, relationships: object, keys: NativeConfig
     ) -> None:
         self._engine, self._keys = engine, keys
-        self._labels: dict[str, _LabelKeys] = _entries(nodes, _LabelKeys, "`nodeProjection`")
-        self._types: dict[str, _TypeKeys] = _entries(
-            relationships, _TypeKeys, "`relationshipProjection`"
+        self._labels: dict[str, _LabelConfig] = _entries(nodes, _LabelConfig, "`nodeProjection`")
+        self._types: dict[str, _TypeConfig] = _entries(
+            relationships, _TypeConfig, "`relationshipProjection`"
         )
         if not self._labels or not self._types:
             raise ProcedureError(
@@ -156,13 +163,13 @@ class NativeProjection:
         self._values = 0
         for label in self._labels.values():
             label.properties = self._count_properties(
-                _properties(label.properties, keys.node_properties, _NodePropertyKeys)
+                _properties(label.properties, keys.node_properties, _NodePropertyConfig)
             )
         for spec in self._types.values():
             spec.orientation = choice(spec.orientation, ORIENTATIONS, "orientation")
             spec.properties = self._count_properties(
                 _properties(
-                    spec.properties, keys.relationship_properties, _RelationshipPropertyKeys
+                    spec.properties, keys.relationship_properties, _RelationshipPropertyConfig
                 )
             )
         self._aggregations = {name: _aggregations(name, spec) for name, spec in self._types.items()}
@@ -189,7 +196,7 @@ class NativeProjection:
             )
         return properties
 
-    def override_counts(self, size: SizeKeys) -> None:
+    def override_counts(self, size: SizeConfig) -> None:
         """Replaces the counts, for an estimate."""
         if size.node_count is not None:
             self.node_count, self._label_counts = size.node_count, [size.node_count]
@@ -205,7 +212,7 @@ class NativeProjection:
 
     def _check_names(self) -> None:
         """A misspelled name would silently make an empty projection."""
-        entries: list[_LabelKeys | _TypeKeys] = [*self._labels.values(), *self._types.values()]
+        entries: list[_LabelConfig | _TypeConfig] = [*self._labels.values(), *self._types.values()]
         for procedure, what, requested in (
             ("db.labels", "labels", {spec.label for spec in self._labels.values()}),
             (

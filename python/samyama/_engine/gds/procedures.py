@@ -21,9 +21,9 @@ from samyama._engine.gds import (
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Size
 from samyama._engine.gds.catalog import Caller
-from samyama._engine.gds.configuration import JobKeys, Keys, Name, read_all
+from samyama._engine.gds.configuration import Config, JobConfig, Name, read_all
 from samyama._engine.gds.declaration import GdsProcedure, gds
-from samyama._engine.gds.modes import SubgraphKeys, procedures_of, subgraph_of
+from samyama._engine.gds.modes import SubgraphConfig, procedures_of, subgraph_of
 from samyama._engine.procedures import Map, ProcedureError
 
 __all__ = ["ALGORITHMS", "procedures"]
@@ -46,7 +46,7 @@ def procedures() -> list[GdsProcedure]:
     return [*(value for value in declared if isinstance(value, GdsProcedure)), *generated]
 
 
-class _AllPairsKeys(Keys, kw_only=True):
+class _AllPairsConfig(Config, kw_only=True):
     relationship_weight_property: Name | None = None
 
 
@@ -56,7 +56,7 @@ class _AllPairsKeys(Keys, kw_only=True):
 )
 def all_pairs(caller: Caller, name: object, config: Map) -> None:
     """The cost of the cheapest path from each node to each other node that it reaches."""
-    keys, selection, job = read_all(config, _AllPairsKeys, SubgraphKeys, JobKeys)
+    keys, selection, job = read_all(config, _AllPairsConfig, SubgraphConfig, JobConfig)
     with caller.job("allShortestPaths", job):
         engine, graph = caller.engine, subgraph_of(caller, name, selection)
         topology = graph.topology(keys.relationship_weight_property)

@@ -9,10 +9,10 @@ from msgspec import field
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller, Entry
-from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, parse_names, read_all
+from samyama._engine.gds.configuration import Config, JobConfig, Name, as_map, parse_names, read_all
 from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, format_size, gds
 from samyama._engine.gds.distribution import distribution
-from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
+from samyama._engine.gds.native import NativeConfig, NativeProjection, SizeConfig
 from samyama._engine.gds.projection import (
     NodeProperty,
     Projection,
@@ -54,7 +54,7 @@ def project(
     caller: Caller, name: str, nodes: object, relationships: object, config: Map
 ) -> Iterator[Map]:
     """Project the given labels and relationship types into an in-memory graph."""
-    (job, keys), stopwatch = read_all(config, JobKeys, NativeKeys), Stopwatch()
+    (job, keys), stopwatch = read_all(config, JobConfig, NativeConfig), Stopwatch()
     caller.check_new(name)
     with caller.job("Loading", job):
         projection = NativeProjection(caller.engine, nodes, relationships, keys).load()
@@ -68,7 +68,7 @@ def project(
 )
 def estimate(caller: Caller, nodes: object, relationships: object, config: Map) -> Iterator[Map]:
     """The memory that gds.graph.project would reserve."""
-    _, keys, size = read_all(config, JobKeys, NativeKeys, SizeKeys)
+    _, keys, size = read_all(config, JobConfig, NativeConfig, SizeConfig)
     native = NativeProjection(caller.engine, nodes, relationships, keys)
     native.override_counts(size)
     yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
@@ -96,7 +96,7 @@ def _from_rows(
     return Projection(ids, dict(labels), node_properties, relationships, configuration, are_stored)
 
 
-class _RowKeys(Keys, kw_only=True):
+class _RowConfig(Config, kw_only=True):
     undirected_relationship_types: list[Name] = field(default_factory=list)
     #: A hint. An algorithm that needs the incoming relationships finds them either way.
     inverse_indexed_relationship_types: list[Name] = field(default_factory=list)
@@ -112,7 +112,7 @@ def project_rows(
     caller: Caller, name: str, _: None, are_stored: bool, config: Map
 ) -> Iterator[Map]:
     """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
-    (job, keys), stopwatch = read_all(config, JobKeys, _RowKeys), Stopwatch()
+    (job, keys), stopwatch = read_all(config, JobConfig, _RowConfig), Stopwatch()
     caller.check_new(name)
     undirected = keys.undirected_relationship_types
     with caller.job("Loading", job):
@@ -128,7 +128,7 @@ def project_rows(
     }
 
 
-class _QueryKeys(Keys, kw_only=True):
+class _QueryConfig(Config, kw_only=True):
     parameters: dict[str, Any] = field(default_factory=dict)
     validate_relationships: bool = True
 
@@ -144,7 +144,7 @@ def project_cypher(
     """Project a graph from two queries. The first returns `id` and `labels`, and the second `source`, `target` and
     `type`. Other columns are properties.
     """
-    (job, keys), stopwatch = read_all(config, JobKeys, _QueryKeys), Stopwatch()
+    (job, keys), stopwatch = read_all(config, JobConfig, _QueryConfig), Stopwatch()
     caller.check_new(name)
     queries = {"nodeQuery": nodes, "relationshipQuery": relationships}
     with caller.job("Loading", job):

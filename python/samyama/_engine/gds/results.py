@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 
 from samyama._base.escaping import quoted_name
 from samyama._engine.gds import operations as ops
-from samyama._engine.gds.configuration import Keys, Name
+from samyama._engine.gds.configuration import Config, Name
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.projection import (
     NodeProperty,
@@ -83,11 +83,11 @@ def add_relationships(
     return int(adjacency.count)
 
 
-class _MutateNodes(Keys, kw_only=True):
+class _MutateNodes(Config, kw_only=True):
     mutate_property: Name
 
 
-class _WriteNodes(Keys, kw_only=True):
+class _WriteNodes(Config, kw_only=True):
     write_property: Name
 
 
@@ -95,7 +95,7 @@ class _WriteNodes(Keys, kw_only=True):
 class NodeResult:
     """A value for each node."""
 
-    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateNodes, "write": _WriteNodes}
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateNodes, "write": _WriteNodes}
     COUNT: ClassVar[str] = "nodePropertiesWritten"
 
     graph: Subgraph
@@ -115,14 +115,14 @@ class NodeResult:
             *(column and self.graph.engine.gather(column, self.selected) for column in columns)
         )
 
-    def mutate(self, keys: Any) -> int:
+    def mutate(self, config: Any) -> int:
         graph, projection = self.graph, self.graph.projection
         if self.selected is not None:
             raise ProcedureError(
                 "a minimum community size applies only to the stream and write modes"
             )
         for prefix in self.properties:
-            projection.check_new(projection.node_properties, prefix + keys.mutate_property)
+            projection.check_new(projection.node_properties, prefix + config.mutate_property)
         for prefix, values in self.properties.items():
             if graph.positions is not None:
                 count = projection.ids.count
@@ -132,23 +132,23 @@ class NodeResult:
                 )
             projection.add(
                 projection.node_properties,
-                prefix + keys.mutate_property,
+                prefix + config.mutate_property,
                 NodeProperty(values, graph.labels),
             )
         return graph.node_count * len(self.properties)
 
-    def write(self, keys: Any) -> int:
+    def write(self, config: Any) -> int:
         engine = self.graph.engine
         ids = engine.gather(self.graph.ids, self.selected)
         return sum(
             write_node_property(
-                engine, ids, prefix + keys.write_property, engine.gather(values, self.selected)
+                engine, ids, prefix + config.write_property, engine.gather(values, self.selected)
             )
             for prefix, values in self.properties.items()
         )
 
 
-class _MutateType(Keys, kw_only=True):
+class _MutateType(Config, kw_only=True):
     mutate_relationship_type: Name
 
 
@@ -164,7 +164,7 @@ class _WritePairs(_WriteNodes, kw_only=True):
 class PairResult:
     """Pairs of nodes by their positions, each with a similarity."""
 
-    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutatePairs, "write": _WritePairs}
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutatePairs, "write": _WritePairs}
     COUNT: ClassVar[str] = "relationshipsWritten"
 
     graph: Subgraph
@@ -177,18 +177,18 @@ class PairResult:
     def stream(self) -> None:
         self.graph.engine.emit(*self._ids(), self.similarities)
 
-    def mutate(self, keys: Any) -> int:
-        properties = {keys.mutate_property: self.similarities}
-        return add_relationships(self.graph, keys.mutate_relationship_type, self.ends, properties)
+    def mutate(self, config: Any) -> int:
+        properties = {config.mutate_property: self.similarities}
+        return add_relationships(self.graph, config.mutate_relationship_type, self.ends, properties)
 
-    def write(self, keys: Any) -> int:
-        (sources, targets), properties = self._ids(), {keys.write_property: self.similarities}
+    def write(self, config: Any) -> int:
+        (sources, targets), properties = self._ids(), {config.write_property: self.similarities}
         return write_relationships(
-            self.graph.engine, keys.write_relationship_type, sources, targets, properties
+            self.graph.engine, config.write_relationship_type, sources, targets, properties
         )
 
 
-class _WritePaths(Keys, kw_only=True):
+class _WritePaths(Config, kw_only=True):
     write_relationship_type: Name
     write_node_ids: bool = False
     write_costs: bool = False
@@ -198,7 +198,7 @@ class _WritePaths(Keys, kw_only=True):
 class PathResult:
     """Paths from one node. Each is stored as one relationship from its start to its end."""
 
-    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateType, "write": _WritePaths}
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateType, "write": _WritePaths}
     COUNT: ClassVar[str] = "relationshipsWritten"
     IS_TRAVERSAL: ClassVar[bool] = False
 
@@ -218,25 +218,27 @@ class PathResult:
         are_stored = self.graph.projection.are_stored
         self.graph.engine.context.send(EmitPaths(self._with_ids(), self.IS_TRAVERSAL, are_stored))
 
-    def mutate(self, keys: Any) -> int:
-        return add_relationships(self.graph, keys.mutate_relationship_type, *self._relationships())
+    def mutate(self, config: Any) -> int:
+        return add_relationships(
+            self.graph, config.mutate_relationship_type, *self._relationships()
+        )
 
-    def write(self, keys: Any) -> int:
+    def write(self, config: Any) -> int:
         engine, (ends, properties) = self.graph.engine, self._relationships()
-        if keys.write_node_ids or keys.write_costs:
+        if config.write_node_ids or config.write_costs:
             nodes, costs = engine.compute(ops.PathLists(forest=self._with_ids()))
-            properties |= {"nodeIds": nodes} if keys.write_node_ids else {}
-            properties |= {"costs": costs} if keys.write_costs else {}
+            properties |= {"nodeIds": nodes} if config.write_node_ids else {}
+            properties |= {"costs": costs} if config.write_costs else {}
         sources, targets = (engine.gather(self.graph.ids, end) for end in ends)
         return write_relationships(
-            engine, keys.write_relationship_type, sources, targets, properties
+            engine, config.write_relationship_type, sources, targets, properties
         )
 
 
 class TraversalResult(PathResult):
     """The order in which nodes were visited. It is stored as a relationship from each node to the next one."""
 
-    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateType}
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateType}
     IS_TRAVERSAL: ClassVar[bool] = True
 
 

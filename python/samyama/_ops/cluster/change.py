@@ -15,7 +15,7 @@ import msgspec
 from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
-from samyama._client.status import Follower, NodeStatus
+from samyama._client.status import MemberStatus, NodeStatus
 from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.state import ClusterState, fetch_state
 from samyama.errors import Rejected, Unavailable
@@ -187,7 +187,7 @@ def _lagging_replicas(state: ClusterState) -> Iterator[Progress]:
         for id in database.primaries + database.secondaries:
             if id in database.voters or id in database.quarantined:
                 continue
-            member = members.get(id, Follower(id=id))
+            member = members.get(id, MemberStatus(id=id))
             is_opening = id in state.addresses and id not in database.replicas
             if is_opening or not member.matched or last - member.matched > _MAX_LAG_ENTRIES:
                 yield Progress(

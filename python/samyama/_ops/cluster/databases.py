@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._client.status import DatabaseStatus, Follower, ListedDatabase
+from samyama._client.status import DatabaseStatus, ListedDatabase, MemberStatus
 from samyama._ops.cluster.state import ClusterState
 
 __all__ = [
@@ -55,11 +55,11 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
         return max(self.replicas.values(), key=lambda c: (c.term, c.last_log_index), default=None)
 
     @property
-    def members(self) -> list[Follower]:
+    def members(self) -> list[MemberStatus]:
         """The members according to :attr:`newest`, or the intended ones if no replica is serving."""
         newest = self.newest
         assigned = [*self.primaries, *self.secondaries]
-        assumed = [Follower(id=id, voter=id in self.primaries) for id in assigned]
+        assumed = [MemberStatus(id=id, voter=id in self.primaries) for id in assigned]
         return newest.members if newest is not None and newest.members else assumed
 
     @property
@@ -111,13 +111,13 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
     return [*map(database_state, newest.listed), system]
 
 
-def is_lagging(member: Follower) -> bool:
+def is_lagging(member: MemberStatus) -> bool:
     """Return whether a leader sees this member far behind."""
     is_far = (member.lag_entries or 0) > LAG_ENTRIES_MAX or (member.lag_ms or 0) > LAG_MS_MAX
     return is_far or member.snapshot_bytes is not None
 
 
-def is_unresponsive(member: Follower) -> bool:
+def is_unresponsive(member: MemberStatus) -> bool:
     """Return whether a follower has stopped responding to its leader. An idle database would show no lag."""
     return member.lag_entries is not None and (member.last_contact_ms or 0) > LAG_MS_MAX
 
@@ -159,7 +159,7 @@ def _healthy_voters(database: DatabaseState) -> list[int]:
     """Return the voters that serve the database, follow its leader, and have caught up."""
     leader = database.leader
 
-    def is_healthy(member: Follower) -> bool:
+    def is_healthy(member: MemberStatus) -> bool:
         replica = database.replicas.get(member.id)
         if replica is None or replica.leader != leader or member.id in database.quarantined:
             return False

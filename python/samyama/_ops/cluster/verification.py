@@ -51,7 +51,9 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
     return index, {id: table[index] for id, table in tables.items()}
 
 
-def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: str) -> VerificationResult:
+def verify(
+    addresses: Sequence[str], login: Login, timeout_s: float, database: str
+) -> VerificationResult:
     """Poll the nodes until their replicas can be compared, or the timeout expires."""
     for _ in Poll(timeout_s):
         responses: list[Fingerprints] = []

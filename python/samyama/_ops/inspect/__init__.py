@@ -31,18 +31,25 @@ Example::
 
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.directory import Replay, DirectoryReport, group_of, replay, snapshots_of, verify
+from samyama._ops.inspect.directory import (
+    DirectoryReport,
+    Replay,
+    group_of,
+    replay,
+    snapshots_of,
+    verify,
+)
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama._ops.inspect.graph import Graph
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers
 from samyama._ops.inspect.keys import ForwardKey, Keyed, KeyTable
 from samyama._ops.inspect.log import Log, Segment, read_log
-from samyama._ops.inspect.parts import Collector, Parts
+from samyama._ops.inspect.parts import Parts, Reassembler
 from samyama._ops.inspect.records import Entry, EntryKind, Kind, Leader, LogId, Record, Vote
 from samyama._ops.inspect.snapshot import SnapshotHeader, open_snapshot, snapshot_files
 
 __all__ = [
-    "Collector",
+    "Reassembler",
     "Corruption",
     "Entry",
     "EntryKind",

@@ -15,7 +15,7 @@ from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
 from samyama._ops.inspect.keys import KeyTable
 from samyama._ops.inspect.log import Log, read_log
-from samyama._ops.inspect.parts import Collector, PartStatus
+from samyama._ops.inspect.parts import PartStatus, Reassembler
 from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
 from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
 
@@ -37,7 +37,7 @@ class Replay:
     #: The keys of transactions that are still retained.
     keys: KeyTable = field(default_factory=KeyTable)
     #: The parts of an entry whose last part has not been read yet.
-    parts: Collector = field(default_factory=Collector)
+    parts: Reassembler = field(default_factory=Reassembler)
 
     @classmethod
     def from_snapshot(cls, file: Path, progress: Progress | None = None) -> Replay:
@@ -46,7 +46,7 @@ class Replay:
             graph = snapshot.load(None if progress is None else partial(progress, file.name))
             index = snapshot.file_header.last.index if snapshot.file_header.last else None
             return cls(
-                graph, index, keys=snapshot.state.keys, parts=Collector(snapshot.state.parts)
+                graph, index, keys=snapshot.state.keys, parts=Reassembler(snapshot.state.parts)
             )
 
     def apply(self, entry: Entry, file: Path) -> None:
@@ -131,44 +131,44 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
 
 def verify(directory: Path, progress: Progress | None = None) -> DirectoryReport:
     """Read and check everything: identity, all records with their proposals, all snapshots with their fingerprints."""
-    verdict = DirectoryReport(Path(directory))
+    report = DirectoryReport(Path(directory))
     try:
-        verdict.identity = read_identity(verdict.directory)
-        verdict.peers = read_peers(verdict.directory)
-        read_replicas(verdict.directory)
+        report.identity = read_identity(report.directory)
+        report.peers = read_peers(report.directory)
+        read_replicas(report.directory)
     except Corruption as corruption:
-        verdict.corruptions.append(corruption)
+        report.corruptions.append(corruption)
     except FileNotFoundError:
-        verdict.corruptions.append(Corruption(verdict.directory / "IDENTITY", 0, "it is missing"))
-    _verify_log(verdict, progress)
-    _verify_snapshots(verdict, progress)
-    _verify_snapshot_coverage(verdict)
+        report.corruptions.append(Corruption(report.directory / "IDENTITY", 0, "it is missing"))
+    _verify_log(report, progress)
+    _verify_snapshots(report, progress)
+    _verify_snapshot_coverage(report)
     with suppress(Corruption, OSError):
-        system = replay(directory, group=SYSTEM, log=verdict.log).graph
-        verdict.names = {group: name for name, group in groups_in(system).items()}
-    return verdict
+        system = replay(directory, group=SYSTEM, log=report.log).graph
+        report.names = {group: name for name, group in groups_in(system).items()}
+    return report
 
 
-def _verify_log(verdict: DirectoryReport, progress: Progress | None) -> None:
-    directory = verdict.directory / "log"
+def _verify_log(report: DirectoryReport, progress: Progress | None) -> None:
+    directory = report.directory / "log"
     if not directory.is_dir():
-        verdict.corruptions.append(Corruption(directory, 0, "it is missing"))
+        report.corruptions.append(Corruption(directory, 0, "it is missing"))
         return
-    owner = verdict.identity.owner if verdict.identity else None
+    owner = report.identity.owner if report.identity else None
     report_progress = None if progress is None else lambda done, total: progress("log", done, total)
-    verdict.log = log = read_log(directory, owner=owner, progress=report_progress)
+    report.log = log = read_log(directory, owner=owner, progress=report_progress)
     if log.corruption is not None:
-        verdict.corruptions.append(log.corruption)
-    elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
-        verdict.corruptions.append(Corruption(directory, 0, "it is empty, but the node had a log"))
-    parts: defaultdict[int, Collector] = defaultdict(Collector)
+        report.corruptions.append(log.corruption)
+    elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(report.directory):
+        report.corruptions.append(Corruption(directory, 0, "it is empty, but the node had a log"))
+    parts: defaultdict[int, Reassembler] = defaultdict(Reassembler)
     for segment in log.segments:
         for record in segment.records:
             if isinstance(record.value, Entry):
                 try:
                     _verify_entry(record.value, parts[record.group], segment.file, record.offset)
                 except Corruption as corruption:
-                    verdict.corruptions.append(corruption)
+                    report.corruptions.append(corruption)
 
 
 def _had_log(directory: Path) -> bool:
@@ -178,7 +178,7 @@ def _had_log(directory: Path) -> bool:
     )
 
 
-def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> None:
+def _verify_entry(entry: Entry, parts: Reassembler, file: Path, offset: int) -> None:
     """Check one entry. Raises: Corruption.
 
     Fencing is not checked: the entry's parts must be consistent regardless.
@@ -188,41 +188,41 @@ def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> No
         parts.take(read_proposal(entry.payload, file, offset), file, offset)
 
 
-def _verify_snapshots(verdict: DirectoryReport, progress: Progress | None) -> None:
-    for group in sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]:
-        directory = snapshots_of(verdict.directory, group)
+def _verify_snapshots(report: DirectoryReport, progress: Progress | None) -> None:
+    for group in sorted({SYSTEM, *report.log.groups}) if report.log else [SYSTEM]:
+        directory = snapshots_of(report.directory, group)
         if directory.is_dir():
-            verdict.unfinished += sorted(
+            report.unfinished += sorted(
                 f for f in directory.iterdir() if f.suffix in (".tmp", ".recv")
             )
         for file in snapshot_files(directory):
             try:
-                verdict.snapshots[file] = _verify_snapshot(verdict, file, progress)
+                report.snapshots[file] = _verify_snapshot(report, file, progress)
             except Corruption as corruption:
-                verdict.corruptions.append(corruption)
+                report.corruptions.append(corruption)
 
 
-def _verify_snapshot(verdict: DirectoryReport, file: Path, progress: Progress | None) -> Content:
+def _verify_snapshot(report: DirectoryReport, file: Path, progress: Progress | None) -> Content:
 
     with open_snapshot(file) as snapshot:
-        if verdict.identity and snapshot.file_header.cluster != verdict.identity.cluster:
+        if report.identity and snapshot.file_header.cluster != report.identity.cluster:
             raise Corruption(file, 17, "it belongs to another cluster")
         return snapshot.scan(None if progress is None else partial(progress, file.name))
 
 
-def _verify_snapshot_coverage(verdict: DirectoryReport) -> None:
+def _verify_snapshot_coverage(report: DirectoryReport) -> None:
     """Check that everything purged from the log is in a snapshot."""
-    for number, group in verdict.log.groups.items() if verdict.log else ():
+    for number, group in report.log.groups.items() if report.log else ():
         if (purged := group.state.purged) is None:
             continue
-        directory = snapshots_of(verdict.directory, number)
+        directory = snapshots_of(report.directory, number)
         files = snapshot_files(directory)
         newest = int(files[0].name.split("-")[1], 16) if files else None
         if newest is None or newest < purged.index:
             message = (
                 f"the log is purged up to {purged.index}, and the newest snapshot ends at {newest}"
             )
-            verdict.corruptions.append(Corruption(directory, 0, message))
+            report.corruptions.append(Corruption(directory, 0, message))
 
 
 def replay(

@@ -10,7 +10,7 @@ import msgspec
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body
 from samyama._ops.inspect.records import Leader
 
-__all__ = ["Collector", "Parts", "PartStatus"]
+__all__ = ["Reassembler", "Parts", "PartStatus"]
 
 
 class Parts(msgspec.Struct, frozen=True):
@@ -27,7 +27,7 @@ class PartStatus(Enum):
     misplaced = "misplaced"
 
 
-class Collector:
+class Reassembler:
     """Consumes proposals in log order. The caller passes only those that the fence accepts."""
 
     def __init__(self, parts: Parts | None = None) -> None:

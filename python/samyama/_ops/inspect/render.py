@@ -22,7 +22,7 @@ from samyama._ops.inspect.entry import (
 )
 from samyama._ops.inspect.keys import Keyed, KeyEntry
 from samyama._ops.inspect.log import GroupLog, Log
-from samyama._ops.inspect.parts import Collector, PartStatus
+from samyama._ops.inspect.parts import PartStatus, Reassembler
 from samyama._ops.inspect.records import (
     SYSTEM,
     Entry,
@@ -44,7 +44,7 @@ __all__ = [
     "record_documents",
     "snapshot_lines",
     "state_document",
-    "verdict_lines",
+    "report_lines",
 ]
 
 
@@ -76,7 +76,7 @@ class _PayloadReader:
 
     def __init__(self, log: Log) -> None:
         self._file = log.directory
-        self._parts: defaultdict[int, Collector] = defaultdict(Collector)
+        self._parts: defaultdict[int, Reassembler] = defaultdict(Reassembler)
 
     def read(self, entry: Entry, record: Record) -> Payload | None:
         """Return the payload of the entry in a record, or None if it is blank. Raises: Corruption."""
@@ -343,24 +343,24 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
         )
 
 
-def verdict_lines(verdict: DirectoryReport) -> Iterator[str]:
-    if verdict.identity is not None:
-        identity = verdict.identity
+def report_lines(report: DirectoryReport) -> Iterator[str]:
+    if report.identity is not None:
+        identity = report.identity
         yield f"node {identity.node} of cluster {identity.cluster_id}, incarnation {identity.incarnation:016x}"
-    if verdict.peers:
-        yield f"known peers: {', '.join(map(str, sorted(verdict.peers)))}"
-    if verdict.log is not None:
-        yield from _log_summary(verdict.log, verdict.names)
-    for file, content in verdict.snapshots.items():
+    if report.peers:
+        yield f"known peers: {', '.join(map(str, sorted(report.peers)))}"
+    if report.log is not None:
+        yield from _log_summary(report.log, report.names)
+    for file, content in report.snapshots.items():
         yield (
-            f"{file.relative_to(verdict.directory)}: {content.nodes} nodes, {content.relationships} relationships, "
+            f"{file.relative_to(report.directory)}: {content.nodes} nodes, {content.relationships} relationships, "
             f"fingerprint {content.fingerprint:032x}"
         )
-    for file in verdict.unfinished:
-        yield f"{file.relative_to(verdict.directory)}: incomplete; the next start removes it"
-    for corruption in verdict.corruptions:
+    for file in report.unfinished:
+        yield f"{file.relative_to(report.directory)}: incomplete; the next start removes it"
+    for corruption in report.corruptions:
         yield f"CORRUPT {corruption}"
-    if not verdict.corruptions:
+    if not report.corruptions:
         yield "no problems found"
 
 

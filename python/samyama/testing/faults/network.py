@@ -15,7 +15,7 @@ from typing import Literal
 from samyama.testing.cluster import Cluster
 from samyama.testing.faults.fault import Fault
 from samyama.testing.faults.processes import Choice, pick_follower, pick_leader
-from samyama.testing.links import Links, LinkCounts
+from samyama.testing.links import LinkCounts, Links
 
 __all__ = ["Bridge", "CutOneWay", "Halves", "Isolate", "Lossy", "Reset", "Ring", "Slow"]
 
@@ -102,22 +102,24 @@ class Isolate(_NodeLinkFault):
 
 
 class CutOneWay(_NodeLinkFault):
-    """Cuts one direction of one node: the others do not hear it (``mute``), or it does not hear them (``deaf``).
+    """Cuts one direction of one node: an asymmetric partition.
 
     Args:
-        direction: ``mute`` cuts what the node sends, and ``deaf`` what it receives.
+        direction: ``outbound`` cuts what the node sends, and ``inbound`` what it receives.
         choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = CutOneWay("deaf", pick_follower)
+        >>> fault = CutOneWay("inbound", pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
-    def __init__(self, direction: Literal["mute", "deaf"], choice: Choice = pick_leader) -> None:
+    def __init__(
+        self, direction: Literal["outbound", "inbound"], choice: Choice = pick_leader
+    ) -> None:
         super().__init__(direction, choice)
-        self._end = 0 if direction == "mute" else 1
+        self._end = 0 if direction == "outbound" else 1
 
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         links = super()._choose(cluster, random)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import clauses_of
 from tests.support.generators.choices import Choices, Seeded
 from tests.support.generators.graphs import GraphSpec, RelationshipSpec, generate_graph

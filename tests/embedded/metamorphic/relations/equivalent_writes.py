@@ -6,8 +6,8 @@ MERGE is idempotent. CREATE followed by DELETE, a SET to the current value, and 
 from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query
 from tests.support.generators.schema import LABELS, TYPES, VALUES

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import append_return, compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query, generate_query
@@ -53,5 +53,7 @@ class Indexed:
         return f"{name}.{key} {operator} {values}"
 
     def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
-        plain, indexed = (engine.run_query(query.text) for engine in (harness.engine, harness.indexed))
+        plain, indexed = (
+            engine.run_query(query.text) for engine in (harness.engine, harness.indexed)
+        )
         return compare_engines(query, indexed, plain)

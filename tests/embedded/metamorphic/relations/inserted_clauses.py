@@ -3,8 +3,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query

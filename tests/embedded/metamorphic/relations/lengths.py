@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import (
     Step,
     check_partition,

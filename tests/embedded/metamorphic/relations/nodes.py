@@ -5,8 +5,8 @@ Each query runs twice: with a fresh plan, and with a cached one.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import differ
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query

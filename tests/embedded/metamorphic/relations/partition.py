@@ -6,8 +6,8 @@ DISTINCT values. (Slutz's idea for SQL; Kamm and others, GDBMeter, ISSTA 2023, f
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import (
     append_return,
     check_partition,

@@ -5,8 +5,8 @@ Its acyclic paths are its trails without a repeated node.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query

@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import Any
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query
@@ -45,13 +45,17 @@ class PlanCache:
     def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         literals = _literals(tree)
-        executed: list[tuple[str, QueryResult]] = [(query.text, harness.engine.run_query(query.text))]
+        executed: list[tuple[str, QueryResult]] = [
+            (query.text, harness.engine.run_query(query.text))
+        ]
         executed.append((query.text, harness.engine.run_query(query.text)))
         spaced = "/* again */ " + query.text.replace("\n", "  \n\t")
         executed.append((spaced, harness.engine.run_query(spaced)))
         if literals:
             text, parameters = self._with_parameters(tree, choices, literals)
-            executed.append((f"{text}\n// {parameters}", harness.engine.run_query(text, parameters)))
+            executed.append(
+                (f"{text}\n// {parameters}", harness.engine.run_query(text, parameters))
+            )
             # In between, run the same shape with other literals.
             harness.engine.run_query(self._with_other_literals(tree, literals))
             executed.append((query.text, harness.engine.run_query(query.text)))

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from tests.embedded.differential.compare import compare
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.other_plans import other_plans
 from tests.embedded.metamorphic.relations.indexed import Indexed
 from tests.support.generators.choices import Choices

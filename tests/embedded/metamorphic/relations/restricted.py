@@ -10,8 +10,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from tests.embedded.differential.results import Engine, QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import GraphSpec, NodeSpec, RelationshipSpec

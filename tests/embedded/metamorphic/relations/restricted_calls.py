@@ -6,8 +6,8 @@ be equal as well: they depend on all documents, so they could leak hidden ones.
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.relations.restricted import compare_with_visible
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import dataclasses
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query

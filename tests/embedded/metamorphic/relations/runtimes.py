@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import itertools
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.relations.replanned import shaped_query
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Query, generate_query

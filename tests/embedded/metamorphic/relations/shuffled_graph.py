@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import compare_engines
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import GraphSpec, RelationshipSpec

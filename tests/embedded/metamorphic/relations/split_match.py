@@ -5,8 +5,8 @@ from __future__ import annotations
 import dataclasses
 from collections import Counter
 
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import clauses_of, require_linear, run_all, tree_of
 from tests.embedded.metamorphic.relations.permuted_parts import PermutedParts
 from tests.support.generators.choices import Choices

@@ -6,8 +6,8 @@ Only equal rows tie, so each page is deterministic.
 from __future__ import annotations
 
 from tests.embedded.differential.results import QueryResult
-from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.check import Inconclusive, Violation
+from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import clauses_of, differ, run_all, tree_of
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query

@@ -130,7 +130,7 @@ fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value,
         return Err(ExecError::type_error("InvalidArgumentValue", message));
     };
     context.statement.virtual_relationships += 1;
-    // Batches and the parts of a composite query are separate runs, whose ids must not collide.
+    // Batches and the subqueries of a composite query are separate runs, whose ids must not collide.
     let number =
         context.clock_and_seed.random_seed.wrapping_add(context.statement.virtual_relationships) % IDS_MAX;
     Ok(Value::VirtualRelationship(Arc::new(VirtualRelationship {

@@ -35,7 +35,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
     strict("box around", 2..=2, |a, _| match (&a[0], float_argument("point.distance", &a[1])) {
         (Value::Point(center), Ok(radius)) if radius >= 0.0 => {
-            Ok(box_around(center, radius).map(|corner| Value::Point(Arc::new(corner))).to_vec().into())
+            Ok(bounding_box(center, radius).map(|corner| Value::Point(Arc::new(corner))).to_vec().into())
         }
         _ => Ok(Value::Null),
     }),
@@ -113,7 +113,7 @@ fn distance(a: &Point, b: &Point) -> Option<f64> {
 }
 
 /// Returns the corners of a box that contains all points within a distance, with a margin for rounding.
-fn box_around(center: &Point, radius: f64) -> [Point; 2] {
+fn bounding_box(center: &Point, radius: f64) -> [Point; 2] {
     let corners = |[west, east]: [f64; 2], dy: f64| {
         [Point { x: west, y: center.y - dy, ..*center }, Point { x: east, y: center.y + dy, ..*center }]
     };

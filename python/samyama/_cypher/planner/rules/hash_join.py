@@ -44,7 +44,7 @@ from samyama._cypher.planner.rules.start_point import estimate_from, parts
 __all__ = [
     "SPLIT_RELATIONSHIPS_MAX",
     "Key",
-    "Part",
+    "Component",
     "can_compare",
     "find_split",
     "is_independent",
@@ -65,7 +65,7 @@ ROWS_MIN = 200.0
 
 
 @dataclass(slots=True)
-class Part:
+class Component:
     """A connected component of the pattern with no bound variables."""
 
     nodes: list[int]
@@ -87,7 +87,7 @@ class Key:
 
 def find_component(
     start: set[int], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
-) -> Part | None:
+) -> Component | None:
     """Returns the part that contains these nodes, or None if it cannot be read on its own."""
     slots, found = set(start), list[Relationship]()
     changed = True
@@ -104,10 +104,10 @@ def find_component(
             found.append(relationship)
             slots |= {relationship.left, relationship.right}
             changed = True
-    return Part([node for node in graph.nodes if node in slots], found)
+    return Component([node for node in graph.nodes if node in slots], found)
 
 
-def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Key]:
+def keys(predicates: Iterable[Predicate], part: Component, left: set[int]) -> list[Key]:
     """Returns the equalities between the part and the rest of the pattern."""
     found = []
     for predicate in predicates:
@@ -245,7 +245,7 @@ def can_compare(relationships: Sequence[Relationship], others: Sequence[Relation
     )
 
 
-def is_independent(predicate: Predicate, part: Part) -> bool:
+def is_independent(predicate: Predicate, part: Component) -> bool:
     """Returns whether the predicate needs only slots of the part."""
     needed = slots_of(predicate.expression)
     return bool(needed) and needed <= part.slots and DEFERRED_SLOT not in predicate.needs

@@ -309,7 +309,7 @@ def _areas(expression: p.Expression) -> list[tuple[p.Expression, p.Expression]]:
             )
         ):
             return [
-                (point, p.Function(p.BOX_AROUND, [centre, radius]))
+                (point, p.Function(p.BOUNDING_BOX, [centre, radius]))
                 for point, centre in (points, points[::-1])
             ]
     return []

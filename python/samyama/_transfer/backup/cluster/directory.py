@@ -21,7 +21,14 @@ from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.errors import CorruptBackup
 from samyama._transfer.pipeline import Progress
 
-__all__ = ["BackupDirectory", "SavedGraph", "graph_path", "open_sealed", "sealed", "write_manifest"]
+__all__ = [
+    "BackupDirectory",
+    "SavedGraph",
+    "graph_path",
+    "read_checksummed",
+    "checksummed",
+    "write_manifest",
+]
 
 MANIFEST = "MANIFEST"
 FORMAT, VERSION = "samyama-cluster-backup", 1
@@ -76,13 +83,13 @@ def _with_checksum(text: bytes) -> bytes:
     return text + f"\nsha256 {hashlib.sha256(text).hexdigest()}\n".encode()
 
 
-def sealed(content: msgspec.Struct) -> bytes:
+def checksummed(content: msgspec.Struct) -> bytes:
     """Return a struct with ``format`` and ``version`` as JSON, followed by a line with its checksum."""
     return _with_checksum(msgspec.json.format(msgspec.json.encode(content)))
 
 
-def open_sealed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
-    """Parse the output of :func:`sealed`, checking its format and version. Raises: CorruptBackup."""
+def read_checksummed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
+    """Parse the output of :func:`checksummed`, checking its format and version. Raises: CorruptBackup."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
         raise CorruptBackup(f"{name}: checksum mismatch")
@@ -105,7 +112,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
         format=FORMAT, version=VERSION, program=program, began=began, graphs=graphs
     )
     with create_private(directory / MANIFEST) as file:
-        file.write(sealed(manifest))
+        file.write(checksummed(manifest))
     for path in directory.iterdir():
         with path.open("r+b") as written:
             os.fsync(written.fileno())
@@ -114,7 +121,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
 
 def _read_manifest(path: Path) -> _Manifest:
     try:
-        return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
+        return read_checksummed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
         raise CorruptBackup(f"{path} is missing, so this is not a complete backup") from None
 

@@ -1,6 +1,6 @@
 """Kills a cluster's processes if their parent dies without cleaning up, for example after ``kill -9``.
 
-The guard is a small separate process. It receives the process ids of the nodes through a pipe.
+The reaper is a small separate process. It receives the process ids of the nodes through a pipe.
 When the other end of the pipe closes, it kills the processes that are still on its list. A parent
 that ends its nodes itself removes them from the list first.
 """
@@ -13,11 +13,11 @@ import subprocess
 import sys
 from contextlib import suppress
 
-__all__ = ["Guard"]
+__all__ = ["Reaper"]
 
 
-class Guard:
-    """The parent's side of the guard process."""
+class Reaper:
+    """The parent's side of the reaper process."""
 
     def __init__(self) -> None:
         self._process = subprocess.Popen(
@@ -44,14 +44,14 @@ class Guard:
             self._process.stdin.flush()
 
     def close(self) -> None:
-        """End the guard, which kills the processes that are still on its list."""
+        """End the reaper, which kills the processes that are still on its list."""
         assert self._process.stdin is not None, "opened with PIPE"
         with suppress(BrokenPipeError):
             self._process.stdin.close()
         self._process.wait(10)
 
 
-def _run_guard() -> None:
+def _run_reaper() -> None:
     watched: set[int] = set()
     for line in sys.stdin.buffer:
         pid = int(line[1:])
@@ -62,4 +62,4 @@ def _run_guard() -> None:
 
 
 if __name__ == "__main__":
-    _run_guard()
+    _run_reaper()

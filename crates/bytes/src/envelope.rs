@@ -2,11 +2,11 @@
 
 use crate::{ReadBytes, WriteBytes};
 
-/// The number of bytes that [`sealed`] adds to the content.
+/// The number of bytes that [`envelope()`] adds to the content.
 pub const ENVELOPE_BYTES: usize = 8 + 2 + 4;
 
 /// Returns `magic | version u16 | content | crc32c u32`. The checksum covers everything before it.
-pub fn sealed(magic: &[u8; 8], version: u16, content: &[u8]) -> Vec<u8> {
+pub fn envelope(magic: &[u8; 8], version: u16, content: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(ENVELOPE_BYTES + content.len());
     out.put_slice(magic);
     out.put_u16(version);
@@ -15,9 +15,9 @@ pub fn sealed(magic: &[u8; 8], version: u16, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Why [`open_sealed`] rejects an envelope.
+/// Why [`open_envelope`] rejects an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SealError {
+pub enum EnvelopeError {
     /// The input is too short, or has the wrong magic number.
     Magic,
     Checksum,
@@ -25,16 +25,16 @@ pub enum SealError {
     Version(u16),
 }
 
-/// Verifies an envelope created by [`sealed`] and returns its content.
-pub fn open_sealed<'a>(magic: &[u8; 8], version: u16, bytes: &'a [u8]) -> Result<&'a [u8], SealError> {
+/// Verifies an envelope created by [`envelope()`] and returns its content.
+pub fn open_envelope<'a>(magic: &[u8; 8], version: u16, bytes: &'a [u8]) -> Result<&'a [u8], EnvelopeError> {
     if bytes.len() < ENVELOPE_BYTES || !bytes.starts_with(magic) {
-        return Err(SealError::Magic);
+        return Err(EnvelopeError::Magic);
     }
-    let mut content = &checked(bytes).ok_or(SealError::Checksum)?[magic.len()..];
+    let mut content = &checked(bytes).ok_or(EnvelopeError::Checksum)?[magic.len()..];
     match content.take_u16() {
         Ok(found) if found == version => Ok(content),
-        Ok(found) => Err(SealError::Version(found)),
-        Err(_) => Err(SealError::Magic),
+        Ok(found) => Err(EnvelopeError::Version(found)),
+        Err(_) => Err(EnvelopeError::Magic),
     }
 }
 

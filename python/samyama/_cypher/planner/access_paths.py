@@ -31,10 +31,10 @@ from samyama._cypher.planner.rules import (
     union_seek,
 )
 
-__all__ = ["Starts"]
+__all__ = ["AccessPaths"]
 
 
-class Starts:
+class AccessPaths:
     """The access paths for the patterns of one clause."""
 
     def __init__(self, context: Context) -> None:
