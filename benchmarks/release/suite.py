@@ -65,8 +65,8 @@ class Suite(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one run of all measurements."""
 
     machine: dict[str, str]
-    sync_latency_before: SyncLatency
-    sync_latency_after: SyncLatency
+    fsync_before: SyncLatency
+    fsync_after: SyncLatency
     measured: list[Measurement]
 
 
@@ -105,8 +105,8 @@ def measure(
         measured.append(result)
     return Suite(
         machine=machine_info,
-        sync_latency_before=before,
-        sync_latency_after=sync_latency(directory),
+        fsync_before=before,
+        fsync_after=sync_latency(directory),
         measured=measured,
     )
 

@@ -63,13 +63,8 @@ def print_suite(console: Console, suite: Suite) -> None:
         if times:
             output = ", then ".join(map(_number, dict.fromkeys(times)))
             console.print(f"{name}: {description}: {output} us", highlight=False)
-    for phase, latency in (
-        ("before", suite.sync_latency_before),
-        ("after", suite.sync_latency_after),
-    ):
-        console.print(
-            f"This disk makes 4 KiB durable, {phase}: {_latency(latency)}", highlight=False
-        )
+    for phase, sync in (("before", suite.fsync_before), ("after", suite.fsync_after)):
+        console.print(f"This disk makes 4 KiB durable, {phase}: {_sync(sync)}", highlight=False)
 
 
 def _baseline_term(name: str, count: float) -> str:
@@ -78,5 +73,5 @@ def _baseline_term(name: str, count: float) -> str:
     return name if count == 1 else f"{count:g} {name}"
 
 
-def _latency(latency: SyncLatency) -> str:
-    return f"P50 {latency.p50_us:.0f}, P99 {latency.p99_us:.0f}, max {latency.max_us:.0f} us over {latency.syncs} syncs"
+def _sync(sync: SyncLatency) -> str:
+    return f"P50 {sync.p50_us:.0f}, P99 {sync.p99_us:.0f}, max {sync.max_us:.0f} us over {sync.syncs} syncs"

@@ -84,15 +84,10 @@ fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
         found.push(vec![name.clone(), Value::Null, number(graph.label_count(label)), Value::Null]);
         for id in &types {
             context.check_before_count()?;
-            let by_direction = [Direction::Outgoing, Direction::Incoming]
+            let totals = [Direction::Outgoing, Direction::Incoming]
                 .map(|direction| graph.pattern_count(label, direction, Some(*id)));
-            if by_direction != [0, 0] {
-                found.push(vec![
-                    name.clone(),
-                    type_name(*id),
-                    number(by_direction[0]),
-                    number(by_direction[1]),
-                ]);
+            if totals != [0, 0] {
+                found.push(vec![name.clone(), type_name(*id), number(totals[0]), number(totals[1])]);
             }
         }
     }

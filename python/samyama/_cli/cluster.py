@@ -16,11 +16,7 @@ from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._base.exit_codes import Exit
 from samyama._cli import creation, replicas
 from samyama._cli import members as members_commands
-from samyama._cli.connection import (
-    cluster_options,
-    current_login,
-    http_addresses,
-)
+from samyama._cli.connection import cluster_options, current_login, http_addresses
 from samyama._cli.output import describe_size, echo, echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
@@ -28,7 +24,7 @@ from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
-from samyama._ops.cluster.verification import VerificationResult, verify
+from samyama._ops.cluster.verification import VerifyResult, verify
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["command"]
@@ -358,7 +354,7 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
         console.print(Text(f"  {finding.advice}"))
 
 
-def _describe_verification(outcome: VerificationResult, missing: Sequence[int]) -> Iterator[str]:
+def _describe_verification(outcome: VerifyResult, missing: Sequence[int]) -> Iterator[str]:
     for address, reason in outcome.unreachable.items():
         yield f"no response from {address}: {reason}"
     if missing and not outcome.unreachable:

@@ -12,14 +12,11 @@ from typing import Any
 import click
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.connection import (
-    connect,
-    reject_options,
-)
+from samyama._cli.connection import connect, reject_options
 from samyama._cli.failures import on_failure
 from samyama._cli.migrate_options import (
-    choice_options,
     open_source,
+    plan_options,
     read_config,
     source_options,
     target_options,
@@ -64,7 +61,7 @@ def command() -> None:
 @command.command("check")
 @click.argument("inputs", nargs=-1, required=True, metavar="[URI] [FILE]...")
 @source_options
-@choice_options
+@plan_options
 @click.option("--skip-graph", is_flag=True, help="Do not read the nodes and relationships.")
 @json_option
 def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **options: Any) -> None:
@@ -110,7 +107,7 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
 @click.argument("uri")
 @source_options
 @target_options
-@choice_options
+@plan_options
 @click.option(
     "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for replication."
 )

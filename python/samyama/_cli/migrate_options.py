@@ -9,25 +9,14 @@ from typing import Any, TypeVar
 
 import click
 
-from samyama._cli.connection import (
-    login_options,
-    read_password,
-    reject_options,
-    usage_errors,
-)
+from samyama._cli.connection import login_options, read_password, reject_options, usage_errors
 from samyama._client.address import Address
 from samyama._client.client import Client
 from samyama._client.login import DEFAULT_USER, Login
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.plan import MigrationConfig
 
-__all__ = [
-    "choice_options",
-    "read_config",
-    "open_source",
-    "source_options",
-    "target_options",
-]
+__all__ = ["plan_options", "read_config", "open_source", "source_options", "target_options"]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -63,7 +52,7 @@ source_options: Callable[[Any], Any] = _options(
     ),
 )
 
-choice_options: Callable[[Any], Any] = _options(
+plan_options: Callable[[Any], Any] = _options(
     click.option(
         "--skip",
         multiple=True,

@@ -8,13 +8,7 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 
-__all__ = [
-    "DatabaseStatus",
-    "Fingerprints",
-    "MemberStatus",
-    "ListedDatabase",
-    "NodeStatus",
-]
+__all__ = ["DatabaseStatus", "Fingerprints", "MemberStatus", "ListedDatabase", "NodeStatus"]
 
 
 class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):

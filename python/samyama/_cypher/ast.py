@@ -228,7 +228,7 @@ class LabelName(LabelExpr):
 
 
 @dataclass(slots=True)
-class LabelValue(LabelExpr):
+class DynamicLabel(LabelExpr):
     """A dynamic label or type, whose value is a name or a list of names.
 
     It is written ``$(value)``, ``$all(value)`` or ``$any(value)``. ``is_any`` is true for the last

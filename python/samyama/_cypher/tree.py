@@ -171,7 +171,7 @@ def label_parts(
         match stack.pop():
             case ast.LabelName(name=name):
                 names.append(name)
-            case ast.LabelValue(value=value, is_any=False):
+            case ast.DynamicLabel(value=value, is_any=False):
                 values.append(value)
             case ast.LabelAnd(operands=operands):
                 stack += reversed(operands)

@@ -226,9 +226,7 @@ def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
         assert wait_for_worker(last).pid == worker.pid
 
 
-def test_the_subqueries_of_a_composite_query_share_its_worker(
-    cluster: Cluster, composite: str
-) -> None:
+def test_composite_subqueries_share_one_worker(cluster: Cluster, composite: str) -> None:
     """A member has two workers. Each CALL is sent ahead for many rows, and the LIMIT abandons these calls."""
     query = """
         CALL { USE both.neo4j CALL user.count() YIELD value RETURN value AS a }

@@ -67,12 +67,12 @@ def check_writes(cluster: Cluster, writes: list[Write]) -> None:
 @pytest.mark.parametrize(
     ("nodes", "fault"),
     [
-        (3, CutOneWay("outbound", pick_leader)),
-        (3, CutOneWay("inbound", pick_leader)),
+        (3, CutOneWay("out", pick_leader)),
+        (3, CutOneWay("in", pick_leader)),
         (3, Bridge()),
         pytest.param(5, Bridge(), marks=pytest.mark.long),
         (5, Ring()),
-        pytest.param(5, CutOneWay("inbound", pick_leader), marks=pytest.mark.long),
+        pytest.param(5, CutOneWay("in", pick_leader), marks=pytest.mark.long),
     ],
     ids=lambda value: str(value) if isinstance(value, int) else value.name.replace(" ", "-"),
 )

@@ -6,13 +6,7 @@ from pathlib import Path
 
 import pytest
 from benchmarks.cpu import cpu_seconds
-from benchmarks.partitions import (
-    MACHINES,
-    Partitions,
-    chart,
-    estimate_seconds,
-    measure_partitions,
-)
+from benchmarks.partitions import MACHINES, Partitions, chart, estimate_seconds, measure_partitions
 from benchmarks.release.baselines import BASELINES, echo_us, sqlite_read_us
 from benchmarks.release.disk import sync_latency
 from benchmarks.release.goals import METRICS

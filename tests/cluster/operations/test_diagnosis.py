@@ -12,7 +12,7 @@ import pytest
 from samyama._client.status import Fingerprints, ListedDatabase, MemberStatus, NodeStatus
 from samyama._ops.cluster.diagnosis import diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse
-from samyama._ops.cluster.verification import VerificationResult, compare
+from samyama._ops.cluster.verification import VerifyResult, compare
 
 
 def member(id: int, **other: Any) -> MemberStatus:
@@ -214,10 +214,10 @@ def test_graphs_are_compared_at_the_newest_common_entry(
 
 def test_equal_means_all_were_compared() -> None:
     same = {1: "x", 2: "x"}
-    assert VerificationResult(index=5, fingerprints=same, unreachable={}).equal
-    assert not VerificationResult(index=5, fingerprints=same, unreachable={"h3": "refused"}).equal
-    assert not VerificationResult(index=5, fingerprints={1: "x", 2: "y"}, unreachable={}).equal
-    assert not VerificationResult(index=None, fingerprints={}, unreachable={}).equal
+    assert VerifyResult(index=5, fingerprints=same, unreachable={}).equal
+    assert not VerifyResult(index=5, fingerprints=same, unreachable={"h3": "refused"}).equal
+    assert not VerifyResult(index=5, fingerprints={1: "x", 2: "y"}, unreachable={}).equal
+    assert not VerifyResult(index=None, fingerprints={}, unreachable={}).equal
 
 
 def test_the_first_responses_of_a_process_are_decoded_by_many_threads_concurrently() -> None:

@@ -265,8 +265,7 @@ def test_open_statements_cannot_read_a_denied_or_dropped_database(cluster: Clust
         )
         connection.send(ALL)
         wait_until(
-            "the subquery",
-            lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'shard'").rows,
+            "a write", lambda: administer(node, "SHOW TRANSACTIONS WHERE database = 'shard'").rows
         )
         administer(node, "DENY ACCESS ON DATABASE whole TO limited")
         count = administer(node, "USE shard MATCH (n) RETURN count(n)").value

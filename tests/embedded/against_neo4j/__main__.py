@@ -18,18 +18,13 @@ from typing import TypeVar
 import click
 from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
 from tests.embedded.against_neo4j.cases import case_files
-from tests.embedded.against_neo4j.connections import (
-    Combination,
-    ServerConnection,
-    clear_graph,
-    prepare,
-)
 from tests.embedded.against_neo4j.forms import Form, all_forms
 from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, Neo4jUnavailable
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.report import DifferenceReport
+from tests.embedded.against_neo4j.runner import Combination, Runner, clear_graph, prepare
 from tests.embedded.features.scripts import SETTINGS, load_all
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
@@ -40,7 +35,7 @@ from samyama.testing.bolt import BoltConnection
 #: Client threads, to keep both databases busy while Python compares.
 JOBS = 2
 Comparison = dict[Combination, str]
-Task, Connections, Result = TypeVar("Task"), TypeVar("Connections"), TypeVar("Result")
+Task, Conns, Result = TypeVar("Task"), TypeVar("Conns"), TypeVar("Result")
 PARTS = ("expressions", "queries", "queries25", "scripts", "cases")
 _CLUSTER = {
     "load": {"csv_directory": SETTINGS.load.csv_directory},
@@ -107,17 +102,15 @@ def compare_expressions(
     prepare(ours)
     prepare(theirs)
 
-    def run_query(
-        form: Form, connections: tuple[ServerConnection, ServerConnection]
-    ) -> tuple[Form, Comparison, Comparison]:
-        samyama, neo4j = connections
+    def run_query(form: Form, conns: tuple[Runner, Runner]) -> tuple[Form, Comparison, Comparison]:
+        samyama, neo4j = conns
         expected = recorded[form.text]
         combinations = matrix.informative_combinations(form, {} if record else expected)
         results = samyama.results(form.text, combinations, expected)
         return form, results, neo4j.results(form.text, combinations, expected or results)
 
     for form, results, neo4j_results in _run_parallel(
-        run_query, forms, lambda: (ServerConnection(ours), ServerConnection(theirs))
+        run_query, forms, lambda: (Runner(ours), Runner(theirs))
     ):
         recorded[form.text] = neo4j_results
         mismatches = list(matrix.differences(form, results, neo4j_results, report.known))
@@ -153,17 +146,15 @@ def compare_queries(
 
 
 def _run_parallel(
-    work: Callable[[Task, Connections], Result],
-    tasks: Iterable[Task],
-    connect: Callable[[], Connections],
+    work: Callable[[Task, Conns], Result], tasks: Iterable[Task], connect: Callable[[], Conns]
 ) -> Iterator[Result]:
     """Results in task order. Each thread has its own connections."""
     local = threading.local()
 
     def run(task: Task) -> Result:
-        if not hasattr(local, "connections"):
-            local.connections = connect()
-        return work(task, local.connections)
+        if not hasattr(local, "conns"):
+            local.conns = connect()
+        return work(task, local.conns)
 
     with ThreadPoolExecutor(JOBS) as pool:
         yield from pool.map(run, tasks)

@@ -13,10 +13,10 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from tests.embedded.against_neo4j.connections import error_text
 from tests.embedded.against_neo4j.feature_scripts import clear_database
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import results_match
+from tests.embedded.against_neo4j.runner import error_text
 from tests.embedded.against_neo4j.wire import text_of
 
 from samyama.testing.bolt import BoltConnection, BoltFailure

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from tests.embedded.against_neo4j.connections import error_text
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import results_match
+from tests.embedded.against_neo4j.runner import error_text
 from tests.embedded.against_neo4j.wire import text_of
 from tests.embedded.features.scripts import Script, parameters_of
 from tests.support.markdown import blocks, statements

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from tests.embedded.against_neo4j.connections import error_text
+from tests.embedded.against_neo4j.runner import error_text
 from tests.embedded.differential.canonical import Canonical
 from tests.embedded.differential.results import QueryResult, StepLimitExceeded, graph_form
 

@@ -6,9 +6,9 @@ import math
 import re
 from collections.abc import Iterator, Mapping
 
-from tests.embedded.against_neo4j.connections import Combination
 from tests.embedded.against_neo4j.forms import Form
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.runner import Combination
 from tests.embedded.against_neo4j.values import TYPES
 
 __all__ = ["results_match", "differences", "informative_combinations", "render_call"]

@@ -10,8 +10,8 @@ import zlib
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from tests.embedded.against_neo4j.connections import Combination
 from tests.embedded.against_neo4j.forms import Form
+from tests.embedded.against_neo4j.runner import Combination
 
 __all__ = ["EXPRESSIONS", "Results", "read_results", "write_results"]
 

@@ -7,11 +7,11 @@ import itertools
 import msgspec
 import pytest
 from tests.embedded.against_neo4j.cases import case_files
-from tests.embedded.against_neo4j.connections import ServerConnection, prepare
 from tests.embedded.against_neo4j.forms import all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import differences
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results
+from tests.embedded.against_neo4j.runner import Runner, prepare
 from tests.embedded.tck.suite import find_suite
 
 import samyama
@@ -31,7 +31,7 @@ def test_sampled_expressions_match_neo4j() -> None:
     known, unexpected = KnownDifferences(), []
     with Cluster(1) as cluster:
         prepare(cluster.nodes[0].bolt)
-        connection = ServerConnection(cluster.nodes[0].bolt)
+        connection = Runner(cluster.nodes[0].bolt)
         for number, form in enumerate(FORMS):
             step = 1 if form.is_always_compared else SAMPLE_STRIDE
             first = number % min(step, len(recorded[form.text]))

@@ -225,7 +225,7 @@ def labels(node: ast.LabelExpr) -> str:
     match node:
         case ast.LabelName():
             return name(node.name)
-        case ast.LabelValue():
+        case ast.DynamicLabel():
             return f"${'any' if node.is_any else ''}({unparse_expression(node.value)})"
         case ast.LabelAny():
             return "%"

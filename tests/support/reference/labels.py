@@ -38,7 +38,7 @@ def names_of(expression: ast.LabelExpr | None, value_of: Evaluate) -> list[str]:
             return []
         case ast.LabelName():
             return [expression.name]
-        case ast.LabelValue(is_any=False):
+        case ast.DynamicLabel(is_any=False):
             return names_in(value_of(expression.value))
         case ast.LabelAnd():
             return [name for operand in expression.operands for name in names_of(operand, value_of)]
@@ -52,7 +52,7 @@ def matches(expression: ast.LabelExpr | None, names: Set[str], value_of: Evaluat
             return True
         case ast.LabelName():
             return expression.name in names
-        case ast.LabelValue():
+        case ast.DynamicLabel():
             present = [name in names for name in names_in(value_of(expression.value))]
             return any(present) if expression.is_any else all(present)
         case ast.LabelAny():

@@ -106,9 +106,8 @@ impl AdjacencyFilter {
     /// Returns the number of entries in the adjacency. A self-loop has one in each direction.
     #[inline]
     pub(crate) fn entries(&self, graph: &Graph, node: NodeId) -> u64 {
-        let directed_degree = |direction: &Direction| {
-            self.types.iter().map(|id| graph.degree(node, *direction, *id)).sum::<u64>()
-        };
+        let directed_degree =
+            |dir: &Direction| self.types.iter().map(|id| graph.degree(node, *dir, *id)).sum::<u64>();
         self.direction.directions().iter().map(directed_degree).sum()
     }
 

@@ -57,7 +57,7 @@ impl Graph {
 
     pub(crate) fn delete_node(&mut self, id: NodeId) -> Result<(), ApplyError> {
         let node = self.node(id).ok_or(ApplyError::NodeMissing(id))?;
-        if self.adjacency.iter().any(|lists| lists.degree(id, None) > 0) {
+        if self.adjacency.iter().any(|adj| adj.degree(id, None) > 0) {
             return Err(ApplyError::NodeHasRelationships(id));
         }
         let labels = node.labels.clone();

@@ -156,10 +156,9 @@ impl Graph {
         };
         let has_more_labels = |node| has_more(|graph, node| graph.labels(node).count(), node);
         match *effect {
-            Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } => has_more(
-                |graph, node| graph.adjacency.iter().map(|lists| lists.types(node).count()).sum(),
-                id,
-            ),
+            Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } => {
+                has_more(|graph, node| graph.adjacency.iter().map(|adj| adj.types(node).count()).sum(), id)
+            }
             Effect::CreateRelationship { start, end, .. } => has_more_labels(start) || has_more_labels(end),
             Effect::DeleteRelationship { id } => self
                 .relationship(id)

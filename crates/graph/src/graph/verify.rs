@@ -156,11 +156,10 @@ impl Graph {
             let node = NodeId(id);
             outgoing += self.degree(node, Direction::Outgoing, None);
             incoming += self.degree(node, Direction::Incoming, None);
-            for lists in &self.adjacency {
-                let found: u64 = lists.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
-                if found != lists.degree(node, None) {
-                    problem =
-                        Some(format!("node {id}: degree {}, {found} entries", lists.degree(node, None)));
+            for adj in &self.adjacency {
+                let found: u64 = adj.chunks(node, None).map(|chunk| chunk.len() as u64).sum();
+                if found != adj.degree(node, None) {
+                    problem = Some(format!("node {id}: degree {}, {found} entries", adj.degree(node, None)));
                 }
             }
         });

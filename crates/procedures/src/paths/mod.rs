@@ -96,11 +96,9 @@ fn subgraph(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResu
     let mut relationships = Vec::new();
     for node in &nodes {
         context.step()?;
-        let adj_list = AdjList { node: *node, direction: Direction::Outgoing, types: None };
-        let steps = context
-            .graph_for(Read::Adjacency(adj_list))
-            .adjacency(*node, Direction::Outgoing, None)
-            .flatten();
+        let adj = AdjList { node: *node, direction: Direction::Outgoing, types: None };
+        let steps =
+            context.graph_for(Read::Adjacency(adj)).adjacency(*node, Direction::Outgoing, None).flatten();
         let between = steps.filter(|entry| inside.contains(&entry.neighbor()));
         relationships.extend(between.map(|entry| Value::Relationship(entry.relationship())));
     }

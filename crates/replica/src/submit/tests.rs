@@ -56,19 +56,18 @@ async fn retry_until_error(
 ) -> (SubmitError<&'static str>, Duration) {
     let started = leader.replica.host().now();
     loop {
-        if let Err(submit_error) = prepare_retry(leader, submission, Some(2), attempt_error()).await {
-            return (submit_error, leader.replica.host().now() - started);
+        if let Err(error) = prepare_retry(leader, submission, Some(2), attempt_error()).await {
+            return (error, leader.replica.host().now() - started);
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_unaccepted_write_times_out_as_not_done() {
+async fn an_unaccepted_write_times_out_with_no_effect() {
     let leader = Scripted::new([]);
     let mut submission = Submission::auto_commit(None);
-    let (submit_error, elapsed) =
-        retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
-    assert_eq!(submit_error, SubmitError::NoEffect);
+    let (error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
+    assert_eq!(error, SubmitError::NoEffect);
     assert!((LEADER_WAIT..LEADER_WAIT * 2).contains(&elapsed), "{elapsed:?}");
 }
 
@@ -81,9 +80,8 @@ async fn a_write_is_retried_with_its_key_after_failover() {
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
     let second = submission.forward_metadata(leader.keys());
     assert_eq!((second.key, second.is_retry), (first.key, true));
-    let (submit_error, elapsed) =
-        retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
-    assert_eq!(submit_error, SubmitError::Unknown, "the lost attempt may have succeeded");
+    let (error, elapsed) = retry_until_error(&leader, &mut submission, || AttemptError::NoEffect).await;
+    assert_eq!(error, SubmitError::Unknown, "the lost attempt may have succeeded");
     // The timeout started at the loss, just before this measurement.
     assert!((RESOLVE_TIMEOUT - LEADER_WAIT..RESOLVE_TIMEOUT * 2).contains(&elapsed), "{elapsed:?}");
 }
@@ -107,9 +105,8 @@ async fn a_failure_is_suppressed_if_an_earlier_attempt_succeeded() {
     let mut submission = Submission::auto_commit(None);
     submission.forward_metadata(leader.keys());
     assert_eq!(prepare_retry(&leader, &mut submission, Some(2), AttemptError::Unknown).await, Ok(()));
-    let (submit_error, _) =
-        retry_until_error(&leader, &mut submission, || AttemptError::Failed("overloaded")).await;
-    assert_eq!(submit_error, SubmitError::Unknown, "reporting the failure would cause a duplicate write");
+    let (error, _) = retry_until_error(&leader, &mut submission, || AttemptError::Failed("overloaded")).await;
+    assert_eq!(error, SubmitError::Unknown, "reporting the failure would cause a duplicate write");
 }
 
 #[tokio::test(start_paused = true)]

@@ -326,7 +326,7 @@ class Patterns(Cursor):
         left = self._label_not()
         operands = [left]
         while self.is_op("&") or (
-            colon_joins and self.is_op(":") and (self.is_name(1) or self.begins_label_value(1))
+            colon_joins and self.is_op(":") and (self.is_name(1) or self.begins_dynamic_label(1))
         ):
             self.at += 1
             operands.append(self._label_not())
@@ -347,8 +347,8 @@ class Patterns(Cursor):
             self.leave()
             self.expect_op(")")
             return inner
-        if self.begins_label_value():
-            return self._label_value()
+        if self.begins_dynamic_label():
+            return self._dynamic_label()
         return ast.LabelName(start, 0, self.expect_name("a label or type"))
 
     def begins_label(self, ahead: int = 0) -> bool:
@@ -356,13 +356,13 @@ class Patterns(Cursor):
         return (
             self.is_name(ahead)
             or any(self.is_op(sign, ahead) for sign in ("!", "%", "("))
-            or self.begins_label_value(ahead)
+            or self.begins_dynamic_label(ahead)
         )
 
-    def begins_label_value(self, ahead: int = 0) -> bool:
+    def begins_dynamic_label(self, ahead: int = 0) -> bool:
         return self.kinds[self.at + ahead] == PARAMETER or self.is_op("$", ahead)
 
-    def _label_value(self) -> ast.LabelExpr:
+    def _dynamic_label(self) -> ast.LabelExpr:
         """Parses ``$(value)``, ``$all(value)`` or ``$any(value)``."""
         start = self.start()
         word = "all" if self.is_op("$") else str(self.values[self.at]).lower()
@@ -372,4 +372,4 @@ class Patterns(Cursor):
         self.at += 1
         value = self.expression()
         self.expect_op(")")
-        return ast.LabelValue(start, self.end(), value, word == "any")
+        return ast.DynamicLabel(start, self.end(), value, word == "any")

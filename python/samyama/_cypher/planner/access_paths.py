@@ -17,19 +17,8 @@ from samyama._cypher.planner.access import (
 )
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.estimates import label_of
-from samyama._cypher.planner.query_graph import (
-    Predicate,
-    QueryGraph,
-    Relationship,
-    is_plain,
-)
-from samyama._cypher.planner.rules import (
-    dynamic_label,
-    id_range,
-    id_seek,
-    index_seek,
-    union_seek,
-)
+from samyama._cypher.planner.query_graph import Predicate, QueryGraph, Relationship, is_plain
+from samyama._cypher.planner.rules import dynamic_label, id_range, id_seek, index_seek, union_seek
 
 __all__ = ["AccessPaths"]
 

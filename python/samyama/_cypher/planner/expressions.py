@@ -188,7 +188,7 @@ class Lowering:
         If it contains values such as ``$(x)``, it is split into several tests, because a value can
         differ from row to row.
         """
-        if not any(isinstance(node, ast.LabelValue) for node in walk(labels)):
+        if not any(isinstance(node, ast.DynamicLabel) for node in walk(labels)):
             return p.HasLabels(entity, _lower_labels(labels))
         if not isinstance(entity, p.Slot):
             # A copy of the entity in each test would double the plan at each level of nesting.
@@ -198,7 +198,7 @@ class Lowering:
                 p.ListComprehension(slot, p.ListLiteral([entity]), None, test), p.Literal(0)
             )
         match labels:
-            case ast.LabelValue():
+            case ast.DynamicLabel():
                 name = p.HAS_ANY_LABEL if labels.is_any else p.HAS_ALL_LABELS
                 return p.Function(name, [entity, self.lower(labels.value)])
             case ast.LabelNot():

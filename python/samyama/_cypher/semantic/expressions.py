@@ -215,7 +215,7 @@ class Expressions:
     def label_values(self, labels: ast.LabelExpr | None, scope: Scope) -> None:
         """Resolves the expressions of labels that are written ``$(...)``, anywhere in a label expression."""
         match labels:
-            case ast.LabelValue():
+            case ast.DynamicLabel():
                 self.expect(labels.value, scope, NAMES)
             case ast.LabelNot():
                 self.label_values(labels.operand, scope)

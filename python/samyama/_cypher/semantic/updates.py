@@ -130,7 +130,7 @@ class Updates:
         if pattern.length is not None:
             message = f"Variable length relationships cannot be used in {keyword}"
             self.analyser.fail(pattern, e.VARIABLE_LENGTH, message)
-        is_value = isinstance(pattern.types, ast.LabelValue) and not pattern.types.is_any
+        is_value = isinstance(pattern.types, ast.DynamicLabel) and not pattern.types.is_any
         if not is_value and not isinstance(pattern.types, ast.LabelName):
             message = f"Exactly one relationship type must be specified in {keyword}"
             self.analyser.fail(pattern, e.ONE_TYPE, message)

@@ -36,7 +36,7 @@ class Algorithm(Config, kw_only=True):
     NAME: ClassVar[str]
     RESULT: ClassVar[type[Result]] = NodeResult
     #: Overrides the result type's configuration keys for ``mutate`` and ``write`` modes.
-    MODE_CONFIGS: ClassVar[Mapping[str, type[Config]] | None] = None
+    CONFIGS: ClassVar[Mapping[str, type[Config]] | None] = None
     #: The columns of ``stream`` mode, and those that the other modes return besides timings.
     STREAM: ClassVar[str]
     STATISTICS: ClassVar[str] = ""

@@ -163,10 +163,7 @@ class Hits(Algorithm, kw_only=True):
         _ITERATIONS,
         (24, 4, 0),
     )
-    MODE_CONFIGS: ClassVar[Mapping[str, type[Config]]] = {
-        "mutate": _MutateSuffix,
-        "write": _WriteSuffix,
-    }
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateSuffix, "write": _WriteSuffix}
 
     hits_iterations: Positive = 20
     auth_property: Name = "auth"

@@ -360,29 +360,29 @@ class _UndirectedConfig(Config, kw_only=True):
 )
 def to_undirected(caller: Caller, name: str, config: Map) -> Iterator[Map]:
     """Add an undirected copy of one type to a projection."""
-    stopwatch, (keys, job), projection = (
+    stopwatch, (conf, job), projection = (
         Stopwatch(),
         read_all(config, _UndirectedConfig, JobConfig),
         caller.get(name),
     )
-    source = _find_type(projection, keys.relationship_type)
+    source = _find_type(projection, conf.relationship_type)
     if source.is_undirected:
         raise ProcedureError(
-            f"The specified relationship type `{keys.relationship_type}` is already undirected."
+            f"The specified relationship type `{conf.relationship_type}` is already undirected."
         )
     with caller.job("ToUndirected", job):
         count = add_relationships(
             Subgraph(caller.engine, projection, "*", ()),
-            keys.mutate_relationship_type,
+            conf.mutate_relationship_type,
             _positions(caller.engine, source),
             {key: prop.values for key, prop in source.properties.items()},
-            keys.aggregations(source),
+            conf.aggregations(source),
             is_undirected=True,
         )
     yield {
         "inputRelationships": source.adjacency.count,
         "relationshipsWritten": count,
         "computeMillis": stopwatch.lap_ms(),
-        "configuration": as_map(keys, job),
+        "configuration": as_map(conf, job),
         **dict.fromkeys(("mutateMillis", "preProcessingMillis", "postProcessingMillis"), 0),
     }

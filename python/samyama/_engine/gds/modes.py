@@ -18,13 +18,7 @@ from samyama._engine.gds.configuration import (
     parse_names,
     read_all,
 )
-from samyama._engine.gds.declaration import (
-    ESTIMATE,
-    GdsProcedure,
-    Stopwatch,
-    estimate_row,
-    gds,
-)
+from samyama._engine.gds.declaration import ESTIMATE, GdsProcedure, Stopwatch, estimate_row, gds
 from samyama._engine.gds.native import NativeConfig, NativeProjection, SizeConfig
 from samyama._engine.gds.projection import Projection, Subgraph
 from samyama._engine.procedures import Map, ProcedureError
@@ -62,23 +56,23 @@ def _native(
         raise ProcedureError(
             "the graph must be a name, or a map with `nodeProjection` and `relationshipProjection`"
         )
-    anonymous, keys, *others = read_all(config, _AnonymousConfig, NativeConfig, *kinds)
+    anonymous, conf, *others = read_all(config, _AnonymousConfig, NativeConfig, *kinds)
     return NativeProjection(
-        caller.engine, anonymous.node_projection, anonymous.relationship_projection, keys
+        caller.engine, anonymous.node_projection, anonymous.relationship_projection, conf
     ), others
 
 
-def subgraph_of(caller: Caller, graph: object, keys: SubgraphConfig) -> Subgraph:
+def subgraph_of(caller: Caller, graph: object, conf: SubgraphConfig) -> Subgraph:
     """``graph`` is the name of a projection, or describes one."""
     projection = caller.get(graph) if isinstance(graph, str) else _native(caller, graph)[0].load()
-    labels = parse_names(keys.node_labels, "`nodeLabels`")
+    labels = parse_names(conf.node_labels, "`nodeLabels`")
     if not labels:
         raise ProcedureError("`nodeLabels` must not be empty")
     return Subgraph(
         caller.engine,
         projection,
         labels,
-        parse_names(keys.relationship_types, "`relationshipTypes`"),
+        parse_names(conf.relationship_types, "`relationshipTypes`"),
     )
 
 
@@ -91,7 +85,7 @@ def require_stored(projection: Projection) -> None:
 
 def mode_configs(kind: type[Algorithm]) -> Mapping[str, type[Config]]:
     """Returns the keys of the modes ``mutate`` and ``write``, if the algorithm has them."""
-    return kind.MODE_CONFIGS or kind.RESULT.CONFIGS
+    return kind.CONFIGS or kind.RESULT.CONFIGS
 
 
 def _read(kind: type[Algorithm], mode: str, config: Map) -> list[Any]:

@@ -101,15 +101,15 @@ def _entries(config: object, kind: type[Config], what: str) -> dict[str, Any]:
             item = {ALL if item == "*" and first_key != "property" else item: item}
         if not isinstance(item, Mapping):
             raise ProcedureError(f"{what} must be a name, a map, or a list of these")
-        for name, keys in item.items():
+        for name, conf in item.items():
             if len(found) >= NAMES_MAX:
                 raise ProcedureError(f"{what} has more than {NAMES_MAX} names")
-            if name in found or name == "*" or not isinstance(keys, str | Mapping):
+            if name in found or name == "*" or not isinstance(conf, str | Mapping):
                 raise ProcedureError(f"{what} must have `{name[:100]}` once, with a name or a map")
             parse_names(name, what)
-            keys = {first_key: keys} if isinstance(keys, str) else keys
-            has_first = any(key.lower() == first_key for key in keys)
-            found[name] = read(keys if has_first else {first_key: name, **keys}, kind)
+            conf = {first_key: conf} if isinstance(conf, str) else conf
+            has_first = any(key.lower() == first_key for key in conf)
+            found[name] = read(conf if has_first else {first_key: name, **conf}, kind)
     return found
 
 
@@ -123,24 +123,24 @@ def _properties(specific: object, common: object, kind: type[Config]) -> dict[st
     return _entries(both, kind, "`properties`")
 
 
-def _aggregations(name: str, keys: _TypeConfig) -> tuple[str, ...] | None:
+def _aggregations(name: str, conf: _TypeConfig) -> tuple[str, ...] | None:
     """Sets the aggregation of each property, and returns them. Returns None if parallel relationships are kept."""
-    keys.aggregation = choice(keys.aggregation, AGGREGATIONS, "aggregation")
-    for mapping in keys.properties.values():
+    conf.aggregation = choice(conf.aggregation, AGGREGATIONS, "aggregation")
+    for mapping in conf.properties.values():
         mapping.aggregation = choice(mapping.aggregation, AGGREGATIONS, "aggregation").replace(
-            "DEFAULT", keys.aggregation
+            "DEFAULT", conf.aggregation
         )
         if mapping.property == "*" and mapping.aggregation != "COUNT":
             raise ProcedureError("the property `*` can only have the aggregation COUNT")
-    found = tuple(mapping.aggregation for mapping in keys.properties.values())
+    found = tuple(mapping.aggregation for mapping in conf.properties.values())
     keeps_parallel = {
-        aggregation in ("DEFAULT", "NONE") for aggregation in found or [keys.aggregation]
+        aggregation in ("DEFAULT", "NONE") for aggregation in found or [conf.aggregation]
     }
     if len(keeps_parallel) > 1:
         raise ProcedureError(f"either all properties of `{name}` need an aggregation, or none")
-    if not found and keys.aggregation in ("SUM", "MIN", "MAX", "COUNT"):
+    if not found and conf.aggregation in ("SUM", "MIN", "MAX", "COUNT"):
         raise ProcedureError(
-            f"the aggregation {keys.aggregation} of `{name}` needs a property; SINGLE does not"
+            f"the aggregation {conf.aggregation} of `{name}` needs a property; SINGLE does not"
         )
     return None if keeps_parallel.pop() else found
 
@@ -149,9 +149,9 @@ class NativeProjection:
     """A projection specification. The constructor validates it and counts the nodes and relationships."""
 
     def __init__(
-        self, engine: Engine, nodes: object, relationships: object, keys: NativeConfig
+        self, engine: Engine, nodes: object, relationships: object, conf: NativeConfig
     ) -> None:
-        self._engine, self._keys = engine, keys
+        self._engine, self._conf = engine, conf
         self._labels: dict[str, _LabelConfig] = _entries(nodes, _LabelConfig, "`nodeProjection`")
         self._types: dict[str, _TypeConfig] = _entries(
             relationships, _TypeConfig, "`relationshipProjection`"
@@ -163,13 +163,13 @@ class NativeProjection:
         self._values = 0
         for label in self._labels.values():
             label.properties = self._count_properties(
-                _properties(label.properties, keys.node_properties, _NodePropertyConfig)
+                _properties(label.properties, conf.node_properties, _NodePropertyConfig)
             )
         for spec in self._types.values():
             spec.orientation = choice(spec.orientation, ORIENTATIONS, "orientation")
             spec.properties = self._count_properties(
                 _properties(
-                    spec.properties, keys.relationship_properties, _RelationshipPropertyConfig
+                    spec.properties, conf.relationship_properties, _RelationshipPropertyConfig
                 )
             )
         self._aggregations = {name: _aggregations(name, spec) for name, spec in self._types.items()}
@@ -259,7 +259,7 @@ class NativeProjection:
         return {
             "nodeProjection": {name: as_map(spec) for name, spec in self._labels.items()},
             "relationshipProjection": {name: as_map(spec) for name, spec in self._types.items()},
-            "validateRelationships": self._keys.validate_relationships,
+            "validateRelationships": self._conf.validate_relationships,
         }
 
     def load(self) -> Projection:
@@ -297,19 +297,19 @@ class NativeProjection:
         )
 
     def _load_relationships(self, name: str, ids: Array) -> Relationships:
-        keys = self._types[name]
+        conf = self._types[name]
         adjacency, arrays = self._engine.compute(
             ops.ReadRelationships(
                 ids=ids,
-                type_name=keys.type,
-                orientation=keys.orientation,
+                type_name=conf.type,
+                orientation=conf.orientation,
                 # No property has an empty key, so `*` always has its default.
                 properties=tuple(
                     ("" if mapping.property == "*" else mapping.property, mapping.fallback())
-                    for mapping in keys.properties.values()
+                    for mapping in conf.properties.values()
                 ),
                 aggregations=self._aggregations[name],
-                validates=self._keys.validate_relationships,
+                validates=self._conf.validate_relationships,
             ),
             self._relationships_bytes(name),
         )
@@ -320,6 +320,6 @@ class NativeProjection:
                 spec.aggregation.replace("DEFAULT", "NONE"),
                 is_persistent=True,
             )
-            for (key, spec), values in zip(keys.properties.items(), arrays, strict=True)
+            for (key, spec), values in zip(conf.properties.items(), arrays, strict=True)
         }
-        return Relationships(adjacency, keys.orientation == "UNDIRECTED", properties)
+        return Relationships(adjacency, conf.orientation == "UNDIRECTED", properties)

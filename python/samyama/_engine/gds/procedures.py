@@ -56,10 +56,10 @@ class _AllPairsConfig(Config, kw_only=True):
 )
 def all_pairs(caller: Caller, name: object, config: Map) -> None:
     """The cost of the cheapest path from each node to each other node that it reaches."""
-    keys, selection, job = read_all(config, _AllPairsConfig, SubgraphConfig, JobConfig)
+    conf, selection, job = read_all(config, _AllPairsConfig, SubgraphConfig, JobConfig)
     with caller.job("allShortestPaths", job):
         engine, graph = caller.engine, subgraph_of(caller, name, selection)
-        topology = graph.topology(keys.relationship_weight_property)
+        topology = graph.topology(conf.relationship_weight_property)
         memory_bytes = paths.SingleSource(source_node=0).memory_bytes(
             Size(graph.node_count, topology[0].count, 1)
         )

@@ -54,10 +54,10 @@ def project(
     caller: Caller, name: str, nodes: object, relationships: object, config: Map
 ) -> Iterator[Map]:
     """Project the given labels and relationship types into an in-memory graph."""
-    (job, keys), stopwatch = read_all(config, JobConfig, NativeConfig), Stopwatch()
+    (job, conf), stopwatch = read_all(config, JobConfig, NativeConfig), Stopwatch()
     caller.check_new(name)
     with caller.job("Loading", job):
-        projection = NativeProjection(caller.engine, nodes, relationships, keys).load()
+        projection = NativeProjection(caller.engine, nodes, relationships, conf).load()
     yield {**projection.configuration, **_register(caller, name, projection, stopwatch)}
 
 
@@ -68,8 +68,8 @@ def project(
 )
 def estimate(caller: Caller, nodes: object, relationships: object, config: Map) -> Iterator[Map]:
     """The memory that gds.graph.project would reserve."""
-    _, keys, size = read_all(config, JobConfig, NativeConfig, SizeConfig)
-    native = NativeProjection(caller.engine, nodes, relationships, keys)
+    _, conf, size = read_all(config, JobConfig, NativeConfig, SizeConfig)
+    native = NativeProjection(caller.engine, nodes, relationships, conf)
     native.override_counts(size)
     yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
 
@@ -112,16 +112,16 @@ def project_rows(
     caller: Caller, name: str, _: None, are_stored: bool, config: Map
 ) -> Iterator[Map]:
     """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
-    (job, keys), stopwatch = read_all(config, JobConfig, _RowConfig), Stopwatch()
+    (job, conf), stopwatch = read_all(config, JobConfig, _RowConfig), Stopwatch()
     caller.check_new(name)
-    undirected = keys.undirected_relationship_types
+    undirected = conf.undirected_relationship_types
     with caller.job("Loading", job):
         outputs = caller.engine.compute(ops.ReadRows(rows=None, undirected=tuple(undirected)))
     shown = {"undirectedRelationshipTypes": sorted(set(undirected))}
     projection = _from_rows(outputs, undirected, shown, are_stored=are_stored)
     yield {
         "value": {
-            "configuration": as_map(keys),
+            "configuration": as_map(conf),
             "query": "",
             **_register(caller, name, projection, stopwatch),
         }
@@ -144,7 +144,7 @@ def project_cypher(
     """Project a graph from two queries. The first returns `id` and `labels`, and the second `source`, `target` and
     `type`. Other columns are properties.
     """
-    (job, keys), stopwatch = read_all(config, JobConfig, _QueryConfig), Stopwatch()
+    (job, conf), stopwatch = read_all(config, JobConfig, _QueryConfig), Stopwatch()
     caller.check_new(name)
     queries = {"nodeQuery": nodes, "relationshipQuery": relationships}
     with caller.job("Loading", job):
@@ -152,8 +152,8 @@ def project_cypher(
             ops.ReadQueries(
                 node_query=nodes,
                 relationship_query=relationships,
-                parameters=keys.parameters,
-                validates=keys.validate_relationships,
+                parameters=conf.parameters,
+                validates=conf.validate_relationships,
             )
         )
     shown = {key: text[:10_000] for key, text in queries.items()}

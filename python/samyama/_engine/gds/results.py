@@ -115,14 +115,14 @@ class NodeResult:
             *(column and self.graph.engine.gather(column, self.selected) for column in columns)
         )
 
-    def mutate(self, config: Any) -> int:
+    def mutate(self, conf: Any) -> int:
         graph, projection = self.graph, self.graph.projection
         if self.selected is not None:
             raise ProcedureError(
                 "a minimum community size applies only to the stream and write modes"
             )
         for prefix in self.properties:
-            projection.check_new(projection.node_properties, prefix + config.mutate_property)
+            projection.check_new(projection.node_properties, prefix + conf.mutate_property)
         for prefix, values in self.properties.items():
             if graph.positions is not None:
                 count = projection.ids.count
@@ -132,17 +132,17 @@ class NodeResult:
                 )
             projection.add(
                 projection.node_properties,
-                prefix + config.mutate_property,
+                prefix + conf.mutate_property,
                 NodeProperty(values, graph.labels),
             )
         return graph.node_count * len(self.properties)
 
-    def write(self, config: Any) -> int:
+    def write(self, conf: Any) -> int:
         engine = self.graph.engine
         ids = engine.gather(self.graph.ids, self.selected)
         return sum(
             write_node_property(
-                engine, ids, prefix + config.write_property, engine.gather(values, self.selected)
+                engine, ids, prefix + conf.write_property, engine.gather(values, self.selected)
             )
             for prefix, values in self.properties.items()
         )
@@ -177,14 +177,14 @@ class PairResult:
     def stream(self) -> None:
         self.graph.engine.emit(*self._ids(), self.similarities)
 
-    def mutate(self, config: Any) -> int:
-        properties = {config.mutate_property: self.similarities}
-        return add_relationships(self.graph, config.mutate_relationship_type, self.ends, properties)
+    def mutate(self, conf: Any) -> int:
+        properties = {conf.mutate_property: self.similarities}
+        return add_relationships(self.graph, conf.mutate_relationship_type, self.ends, properties)
 
-    def write(self, config: Any) -> int:
-        (sources, targets), properties = self._ids(), {config.write_property: self.similarities}
+    def write(self, conf: Any) -> int:
+        (sources, targets), properties = self._ids(), {conf.write_property: self.similarities}
         return write_relationships(
-            self.graph.engine, config.write_relationship_type, sources, targets, properties
+            self.graph.engine, conf.write_relationship_type, sources, targets, properties
         )
 
 
@@ -218,20 +218,18 @@ class PathResult:
         are_stored = self.graph.projection.are_stored
         self.graph.engine.context.send(EmitPaths(self._with_ids(), self.IS_TRAVERSAL, are_stored))
 
-    def mutate(self, config: Any) -> int:
-        return add_relationships(
-            self.graph, config.mutate_relationship_type, *self._relationships()
-        )
+    def mutate(self, conf: Any) -> int:
+        return add_relationships(self.graph, conf.mutate_relationship_type, *self._relationships())
 
-    def write(self, config: Any) -> int:
+    def write(self, conf: Any) -> int:
         engine, (ends, properties) = self.graph.engine, self._relationships()
-        if config.write_node_ids or config.write_costs:
+        if conf.write_node_ids or conf.write_costs:
             nodes, costs = engine.compute(ops.PathLists(forest=self._with_ids()))
-            properties |= {"nodeIds": nodes} if config.write_node_ids else {}
-            properties |= {"costs": costs} if config.write_costs else {}
+            properties |= {"nodeIds": nodes} if conf.write_node_ids else {}
+            properties |= {"costs": costs} if conf.write_costs else {}
         sources, targets = (engine.gather(self.graph.ids, end) for end in ends)
         return write_relationships(
-            engine, config.write_relationship_type, sources, targets, properties
+            engine, conf.write_relationship_type, sources, targets, properties
         )
 
 

@@ -12,10 +12,10 @@ from samyama._client.retry import Poll
 from samyama._client.status import Fingerprints
 from samyama.errors import Unavailable
 
-__all__ = ["VerificationResult", "compare", "verify"]
+__all__ = ["VerifyResult", "compare", "verify"]
 
 
-class VerificationResult(msgspec.Struct, frozen=True, kw_only=True):
+class VerifyResult(msgspec.Struct, frozen=True, kw_only=True):
     """The fingerprint of each node id at ``index``, which is None if the nodes retain no common index.
 
     ``unreachable`` maps each unreachable address to its error.
@@ -51,9 +51,7 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
     return index, {id: table[index] for id, table in tables.items()}
 
 
-def verify(
-    addresses: Sequence[str], login: Login, timeout_s: float, database: str
-) -> VerificationResult:
+def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: str) -> VerifyResult:
     """Poll the nodes until their replicas can be compared, or the timeout expires."""
     for _ in Poll(timeout_s):
         responses: list[Fingerprints] = []
@@ -67,4 +65,4 @@ def verify(
         if found is not None and not unreachable:
             break
     index, fingerprints = found or (None, {})
-    return VerificationResult(index=index, fingerprints=fingerprints, unreachable=unreachable)
+    return VerifyResult(index=index, fingerprints=fingerprints, unreachable=unreachable)

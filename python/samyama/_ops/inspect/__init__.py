@@ -31,14 +31,7 @@ Example::
 
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.directory import (
-    DirectoryReport,
-    Replay,
-    group_of,
-    replay,
-    snapshots_of,
-    verify,
-)
+from samyama._ops.inspect.directory import Replay, Report, group_of, replay, snapshots_of, verify
 from samyama._ops.inspect.entry import Header, Proposal, Transaction, read_body, read_proposal
 from samyama._ops.inspect.graph import Graph
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers
@@ -70,7 +63,7 @@ __all__ = [
     "Segment",
     "SnapshotHeader",
     "Transaction",
-    "DirectoryReport",
+    "Report",
     "Vote",
     "crc32c",
     "group_of",

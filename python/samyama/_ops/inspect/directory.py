@@ -19,7 +19,7 @@ from samyama._ops.inspect.parts import PartStatus, Reassembler
 from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
 from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
 
-__all__ = ["Replay", "DirectoryReport", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
+__all__ = ["Replay", "Report", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
 
 #: Called with the name of what is being read, the bytes read so far, and the total.
 Progress = Callable[[str, int, int], None]
@@ -81,7 +81,7 @@ class Replay:
 
 
 @dataclass(slots=True)
-class DirectoryReport:
+class Report:
     """The result of :func:`verify`. ``corruptions`` lists the problems; the other fields hold whatever was readable."""
 
     directory: Path
@@ -129,9 +129,9 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     return group
 
 
-def verify(directory: Path, progress: Progress | None = None) -> DirectoryReport:
+def verify(directory: Path, progress: Progress | None = None) -> Report:
     """Read and check everything: identity, all records with their proposals, all snapshots with their fingerprints."""
-    report = DirectoryReport(Path(directory))
+    report = Report(Path(directory))
     try:
         report.identity = read_identity(report.directory)
         report.peers = read_peers(report.directory)
@@ -149,7 +149,7 @@ def verify(directory: Path, progress: Progress | None = None) -> DirectoryReport
     return report
 
 
-def _verify_log(report: DirectoryReport, progress: Progress | None) -> None:
+def _verify_log(report: Report, progress: Progress | None) -> None:
     directory = report.directory / "log"
     if not directory.is_dir():
         report.corruptions.append(Corruption(directory, 0, "it is missing"))
@@ -188,7 +188,7 @@ def _verify_entry(entry: Entry, parts: Reassembler, file: Path, offset: int) -> 
         parts.take(read_proposal(entry.payload, file, offset), file, offset)
 
 
-def _verify_snapshots(report: DirectoryReport, progress: Progress | None) -> None:
+def _verify_snapshots(report: Report, progress: Progress | None) -> None:
     for group in sorted({SYSTEM, *report.log.groups}) if report.log else [SYSTEM]:
         directory = snapshots_of(report.directory, group)
         if directory.is_dir():
@@ -202,7 +202,7 @@ def _verify_snapshots(report: DirectoryReport, progress: Progress | None) -> Non
                 report.corruptions.append(corruption)
 
 
-def _verify_snapshot(report: DirectoryReport, file: Path, progress: Progress | None) -> Content:
+def _verify_snapshot(report: Report, file: Path, progress: Progress | None) -> Content:
 
     with open_snapshot(file) as snapshot:
         if report.identity and snapshot.file_header.cluster != report.identity.cluster:
@@ -210,7 +210,7 @@ def _verify_snapshot(report: DirectoryReport, file: Path, progress: Progress | N
         return snapshot.scan(None if progress is None else partial(progress, file.name))
 
 
-def _verify_snapshot_coverage(report: DirectoryReport) -> None:
+def _verify_snapshot_coverage(report: Report) -> None:
     """Check that everything purged from the log is in a snapshot."""
     for number, group in report.log.groups.items() if report.log else ():
         if (purged := group.state.purged) is None:

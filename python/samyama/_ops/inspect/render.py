@@ -11,7 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.directory import DirectoryReport
+from samyama._ops.inspect.directory import Report
 from samyama._ops.inspect.effects import CreateNode, Effect, Names, SetNodeProperty, show_effect
 from samyama._ops.inspect.entry import (
     Membership,
@@ -343,7 +343,7 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
         )
 
 
-def report_lines(report: DirectoryReport) -> Iterator[str]:
+def report_lines(report: Report) -> Iterator[str]:
     if report.identity is not None:
         identity = report.identity
         yield f"node {identity.node} of cluster {identity.cluster_id}, incarnation {identity.incarnation:016x}"
@@ -384,6 +384,6 @@ def _log_summary(log: Log, names: dict[int, str]) -> Iterator[str]:
         yield from (f"    {line}" for line in _group_summary(group))
     if log.torn_tail is not None:
         yield (
-            f"  torn: {log.torn_tail.bytes} bytes at {log.torn_tail.file}, offset {log.torn_tail.offset}: an incomplete, "
-            "unacknowledged write; the next start truncates it"
+            f"  torn: {log.torn_tail.bytes} bytes at {log.torn_tail.file}, offset {log.torn_tail.offset}: an "
+            "incomplete, unacknowledged write; the next start truncates it"
         )

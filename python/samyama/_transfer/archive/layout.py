@@ -11,7 +11,7 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._transfer.archive.store import MARKER, Store
-from samyama._transfer.backup.cluster.directory import checksummed, read_checksummed
+from samyama._transfer.backup.cluster.directory import dump_checked, load_checked
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
@@ -173,7 +173,7 @@ class _Marker(msgspec.Struct, forbid_unknown_fields=True):
 def check_marker(store: Store) -> str:
     """Return the id of the cluster to which an archive belongs. Raises: CorruptBackup, OSError."""
     try:
-        return read_checksummed(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
+        return load_checked(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
     except FileNotFoundError:
         raise CorruptBackup(f"{store}/{MARKER} is missing, so this is not an archive") from None
 
@@ -185,7 +185,7 @@ def claim(store: Store, cluster: str) -> None:
             raise Rejected(
                 f"{store} is not an archive, and contains {other[0]}: use an empty location"
             )
-        store.write_first(MARKER, checksummed(_Marker(*FORMAT, cluster)))
+        store.write_first(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
     if check_marker(store) != cluster:
         raise Rejected(
             f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
@@ -208,14 +208,14 @@ class _Status(msgspec.Struct, forbid_unknown_fields=True):
 
 def read_status(store: Store) -> dict[Database, Progress]:
     """Raises: CorruptBackup, FileNotFoundError, OSError."""
-    status = read_checksummed(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
+    status = load_checked(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
     return {Database.parse(name): progress for name, progress in status.databases.items()}
 
 
 def write_status(store: Store, status: dict[Database, Progress]) -> None:
     store.write(
         STATUS,
-        checksummed(
+        dump_checked(
             _Status(
                 *STATUS_FORMAT, {str(database): status[database] for database in sorted(status)}
             )

@@ -8,7 +8,7 @@ import msgspec
 
 from samyama._transfer.archive.layout import list_timelines
 from samyama._transfer.archive.store import Store
-from samyama._transfer.backup.cluster.directory import checksummed, read_checksummed
+from samyama._transfer.backup.cluster.directory import dump_checked, load_checked
 from samyama._transfer.errors import CorruptBackup
 
 __all__ = ["establish", "read"]
@@ -27,10 +27,7 @@ class _Retention(msgspec.Struct, forbid_unknown_fields=True):
 def read(store: Store) -> float:
     """Return the retention in seconds. Raises: CorruptBackup, OSError."""
     try:
-        return (
-            read_checksummed(store.read(NAME), _Retention, FORMAT, f"{store}/{NAME}").keep_ms
-            / 1_000
-        )
+        return load_checked(store.read(NAME), _Retention, FORMAT, f"{store}/{NAME}").keep_ms / 1_000
     except FileNotFoundError:
         raise CorruptBackup(f"{store}/{NAME} is missing. {_ADVICE}") from None
     except CorruptBackup as error:
@@ -40,7 +37,7 @@ def read(store: Store) -> float:
 def establish(store: Store, requested_s: float | None) -> float:
     """Store a requested retention, or the default in a new archive. Return the one that applies, like :func:`read`."""
     if requested_s is not None:
-        store.write(NAME, checksummed(_Retention(*FORMAT, round(requested_s * 1_000))))
+        store.write(NAME, dump_checked(_Retention(*FORMAT, round(requested_s * 1_000))))
     elif not list_timelines(store):
-        store.write_first(NAME, checksummed(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
+        store.write_first(NAME, dump_checked(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
     return read(store)

@@ -10,17 +10,8 @@ from pathlib import Path
 from samyama._transfer.errors import BadInput
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import Endpoint
-from samyama._transfer.migrate.findings import (
-    Finding,
-    SourceChanged,
-    note,
-    problem,
-)
-from samyama._transfer.migrate.plan import (
-    MigrationConfig,
-    make_plan,
-    trial_database,
-)
+from samyama._transfer.migrate.findings import Finding, SourceChanged, note, problem
+from samyama._transfer.migrate.plan import MigrationConfig, make_plan, trial_database
 from samyama._transfer.migrate.queries import (
     check_queries,
     missing_extensions,

@@ -20,12 +20,7 @@ from samyama._transfer.migrate.roles import RolePlan, plan_roles, read_scope
 from samyama._transfer.migrate.schema import Definition, read_schema, try_schema
 from samyama.errors import ClientError
 
-__all__ = [
-    "MigrationConfig",
-    "Plan",
-    "make_plan",
-    "trial_database",
-]
+__all__ = ["MigrationConfig", "Plan", "make_plan", "trial_database"]
 
 
 @dataclass(frozen=True)

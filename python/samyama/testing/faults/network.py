@@ -105,21 +105,19 @@ class CutOneWay(_NodeLinkFault):
     """Cuts one direction of one node: an asymmetric partition.
 
     Args:
-        direction: ``outbound`` cuts what the node sends, and ``inbound`` what it receives.
+        direction: ``out`` cuts what the node sends, and ``in`` what it receives.
         choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = CutOneWay("inbound", pick_follower)
+        >>> fault = CutOneWay("in", pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
-    def __init__(
-        self, direction: Literal["outbound", "inbound"], choice: Choice = pick_leader
-    ) -> None:
+    def __init__(self, direction: Literal["out", "in"], choice: Choice = pick_leader) -> None:
         super().__init__(direction, choice)
-        self._end = 0 if direction == "outbound" else 1
+        self._end = 0 if direction == "out" else 1
 
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Link]:
         links = super()._choose(cluster, random)

@@ -53,7 +53,5 @@ class Indexed:
         return f"{name}.{key} {operator} {values}"
 
     def run(self, harness: Harness, query: Query, _: Choices) -> Violation | None:
-        plain, indexed = (
-            engine.run_query(query.text) for engine in (harness.engine, harness.indexed)
-        )
+        plain, indexed = (db.run_query(query.text) for db in (harness.engine, harness.indexed))
         return compare_engines(query, indexed, plain)

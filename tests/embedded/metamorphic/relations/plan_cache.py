@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import differ, replace_node, tree_of
@@ -45,9 +44,7 @@ class PlanCache:
     def run(self, harness: Harness, query: Query, choices: Choices) -> Violation | None:
         tree = tree_of(query)
         literals = _literals(tree)
-        executed: list[tuple[str, QueryResult]] = [
-            (query.text, harness.engine.run_query(query.text))
-        ]
+        executed = [(query.text, harness.engine.run_query(query.text))]
         executed.append((query.text, harness.engine.run_query(query.text)))
         spaced = "/* again */ " + query.text.replace("\n", "  \n\t")
         executed.append((spaced, harness.engine.run_query(spaced)))

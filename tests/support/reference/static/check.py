@@ -5,7 +5,7 @@ from __future__ import annotations
 from tests.support.reference.context import Context
 from tests.support.reference.errors import fail_static
 from tests.support.reference.procedures import find, yielded_columns
-from tests.support.reference.static.expressions import Checker, check_label_value
+from tests.support.reference.static.expressions import Checker, check_dynamic_label
 from tests.support.reference.static.patterns import check_created, check_matched
 from tests.support.reference.static.projection import check_projection
 from tests.support.reference.static.scope import (
@@ -141,7 +141,7 @@ class Statement:
                 check.type_of(item.value)
             if isinstance(item, ast.SetLabels | ast.RemoveLabels):
                 for value in item.values:
-                    check_label_value(value, check)
+                    check_dynamic_label(value, check)
 
     def deletes(self, clause: ast.Delete, check: Checker) -> None:
         for target in clause.targets:

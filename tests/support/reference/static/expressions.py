@@ -21,7 +21,7 @@ from tests.support.reference.tree import aggregates_in, is_aggregate, walk
 
 from samyama._cypher import ast
 
-__all__ = ["Checker", "check_label_value", "check_label_values", "predicate_type", "type_of"]
+__all__ = ["Checker", "check_dynamic_label", "check_dynamic_labels", "predicate_type", "type_of"]
 
 BOOLEAN, STRING, MAP = Type("boolean"), Type("string"), Type("map")
 INTEGER, FLOAT, NUMBER, NULL = Type("integer"), Type("float"), Type("number"), Type("null")
@@ -179,18 +179,18 @@ def _comparison(node: ast.Comparison, check: Checker) -> Type:
 def _has_labels(node: ast.HasLabels, check: Checker) -> Type:
     if not is_compatible(_plain(check).type_of(node.entity), "node", "relationship"):
         fail_static("InvalidArgumentType", "labels of a non-entity")
-    check_label_values(node.labels, check)
+    check_dynamic_labels(node.labels, check)
     return BOOLEAN
 
 
-def check_label_values(labels: ast.LabelExpr | None, check: Checker) -> None:
+def check_dynamic_labels(labels: ast.LabelExpr | None, check: Checker) -> None:
     """Check that the argument of ``$(...)`` can be a name or a list of names."""
     for node in [] if labels is None else walk(labels):
-        if isinstance(node, ast.LabelValue):
-            check_label_value(node.value, check)
+        if isinstance(node, ast.DynamicLabel):
+            check_dynamic_label(node.value, check)
 
 
-def check_label_value(value: ast.Expr, check: Checker) -> None:
+def check_dynamic_label(value: ast.Expr, check: Checker) -> None:
     if not is_compatible(_plain(check).type_of(value), "string", "list"):
         fail_static("InvalidArgumentType", "no label")
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from tests.support.reference.errors import fail_static
-from tests.support.reference.static.expressions import Checker, check_label_values
+from tests.support.reference.static.expressions import Checker, check_dynamic_labels
 from tests.support.reference.static.scope import Scope, Type, is_compatible, list_of
 
 from samyama._cypher import ast
@@ -93,7 +93,9 @@ def _predicates(path: ast.PathPattern, check: Checker, earlier: Scope, *, merges
         if isinstance(part.properties, ast.Parameter):
             fail_static("InvalidParameterUse", part.properties.name)
         check.type_of(part.properties)
-        check_label_values(part.labels if isinstance(part, ast.NodePattern) else part.types, check)
+        check_dynamic_labels(
+            part.labels if isinstance(part, ast.NodePattern) else part.types, check
+        )
         name = part.variable
         if name is not None and isinstance(part, ast.RelationshipPattern) and part.length:
             replace(check, scope={**check.scope, name: RELATIONSHIP}).boolean(part.where)
@@ -108,7 +110,7 @@ def _plain_labels(expression: ast.LabelExpr | None) -> bool:
 
 
 def _is_one_name(expression: ast.LabelExpr | None) -> bool:
-    is_value = isinstance(expression, ast.LabelValue) and not expression.is_any
+    is_value = isinstance(expression, ast.DynamicLabel) and not expression.is_any
     return is_value or isinstance(expression, ast.LabelName)
 
 
@@ -128,7 +130,7 @@ def check_created(
             _check_created_node(node, path, scope, check, merges=merges)
         for relationship in path.relationships:
             assert isinstance(relationship, ast.RelationshipPattern), "checked above"
-            check_label_values(relationship.types, replace(check, scope=scope))
+            check_dynamic_labels(relationship.types, replace(check, scope=scope))
             _check_properties(relationship.properties, scope, check, merges=merges)
             if relationship.variable is not None:
                 scope[relationship.variable] = RELATIONSHIP
@@ -161,7 +163,7 @@ def _check_created_node(
         return
     if not _plain_labels(node.labels):
         fail_static("UnexpectedSyntax", "plain labels only")
-    check_label_values(node.labels, replace(check, scope=scope))
+    check_dynamic_labels(node.labels, replace(check, scope=scope))
     _check_properties(node.properties, scope, check, merges=merges)
     if name is not None:
         scope[name] = NODE

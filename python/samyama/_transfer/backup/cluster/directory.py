@@ -25,8 +25,8 @@ __all__ = [
     "BackupDirectory",
     "SavedGraph",
     "graph_path",
-    "read_checksummed",
-    "checksummed",
+    "load_checked",
+    "dump_checked",
     "write_manifest",
 ]
 
@@ -83,13 +83,13 @@ def _with_checksum(text: bytes) -> bytes:
     return text + f"\nsha256 {hashlib.sha256(text).hexdigest()}\n".encode()
 
 
-def checksummed(content: msgspec.Struct) -> bytes:
+def dump_checked(content: msgspec.Struct) -> bytes:
     """Return a struct with ``format`` and ``version`` as JSON, followed by a line with its checksum."""
     return _with_checksum(msgspec.json.format(msgspec.json.encode(content)))
 
 
-def read_checksummed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
-    """Parse the output of :func:`checksummed`, checking its format and version. Raises: CorruptBackup."""
+def load_checked(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
+    """Parse the output of :func:`dump_checked`, checking its format and version. Raises: CorruptBackup."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
         raise CorruptBackup(f"{name}: checksum mismatch")
@@ -112,7 +112,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
         format=FORMAT, version=VERSION, program=program, began=began, graphs=graphs
     )
     with create_private(directory / MANIFEST) as file:
-        file.write(checksummed(manifest))
+        file.write(dump_checked(manifest))
     for path in directory.iterdir():
         with path.open("r+b") as written:
             os.fsync(written.fileno())
@@ -121,7 +121,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
 
 def _read_manifest(path: Path) -> _Manifest:
     try:
-        return read_checksummed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
+        return load_checked(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
         raise CorruptBackup(f"{path} is missing, so this is not a complete backup") from None
 

@@ -10,7 +10,7 @@ from tests.embedded.against_neo4j.wire import text_of
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-__all__ = ["Combination", "ServerConnection", "clear_graph", "error_text", "prepare"]
+__all__ = ["Combination", "Runner", "clear_graph", "error_text", "prepare"]
 
 #: A value for each placeholder of an expression.
 Combination = tuple[str, ...]
@@ -39,7 +39,7 @@ def prepare(address: str) -> None:
         connection.run("CREATE (:From {k: 1})-[:LINK {k: 2}]->(:To)")
 
 
-class ServerConnection:
+class Runner:
     """A connection to one of the two databases, which has been prepared."""
 
     def __init__(self, address: str) -> None:
