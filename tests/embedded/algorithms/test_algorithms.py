@@ -18,7 +18,7 @@ from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 import samyama
 from samyama._engine.config.schema import Limits, Settings
-from samyama._engine.gds.modes import mode_keys
+from samyama._engine.gds.modes import mode_configs
 from samyama._engine.gds.procedures import ALGORITHMS
 from samyama._engine.procedures import built_in
 from samyama.errors import SamyamaError
@@ -88,10 +88,10 @@ def test_every_mode_of_every_algorithm_runs() -> None:
         load_planted(query_function(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])
         db.execute(PROJECT).consume()
         for number, kind in enumerate(ALGORITHMS):
-            for mode in ("stream", "stats", *mode_keys(kind)):
+            for mode in ("stream", "stats", *mode_configs(kind)):
                 fields = (
-                    mode_keys(kind)[mode].__struct_encode_fields__
-                    if mode in mode_keys(kind)
+                    mode_configs(kind)[mode].__struct_encode_fields__
+                    if mode in mode_configs(kind)
                     else ()
                 )
                 names = {
