@@ -23,7 +23,7 @@ from samyama._transfer.errors import CorruptBackup
 
 # Imported lazily: this takes as long as a small logical backup.
 if TYPE_CHECKING:
-    from samyama._transfer.archive import Until
+    from samyama._transfer.archive import Target
     from samyama._transfer.archive.store import Store
     from samyama._transfer.backup.cluster import BackupDirectory, SavedGraph
 
@@ -53,14 +53,14 @@ def _is_archive(location: str) -> bool:
     return is_archive(location)
 
 
-def parse_until(_: click.Context, __: click.Parameter, text: str | None) -> Until | None:
+def parse_until(_: click.Context, __: click.Parameter, text: str | None) -> Target | None:
     """Parse an option that is a transaction number or a time."""
     if text is None:
         return None
-    from samyama._transfer.archive import Until
+    from samyama._transfer.archive import Target
 
     try:
-        return Until.parse(text)
+        return Target.parse(text)
     except ValueError as error:
         raise click.BadParameter(str(error)) from None
 
@@ -220,7 +220,7 @@ def restore(
     target: str,
     database: str | None,
     name: str | None,
-    until: Until | None,
+    until: Target | None,
     timeout_s: int | None,
 ) -> None:
     """Restore from a backup or archive.
@@ -270,15 +270,15 @@ def restore(
 
 
 def _replay_archive(
-    location: str, directory: Path, until: Until | None, database: str | None
+    location: str, directory: Path, until: Target | None, database: str | None
 ) -> BackupDirectory:
-    from samyama._transfer.archive import Archive, Until
+    from samyama._transfer.archive import Archive, Target
 
     warnings: list[str] = []
     try:
         with status_line("listing the archive") as progress:
             warnings = (archive := Archive(archive_store(location), progress)).notes
-            saved = archive.as_backup(directory, until or Until(), database and database.lower())
+            saved = archive.as_backup(directory, until or Target(), database and database.lower())
     finally:
         for warning in dict.fromkeys(warnings):
             echo(f"Warning: {warning}", err=True)

@@ -20,7 +20,7 @@ from samyama._cli.output import echo, json_option
 from samyama._client.convert.json_values import encode_json
 from samyama._client.convert.literals import display
 from samyama._client.session import Transaction
-from samyama._transfer.archive import Archive, Until
+from samyama._transfer.archive import Archive, Target
 from samyama._transfer.archive.layout import time_of
 
 __all__ = ["command"]
@@ -59,8 +59,8 @@ _QUERY = """CALL samyama.history.transactions($after)
 def command(
     source: str | None,
     database: str,
-    since: Until | None,
-    until: Until | None,
+    since: Target | None,
+    until: Target | None,
     by: str | None,
     deleted: int,
     limit: int,
@@ -76,11 +76,11 @@ def command(
       samyama history neo4j://127.0.0.1:7687 --database films --min-deleted 100
       samyama history /mnt/archive --database films --since 2026-12-29T14:00:00Z
     """
-    source, until = source or DEFAULT_URI, until or Until()
+    source, until = source or DEFAULT_URI, until or Target()
     if source.startswith(("bolt", "neo4j")) and "://" in source:
         filters = {"user": by, "deleted": deleted, "limit": limit}
         with connect(source).session(database=database) as session:
-            rows = session.execute_read(_from_cluster, since or Until(), until, filters)
+            rows = session.execute_read(_from_cluster, since or Target(), until, filters)
     else:
         check_local()
         archive = Archive(archive_store(source), lambda _: None)
@@ -104,7 +104,7 @@ def command(
 
 
 def _from_cluster(
-    transaction: Transaction, since: Until, until: Until, filters: dict[str, Any]
+    transaction: Transaction, since: Target, until: Target, filters: dict[str, Any]
 ) -> list[dict[str, Any]]:
     times = {
         name: None if bound.time_us is None else time_of(bound.time_us)

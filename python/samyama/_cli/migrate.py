@@ -26,7 +26,7 @@ from samyama._cli.progress import status_line
 from samyama._cli.transfer import check_target, interruptible, snapshot_sink
 from samyama._client.database import Database
 from samyama._transfer.migrate.check import check_files, check_source, compare
-from samyama._transfer.migrate.comparison import Digest, Sum
+from samyama._transfer.migrate.comparison import Checksum, Digest
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
 from samyama._transfer.migrate.findings import has_problems
 from samyama._transfer.migrate.migration import Migration
@@ -184,7 +184,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
 
 def _describe_match(digest: Digest) -> str:
     nodes, relationships = (
-        sum((total for pattern, total in digest.items() if pattern.startswith(bracket)), Sum())
+        sum((total for pattern, total in digest.items() if pattern.startswith(bracket)), Checksum())
         for bracket in "(["
     )
     return (

@@ -22,7 +22,7 @@ T = TypeVar("T")
 NETWORK_ERRORS = (ConnectionError, TimeoutError)
 _PROBE_INTERVAL_S = 0.5
 _FIRST_PROBE_TIMEOUT_S = 1.0
-_SILENCE_MAX_S = 15.0
+_LIVENESS_TIMEOUT_S = 15.0
 
 
 class Connection:
@@ -86,7 +86,7 @@ def watch(source: ref[_Pool], stop: threading.Event) -> None:
 
 
 def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
-    """Abandon each request to a silent server once its database has another leader, or after ``_SILENCE_MAX_S``."""
+    """Abandon requests to a silent server once its database has another leader, or after ``_LIVENESS_TIMEOUT_S``."""
 
     def connections() -> list[Connection]:
         return [connection for connection in pool.connections() if connection.server == server]
@@ -103,7 +103,7 @@ def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
                 connection.close(f"no response for {time.monotonic() - sent_before:.1f} s")
 
     started = time.monotonic()
-    for _ in Poll(_SILENCE_MAX_S):
+    for _ in Poll(_LIVENESS_TIMEOUT_S):
         # The timeout grows, so that a slow network is not mistaken for silence.
         timeout_s = _FIRST_PROBE_TIMEOUT_S + (time.monotonic() - started) / 4
         if not waiting() or _responds(server, timeout_s):

@@ -17,7 +17,7 @@ from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError
 
 __all__ = [
-    "AHEAD_MAX",
+    "LOOKAHEAD_MAX",
     "BAD_NUMBER",
     "EOF",
     "FLOAT",
@@ -35,7 +35,7 @@ __all__ = [
 NAME, QUOTED, INTEGER, FLOAT, STRING, PARAMETER, OPERATOR, EOF, BAD_NUMBER = range(9)
 #: The maximum number of tokens that the parser looks ahead. It needs three; the fourth is for a parser that has moved
 #: one token past the end.
-AHEAD_MAX = 4
+LOOKAHEAD_MAX = 4
 
 #: Typographic characters that are accepted in patterns, with the plain character that each stands
 #: for.
@@ -94,7 +94,7 @@ class Tokens:
     ``uppers`` holds names in upper case and operators as they are, for comparison with keywords and operators; for
     other tokens it holds an empty string.
 
-    The end token is repeated ``AHEAD_MAX`` times, so that the parser can look ahead without
+    The end token is repeated ``LOOKAHEAD_MAX`` times, so that the parser can look ahead without
     checking for the end of the lists.
     """
 
@@ -145,7 +145,7 @@ def tokenize(text: str) -> Tokens:
         else:
             _READERS[group](tokens, lexeme, at, end)  # type: ignore[index]
         at = found.end()
-    for _ in range(1 + AHEAD_MAX):
+    for _ in range(1 + LOOKAHEAD_MAX):
         tokens.add(EOF, None, "", at, at)
     return tokens
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from uuid import uuid4
 
-__all__ = ["MemoryGroup", "can_limit_memory"]
+__all__ = ["MemoryCgroup", "can_limit_memory"]
 
 MOUNTS = {"": Path("/sys/fs/cgroup"), "memory": Path("/sys/fs/cgroup/memory")}
 LIMITS = {"": "memory.max", "memory": "memory.limit_in_bytes"}
@@ -24,7 +24,7 @@ def _current_cgroup() -> tuple[str, Path] | None:
     return None
 
 
-class MemoryGroup:
+class MemoryCgroup:
     """A child of this process's cgroup. Close it after its processes have exited."""
 
     def __init__(self, limit_bytes: int) -> None:
@@ -62,7 +62,7 @@ class MemoryGroup:
 def can_limit_memory() -> bool:
     """Return whether this process can create a memory-limited cgroup and move processes into it."""
     try:
-        group = MemoryGroup(1 << 30)
+        group = MemoryCgroup(1 << 30)
     except OSError:
         return False
     try:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psutil
 import pytest
-from tests.cluster.bounds.cgroups import MemoryGroup, can_limit_memory
+from tests.cluster.bounds.cgroups import MemoryCgroup, can_limit_memory
 from tests.support.command import samyama_command
 
 import samyama
@@ -50,15 +50,15 @@ def run(node: Node, query: str, **parameters: object) -> str:
 
 
 @pytest.fixture
-def group() -> Iterator[MemoryGroup]:
+def group() -> Iterator[MemoryCgroup]:
     if not can_limit_memory():
         pytest.skip("not run: the kernel does not let this process make a cgroup with a limit")
-    group = MemoryGroup(512 * MIB)
+    group = MemoryCgroup(512 * MIB)
     yield group
     group.close()
 
 
-def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGroup) -> None:
+def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryCgroup) -> None:
     with ExitStack() as stack:
         cluster = Cluster(1)
         stack.callback(cluster.close)

@@ -24,7 +24,7 @@ NEWEST_LEADER = (
 )
 
 
-class Replacement(NamedTuple):
+class FailoverTimes(NamedTuple):
     """Times since the leader was paused."""
 
     #: Until another node had won the election.
@@ -33,7 +33,7 @@ class Replacement(NamedTuple):
     written_ms: float
 
 
-def pause_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> Replacement:
+def pause_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> FailoverTimes:
     """Pause the leader until a write through a follower is acknowledged.
 
     Elections that follow each other closely back off, so the leader first writes for ``stable_s``.
@@ -56,7 +56,7 @@ def pause_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) ->
         elected_ms = connection.run(NEWEST_LEADER).value
     leader.resume()
     cluster.wait_converged()
-    return Replacement(elected_ms - start_ms, written_ms - start_ms)
+    return FailoverTimes(elected_ms - start_ms, written_ms - start_ms)
 
 
 def _spread(times_ms: Sequence[float]) -> str:

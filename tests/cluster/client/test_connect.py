@@ -193,9 +193,9 @@ def test_a_key_that_may_have_expired_is_not_resent(
             WRITES["keyed"](db, f"expired {proxy.uri}")
 
 
-@pytest.mark.parametrize(("scheme", "silence_max_s"), [("neo4j", float("inf")), ("bolt", 0.5)])
+@pytest.mark.parametrize(("scheme", "liveness_s"), [("neo4j", float("inf")), ("bolt", 0.5)])
 def test_the_client_abandons_a_frozen_server(
-    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, scheme: str, silence_max_s: float
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch, scheme: str, liveness_s: float
 ) -> None:
     """With routing, the election of another leader ends the wait, not a timeout."""
     leader = cluster.leader()
@@ -206,7 +206,7 @@ def test_the_client_abandons_a_frozen_server(
         transaction.run("CREATE ()")
         frozen = next(node for node in cluster if node.bolt == db.server_address())
         frozen.pause()
-        monkeypatch.setattr(connection, "_SILENCE_MAX_S", silence_max_s)
+        monkeypatch.setattr(connection, "_LIVENESS_TIMEOUT_S", liveness_s)
         try:
             with pytest.raises(OutcomeUnknown, match="no response"):
                 transaction.commit()
@@ -219,7 +219,7 @@ def test_the_client_abandons_a_frozen_server(
 def test_a_database_without_failover_does_not_delay_the_others(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(connection, "_SILENCE_MAX_S", 3_600)
+    monkeypatch.setattr(connection, "_LIVENESS_TIMEOUT_S", 3_600)
     with Cluster(3) as cluster, samyama.connect(cluster.uri) as db, ThreadPoolExecutor() as pool:
         names = ("one", "two", "three")
         for name in names:

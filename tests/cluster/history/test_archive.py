@@ -22,7 +22,7 @@ from tests.cluster.security.tenants import (
 
 import samyama
 from samyama._client.login import PASSWORD_VARIABLE
-from samyama._transfer.archive import Archive, Archiver, Policy, Until, follower, open_store
+from samyama._transfer.archive import Archive, Archiver, Policy, Target, follower, open_store
 from samyama._transfer.archive.layout import (
     Database,
     Progress,
@@ -78,7 +78,7 @@ class Source:
     def archive(self, **policy: float) -> None:
         assert self.archiver(**policy).run(threading.Event(), 60)
 
-    def fingerprint(self, until: Until) -> str:
+    def fingerprint(self, until: Target) -> str:
         shutil.rmtree(directory := self.directory / "restored", ignore_errors=True)
         directory.mkdir()
         return (
@@ -113,18 +113,18 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
         json.loads(line)
         for line in run("history", source.cluster.uri, "--database", "films", "--json").splitlines()
     ]
-    times = {row["txId"]: Until.parse(row["commitTime"]).time_us or 0 for row in listed}
+    times = {row["txId"]: Target.parse(row["commitTime"]).time_us or 0 for row in listed}
     for number, fingerprint in source.fingerprints.items():
         assert (
-            source.fingerprint(Until(number + 1))
-            == source.fingerprint(Until(time_us=times[number] + 1))
+            source.fingerprint(Target(number + 1))
+            == source.fingerprint(Target(time_us=times[number] + 1))
             == fingerprint
         )
-    assert source.fingerprint(Until(time_us=times[last])) == source.fingerprints[last - 1]
+    assert source.fingerprint(Target(time_us=times[last])) == source.fingerprints[last - 1]
     for until in (
-        Until(last + 2),
-        Until.parse("2999-01-01T00:00Z"),
-        Until.parse("2001-01-01T00:00Z"),
+        Target(last + 2),
+        Target.parse("2999-01-01T00:00Z"),
+        Target.parse("2001-01-01T00:00Z"),
     ):
         with pytest.raises(Rejected):
             source.fingerprint(until)
@@ -147,9 +147,9 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
             with pytest.raises(
                 CorruptBackup, match=f"(?s){message}.*recoverable point is transaction {reached} "
             ):
-                source.fingerprint(Until())
+                source.fingerprint(Target())
             assert message in source.problems()
-            assert source.fingerprint(Until(reached + 1)) == source.fingerprints[reached]
+            assert source.fingerprint(Target(reached + 1)) == source.fingerprints[reached]
         file.write_bytes(original)
     source.files("graph")[0].write_bytes(b"")
     assert source.files("graph")[0].name in run("backup", "verify", source.store, code=1)
@@ -163,9 +163,9 @@ def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) ->
     lost = [source.write("UNWIND range(1, 500) AS i CREATE ({i: i})") for _ in range(12)]
     source.archive()
     for number in (before, large, lost[-1]):
-        assert source.fingerprint(Until(number + 1)) == source.fingerprints[number]
+        assert source.fingerprint(Target(number + 1)) == source.fingerprints[number]
     with pytest.raises(CorruptBackup, match=f"recoverable point is transaction {large} "):
-        source.fingerprint(Until(lost[1]))
+        source.fingerprint(Target(lost[1]))
     assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
 
 
@@ -203,7 +203,7 @@ def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
         stop.set()
         thread.join()
     assert len(source.files("run")) <= 4
-    assert source.fingerprint(Until(number)) == source.fingerprints[number - 1]
+    assert source.fingerprint(Target(number)) == source.fingerprints[number - 1]
     wait_until(
         "a second snapshot",
         lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
@@ -211,7 +211,7 @@ def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
     )
     source.archive(keep_s=0.001)
     assert (len(source.files("graph")), source.files("run"), source.problems()) == (1, [], "")
-    assert source.fingerprint(Until()) == source.fingerprints[number]
+    assert source.fingerprint(Target()) == source.fingerprints[number]
 
 
 def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) -> None:
@@ -249,7 +249,7 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     number = source.write()
     administer(source.node, "STOP DATABASE films WAIT")
     source.archive()
-    assert source.fingerprint(Until()) == source.fingerprints[number]
+    assert source.fingerprint(Target()) == source.fingerprints[number]
     administer(source.node, "START DATABASE films WAIT")
     number = source.write()
     source.archive()
@@ -282,8 +282,8 @@ def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_star
     administer(source.node, "START DATABASE films WAIT")
     numbers += [source.write(), source.write()]
     source.archive()
-    assert source.fingerprint(Until(time_us=stopped_us)) == source.fingerprints[numbers[0]]
-    assert source.fingerprint(Until(numbers[2])) == source.fingerprints[numbers[1]]
+    assert source.fingerprint(Target(time_us=stopped_us)) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Target(numbers[2])) == source.fingerprints[numbers[1]]
     assert source.problems() == ""
 
 
@@ -297,8 +297,8 @@ def test_the_last_writes_before_a_database_closes_are_archived(
     before_us = time.time_ns() // 1_000
     administer(source.node, f"{command} DATABASE films WAIT")
     source.archive()
-    assert source.fingerprint(Until(numbers[1])) == source.fingerprints[numbers[0]]
-    assert source.fingerprint(Until(time_us=before_us)) == source.fingerprints[numbers[1]]
+    assert source.fingerprint(Target(numbers[1])) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[numbers[1]]
 
 
 def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> None:
@@ -308,7 +308,7 @@ def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> No
     before_us = time.time_ns() // 1_000
     administer(source.node, "DROP DATABASE films WAIT")
     source.archive()
-    assert source.fingerprint(Until(time_us=before_us)) == source.fingerprints[number]
+    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[number]
 
 
 @pytest.mark.parametrize("by_time", [False, True])

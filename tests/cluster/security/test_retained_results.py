@@ -26,7 +26,7 @@ REVOCATIONS = [
 ]
 
 
-class Ada:
+class UserClient:
     """A database as one user sees it."""
 
     def __init__(self, db: samyama.Database) -> None:
@@ -45,7 +45,7 @@ class Ada:
 
 
 @pytest.fixture
-def ada() -> Iterator[Ada]:
+def ada() -> Iterator[UserClient]:
     with samyama.open() as db:
         for statement in (
             "ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'",
@@ -57,13 +57,13 @@ def ada() -> Iterator[Ada]:
             "GRANT WRITE ON GRAPH * TO staff",
         ):
             db.execute(statement)
-        yield Ada(db)
+        yield UserClient(db)
 
 
 @pytest.mark.parametrize("is_explicit", [False, True])
 @pytest.mark.parametrize(("grant", "revocation"), REVOCATIONS)
 def test_the_rows_of_an_idempotency_key(
-    ada: Ada, grant: str, revocation: str, is_explicit: bool
+    ada: UserClient, grant: str, revocation: str, is_explicit: bool
 ) -> None:
     def visit(suffix: str) -> list[Any]:
         text = f"MATCH (s:Secret) CREATE (:Visit) {suffix}"
@@ -79,7 +79,7 @@ def test_the_rows_of_an_idempotency_key(
     assert ada.db.execute("MATCH (v:Visit) RETURN count(v)").value() == [4]
 
 
-def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -> None:
+def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: UserClient) -> None:
     text = """CREATE (:Visit) WITH 1 AS x
         CALL apoc.cypher.run('CALL db.labels() YIELD label RETURN label', {}) YIELD value RETURN value"""
     ada.db.execute(GRANT_ALL)
@@ -91,7 +91,7 @@ def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -
 
 @pytest.mark.parametrize(("grant", "revocation"), REVOCATIONS)
 def test_projections_and_historical_graphs_at_every_point_in_time(
-    ada: Ada, grant: str, revocation: str
+    ada: UserClient, grant: str, revocation: str
 ) -> None:
     projected = "CALL gds.graph.nodeProperty.stream('g', 'pin') YIELD propertyValue"
     stored = "MATCH (n) WHERE n.pin > 0 RETURN n.pin"
@@ -110,7 +110,7 @@ def test_projections_and_historical_graphs_at_every_point_in_time(
 @pytest.mark.parametrize("denied", ["TRAVERSE ON GRAPH * RELATIONSHIPS R", "READ {w} ON GRAPH *"])
 @pytest.mark.parametrize("delivered", range(4))
 def test_the_initial_snapshot_of_a_feed_is_complete_despite_a_denial(
-    ada: Ada, denied: str, delivered: int, monkeypatch: pytest.MonkeyPatch
+    ada: UserClient, denied: str, delivered: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed, "BATCH_CHANGES_MAX", 1)
     ada.db.execute("GRANT ROLE admin TO ada")
@@ -141,7 +141,7 @@ def test_all_partitions_of_a_table_are_read_with_the_same_privileges() -> None:
         assert reader.read(partition)["pin"].to_pylist() == [1234]
 
 
-def test_a_transaction_reports_a_denial_that_was_revoked_again(ada: Ada) -> None:
+def test_a_transaction_reports_a_denial_that_was_revoked_again(ada: UserClient) -> None:
     scope = "CALL samyama.seesEverything() YIELD readScope"
     ada.db.execute(GRANT_ALL)
     with ada.session(default_access_mode="READ").begin_transaction() as transaction:

@@ -24,8 +24,8 @@ from tests.cluster.transactions.pairs import (
     IsolationHarness,
     IsolationViolation,
     Race,
-    Skew,
     StaleReadCase,
+    WriteSkew,
 )
 from tests.embedded.metamorphic.other_plans import other_plans
 from tests.embedded.metamorphic.relations.replanned import shaped_query
@@ -47,7 +47,7 @@ _INFO_PREFIX = "("
 
 
 @dataclass(frozen=True)
-class Plans:
+class PlannerConfig:
     """The planner rules to disable, and the seed for fake statistics (0 for none)."""
 
     disabled_rules: frozenset[str] = frozenset()
@@ -67,10 +67,10 @@ class IsolationFinding:
     """``number`` is the round that found it."""
 
     number: int
-    plans: Plans
+    plans: PlannerConfig
     schema: list[str]
     graph: GraphSpec
-    case: StaleReadCase | Skew | Race
+    case: StaleReadCase | WriteSkew | Race
     violation: IsolationViolation
 
     @property
@@ -89,7 +89,7 @@ class IsolationFinding:
         for statement in [*self.schema, self.graph.create()]:
             lines.append(f"    database.execute({statement!r}).consume()")
         match self.case:
-            case Skew() as skew:
+            case WriteSkew() as skew:
                 lines += _skew_lines(skew)
             case Race() as race:
                 lines += _race_lines(race)
@@ -113,7 +113,7 @@ def _case_lines(case: StaleReadCase) -> Iterator[str]:
     yield "    reader.commit()"
 
 
-def _skew_lines(case: Skew) -> Iterator[str]:
+def _skew_lines(case: WriteSkew) -> Iterator[str]:
     names = ("first", "second")
     yield from (f"    {name} = database.begin()" for name in names)
     for name, query in zip(names, case.reads, strict=True):
@@ -139,7 +139,7 @@ class Campaign:
         self.seed, self.on_finding = seed, on_finding
         self.counts: Counter[str] = Counter()
         self.findings = 0
-        self._plans = Plans()
+        self._plans = PlannerConfig()
 
     @property
     def checks(self) -> int:
@@ -219,7 +219,7 @@ class Campaign:
         reads: Sequence[Query],
         writes: Sequence[tuple[str, ...]],
         changes: dict[int, set[int]],
-    ) -> Skew | None:
+    ) -> WriteSkew | None:
         """Two reads and two writes, each of which changes the other's result."""
         changing = [position for position in range(len(writes)) if changes[position]]
         if not changing:
@@ -229,14 +229,14 @@ class Campaign:
             choices.pick(sorted(changes[second_write])),
             choices.pick(sorted(changes[first_write])),
         )
-        return Skew((reads[first], reads[second]), (writes[first_write], writes[second_write]))
+        return WriteSkew((reads[first], reads[second]), (writes[first_write], writes[second_write]))
 
     def _report(
         self,
         harness: IsolationHarness,
         number: int,
         graph: GraphSpec,
-        case: StaleReadCase | Skew | Race,
+        case: StaleReadCase | WriteSkew | Race,
         violation: IsolationViolation,
     ) -> None:
         self.findings += 1
@@ -246,12 +246,12 @@ class Campaign:
         self.on_finding(minimize(finding) if self.findings <= 12 else finding)
 
 
-def _plans(choices: Choices) -> Plans:
+def _plans(choices: Choices) -> PlannerConfig:
     """Half of the rounds use altered plans, to cover every operator."""
     if choices.chance(50):
-        return Plans()
+        return PlannerConfig()
     names = sorted(RULES)
-    return Plans(frozenset(choices.subset(names, len(names))), 1 + choices.below(1_000))
+    return PlannerConfig(frozenset(choices.subset(names, len(names))), 1 + choices.below(1_000))
 
 
 def reproduce(finding: IsolationFinding) -> IsolationFinding | None:
@@ -263,7 +263,7 @@ def reproduce(finding: IsolationFinding) -> IsolationFinding | None:
     try:
         if not harness.load(finding.graph):
             return None
-        if isinstance(finding.case, Skew):
+        if isinstance(finding.case, WriteSkew):
             # Write skew requires that each write changes the other's read. So shrink only the graph and the schema,
             # and recheck both changes.
             if not all(_changes(finding, i) for i in (0, 1)):
@@ -283,7 +283,7 @@ def reproduce(finding: IsolationFinding) -> IsolationFinding | None:
 
 
 def _changes(finding: IsolationFinding, i: int) -> bool:
-    assert isinstance(finding.case, Skew)
+    assert isinstance(finding.case, WriteSkew)
     harness = IsolationHarness(finding.schema, Counter(), finding.plans.limits)
     changed: set[int] = set()
     try:

@@ -22,7 +22,7 @@ import samyama
 from samyama._engine.config.schema import Limits, Log, Settings
 from samyama.errors import SamyamaError
 
-__all__ = ["IsolationViolation", "IsolationHarness", "Race", "Skew", "StaleReadCase"]
+__all__ = ["IsolationViolation", "IsolationHarness", "Race", "WriteSkew", "StaleReadCase"]
 
 OUTDATED = "Neo.TransientError.Transaction.Outdated"
 ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
@@ -66,7 +66,7 @@ class StaleReadCase:
 
 
 @dataclass(frozen=True)
-class Skew:
+class WriteSkew:
     """Two transactions, each of which reads and then writes what the other has read."""
 
     reads: tuple[Query, Query]
@@ -232,7 +232,7 @@ class IsolationHarness:
 
     # ------------------------------------------------------------------------------------------------- write skew
 
-    def skew(self, case: Skew) -> IsolationViolation | None:
+    def skew(self, case: WriteSkew) -> IsolationViolation | None:
         """Given that each write changes the other's read, check that one transaction aborts."""
         readers = [self._begin(query) for query in case.reads]
         first, second = readers

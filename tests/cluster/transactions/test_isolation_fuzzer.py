@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 from tests.cluster.transactions.isolation_fuzzer import Campaign, IsolationFinding
-from tests.cluster.transactions.pairs import IsolationHarness, Race, Skew, StaleReadCase
+from tests.cluster.transactions.pairs import IsolationHarness, Race, StaleReadCase, WriteSkew
 from tests.support.generators.graphs import GraphSpec, NodeSpec
 from tests.support.generators.queries import Query
 
@@ -53,14 +53,14 @@ def test_a_non_repeatable_read_is_detected(
 
 def test_a_pair_without_an_abort_is_detected(harness: IsolationHarness) -> None:
     no_op = Query(["RETURN 1 AS one"])
-    violation = harness.skew(Skew((no_op, no_op), (("CREATE (:A)",), ("CREATE (:A)",))))
+    violation = harness.skew(WriteSkew((no_op, no_op), (("CREATE (:A)",), ("CREATE (:A)",))))
     assert violation is not None
     assert violation.kind == "write skew"
 
 
 def test_write_skew_is_rejected(harness: IsolationHarness) -> None:
     count = Query(["MATCH (n:A) RETURN count(n)"])
-    assert harness.skew(Skew((count, count), (("CREATE (:A)",), ("CREATE (:A)",)))) is None
+    assert harness.skew(WriteSkew((count, count), (("CREATE (:A)",), ("CREATE (:A)",)))) is None
     assert harness.counts["skew rejected"] == 1
 
 

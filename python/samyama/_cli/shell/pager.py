@@ -10,7 +10,7 @@ import subprocess
 from contextlib import suppress
 from typing import IO
 
-__all__ = ["PagerClosed", "Screen"]
+__all__ = ["PagerClosed", "Pager"]
 
 #: Default ``less`` options: keep colours, do not wrap lines, and leave the text on the screen.
 LESS = "RSX"
@@ -20,7 +20,7 @@ class PagerClosed(Exception):
     """The user has closed the pager, so no more rows are needed."""
 
 
-class Screen(io.TextIOBase):
+class Pager(io.TextIOBase):
     """Buffers output until it is known whether it fits on the screen.
 
     Text that fits is written to ``out`` at the end. Longer text is sent to the pager as it comes:

@@ -19,7 +19,7 @@ from samyama._base.exit_codes import Exit
 from samyama._cli.failures import exit_code
 from samyama._cli.shell.commands import CommandError, ExitShell, run_command
 from samyama._cli.shell.completion import Names
-from samyama._cli.shell.pager import PagerClosed, Screen
+from samyama._cli.shell.pager import Pager, PagerClosed
 from samyama._cli.shell.plans import print_plan
 from samyama._cli.shell.render import describe, print_result
 from samyama._cli.terminal import Console
@@ -150,8 +150,8 @@ class Shell:
         """Print the rows and return their number, or None if the user closed the pager before the last one."""
         if not self.pages:
             return print_result(self.console, result, self.format)
-        screen = Screen(self._out, self.console.height)
-        # Screen implements the part of IO[str] that the console uses.
+        screen = Pager(self._out, self.console.height)
+        # Pager implements the part of IO[str] that the console uses.
         paged = Console(file=cast("IO[str]", screen), width=self.console.width, highlight=False)
         try:
             return print_result(paged, result, self.format)

@@ -109,7 +109,7 @@ class Cursor:
     def is_word(self, word: str, ahead: int = 0) -> bool:
         """Compares a token with a keyword in upper case.
 
-        ``ahead`` is at most ``AHEAD_MAX``. Only names have letters in ``uppers``, so the kind of
+        ``ahead`` is at most ``LOOKAHEAD_MAX``. Only names have letters in ``uppers``, so the kind of
         the token need not be checked.
         """
         return self.uppers[self.at + ahead] == word
@@ -118,7 +118,7 @@ class Cursor:
         return self.uppers[self.at : self.at + len(words)] == list(words)
 
     def is_op(self, operator: str, ahead: int = 0) -> bool:
-        """Compares a token with an operator. ``ahead`` is at most ``AHEAD_MAX``."""
+        """Compares a token with an operator. ``ahead`` is at most ``LOOKAHEAD_MAX``."""
         return self.uppers[self.at + ahead] == operator
 
     def begins_operand(self, ahead: int) -> bool:

@@ -52,7 +52,7 @@ class PatternReader:
         """Adds a predicate with the slots that it needs."""
         if self.graph.paths:
             expression = self._with_ends(expression)
-        for part in _links(expression):
+        for part in _split_comparison(expression):
             self.graph.predicates.append(Predicate(part, slots_of(part)))
 
     def _with_ends(self, expression: Any) -> Any:
@@ -256,7 +256,7 @@ def _inner_types(pattern: ast.Quantified) -> tuple[list[str], p.Direction]:
     return list(dict.fromkeys(types)), directions.pop() if is_one_way else "both"
 
 
-def _links(expression: p.Expression) -> list[p.Expression]:
+def _split_comparison(expression: p.Expression) -> list[p.Expression]:
     """Splits ``a < b < c`` into ``a < b`` and ``b < c``, so that an index can be used for each.
 
     This is done only if the operands in the middle are cheap to evaluate twice.

@@ -38,7 +38,7 @@ _OWN_VARIABLES = (
 
 
 @dataclass(slots=True)
-class _Shape:
+class _State:
     """State shared by the checks of one projection."""
 
     clause: ast.Projection
@@ -88,17 +88,17 @@ class Projections:
             for item in clause.items
             if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
         }
-        shape = _Shape(clause, grouped, written, rebound)
-        if clause.order or (is_looked_up and shape.merges_rows):
+        state = _State(clause, grouped, written, rebound)
+        if clause.order or (is_looked_up and state.merges_rows):
             _pin_significant_literals(clause, rebound)
-        columns = self._items(shape, scope)
+        columns = self._items(state, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
-        order_scope = self._order_by_scope(shape, scope, names)
-        self._order(shape, order_scope)
+        order_scope = self._order_by_scope(state, scope, names)
+        self._order(state, order_scope)
         self._count(clause.skip, "SKIP")
         self._count(clause.limit, "LIMIT")
         if clause.where is not None:
-            self._where(shape, order_scope)
+            self._where(state, order_scope)
         for item in clause.items:
             if not clause.is_return and not item.aliased:
                 message = "An expression in WITH must be aliased (use AS)"
@@ -145,16 +145,16 @@ class Projections:
                 self.analyser.fail(item, e.DUPLICATE_COLUMN, message)
             seen.add(item.name)
 
-    def _items(self, shape: _Shape, scope: Scope) -> list[Column]:
+    def _items(self, state: _State, scope: Scope) -> list[Column]:
         with self.analyser.aggregates(
-            "in LET or WHEN; use WITH first" if shape.clause.is_let else ""
+            "in LET or WHEN; use WITH first" if state.clause.is_let else ""
         ):
-            types = [self.expressions.value(item.expression, scope) for item in shape.clause.items]
-        if shape.is_grouped:
-            self._check_grouping(shape.clause.items, scope)
+            types = [self.expressions.value(item.expression, scope) for item in state.clause.items]
+        if state.is_grouped:
+            self._check_grouping(state.clause.items, scope)
         return [
-            (item.name, self._symbol(item, kind, scope, shape.clause.is_return))
-            for item, kind in zip(shape.clause.items, types, strict=True)
+            (item.name, self._symbol(item, kind, scope, state.clause.is_return))
+            for item, kind in zip(state.clause.items, types, strict=True)
         ]
 
     def _symbol(self, item: ast.Item, kind: Type, scope: Scope, is_returned: bool) -> Symbol:
@@ -188,29 +188,29 @@ class Projections:
 
     # ------------------------------------------------------------------------------------ ORDER BY, WHERE, LIMIT
 
-    def _order_by_scope(self, shape: _Shape, scope: Scope, names: dict[str, Symbol]) -> Scope:
+    def _order_by_scope(self, state: _State, scope: Scope, names: dict[str, Symbol]) -> Scope:
         """Returns the scope of ORDER BY and WHERE.
 
         It has the new variables, and also the old ones unless rows were merged.
         """
-        if not shape.merges_rows:
+        if not state.merges_rows:
             return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
-        what = "DISTINCT" if shape.clause.distinct else "an aggregate"
-        reason = f"is not visible after a {shape.keyword} with {what}, which does not project it"
+        what = "DISTINCT" if state.clause.distinct else "an aggregate"
+        reason = f"is not visible after a {state.keyword} with {what}, which does not project it"
         return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)
 
-    def _order(self, shape: _Shape, order_scope: Scope) -> None:
-        for item in shape.clause.order:
+    def _order(self, state: _State, order_scope: Scope) -> None:
+        for item in state.clause.order:
             aggregate = aggregation.find_aggregate(item.expression)
-            if aggregate is not None and not shape.is_grouped:
-                message = f"{aggregate.name}() cannot be used in ORDER BY: the {shape.keyword} has no aggregate"
+            if aggregate is not None and not state.is_grouped:
+                message = f"{aggregate.name}() cannot be used in ORDER BY: the {state.keyword} has no aggregate"
                 self.analyser.fail(aggregate, e.MISPLACED_AGGREGATE, message)
             strict = aggregate is not None
-            item.expression = self._substitute_projected(shape, item.expression, strict=strict)
-            self._reject_unprojected(shape, item.expression, order_scope)
+            item.expression = self._substitute_projected(state, item.expression, strict=strict)
+            self._reject_unprojected(state, item.expression, order_scope)
             self.expressions.value(item.expression, order_scope)
 
-    def _reject_unprojected(self, shape: _Shape, node: ast.Expr, order_scope: Scope) -> None:
+    def _reject_unprojected(self, state: _State, node: ast.Expr, order_scope: Scope) -> None:
         """Rejects an aggregate in ORDER BY that is not projected.
 
         An unknown variable inside it is reported first, because that is the more useful error.
@@ -220,11 +220,11 @@ class Projections:
             return
         for argument in aggregate.arguments:
             self.expressions.value(argument, order_scope)
-        message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.keyword}"
+        message = f"{aggregate.name}() in ORDER BY must also appear in the {state.keyword}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
     def _substitute_projected(
-        self, shape: _Shape, node: ast.Expr, *, strict: bool, prefers_new: bool = False
+        self, state: _State, node: ast.Expr, *, strict: bool, prefers_new: bool = False
     ) -> ast.Expr:
         """Replaces every part of an expression that is also projected with the projected variable.
 
@@ -232,13 +232,13 @@ class Projections:
         there. With ``prefers_new``, a part that uses a name which the clause rebinds is not replaced, because the
         name means the new variable.
         """
-        new = {item.name for item in shape.clause.items}
-        rebound = shape.rebound if prefers_new else set()
+        new = {item.name for item in state.clause.items}
+        rebound = state.rebound if prefers_new else set()
 
         def replace(part: ast.Node) -> ast.Node | None:
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
-            item = shape.written.get(signature(part)) if isinstance(part, ast.Expr) else None
+            item = state.written.get(signature(part)) if isinstance(part, ast.Expr) else None
             if item is None or any(
                 isinstance(inner, ast.Variable) and inner.name in rebound for inner in walk(part)
             ):
@@ -258,17 +258,17 @@ class Projections:
         assert isinstance(found, ast.Expr), "rewriting an expression yields an expression"
         return found
 
-    def _where(self, shape: _Shape, order_scope: Scope) -> None:
-        where = shape.clause.where
+    def _where(self, state: _State, order_scope: Scope) -> None:
+        where = state.clause.where
         assert where is not None, "checked by the caller"
         with self.analyser.aggregates("in WHERE: project it with an alias first, and use that"):
             aggregate = aggregation.find_aggregate(where)
             if aggregate is not None:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
-            if shape.merges_rows:
-                where = self._substitute_projected(shape, where, strict=False, prefers_new=True)
-                shape.clause.where = where
+            if state.merges_rows:
+                where = self._substitute_projected(state, where, strict=False, prefers_new=True)
+                state.clause.where = where
             self.expressions.predicate(where, order_scope)
 
     def _count(self, node: ast.Expr | None, keyword: str) -> None:

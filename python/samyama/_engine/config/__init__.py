@@ -4,7 +4,7 @@ The layers are the defaults, the file ``samyama.toml``, the environment (``SAMYA
 and the flags of the command line.
 """
 
-from samyama._engine.config.load import ConfigError, Loaded, load
+from samyama._engine.config.load import ConfigError, LoadedConfig, load
 from samyama._engine.config.schema import Member, Settings
 
-__all__ = ["ConfigError", "Loaded", "Member", "Settings", "load"]
+__all__ = ["ConfigError", "LoadedConfig", "Member", "Settings", "load"]

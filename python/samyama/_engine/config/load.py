@@ -20,7 +20,7 @@ import msgspec
 from samyama._engine.config.schema import Settings, choices
 from samyama._engine.config.validation import find_violations
 
-__all__ = ["ENVIRONMENT_PREFIX", "ConfigError", "Loaded", "load"]
+__all__ = ["ENVIRONMENT_PREFIX", "ConfigError", "LoadedConfig", "load"]
 
 ENVIRONMENT_PREFIX = "SAMYAMA_"
 
@@ -31,7 +31,7 @@ class ConfigError(Exception):
     """The configuration is wrong; the message names the key, where it was set, and the expected value."""
 
 
-class Loaded(msgspec.Struct, frozen=True):
+class LoadedConfig(msgspec.Struct, frozen=True):
     """The checked settings, and the origin of the value of each ``section.key``."""
 
     settings: Settings
@@ -42,7 +42,7 @@ def load(
     file: Path | None = None,
     environment: Mapping[str, str] | None = None,
     flags: Mapping[str, Any] | None = None,
-) -> Loaded:
+) -> LoadedConfig:
     """Merge all layers and check them.
 
     Args:
@@ -74,7 +74,7 @@ def load(
         raise ConfigError(_explain(str(error), origins)) from None
     for violation in find_violations(settings):
         raise ConfigError(violation)
-    return Loaded(settings, origins)
+    return LoadedConfig(settings, origins)
 
 
 def _file_layer(file: Path | None) -> tuple[Layer, Any]:

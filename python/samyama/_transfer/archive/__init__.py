@@ -11,7 +11,7 @@
 from samyama._transfer.archive.archiver import Archiver
 from samyama._transfer.archive.follower import Policy
 from samyama._transfer.archive.reader import Archive
-from samyama._transfer.archive.replay import Until
+from samyama._transfer.archive.replay import Target
 from samyama._transfer.archive.store import is_archive, open_store
 
-__all__ = ["Archive", "Archiver", "Policy", "Until", "is_archive", "open_store"]
+__all__ = ["Archive", "Archiver", "Policy", "Target", "is_archive", "open_store"]

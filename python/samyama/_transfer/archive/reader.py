@@ -21,7 +21,7 @@ from samyama._transfer.archive.layout import (
     format_time,
     time_of,
 )
-from samyama._transfer.archive.replay import Replay, State, Until
+from samyama._transfer.archive.replay import Replay, State, Target
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
@@ -97,7 +97,7 @@ class Archive:
         return None
 
     def _write(
-        self, database: Database, until: Until, directory: Path, stopped_us: int | None = None
+        self, database: Database, until: Target, directory: Path, stopped_us: int | None = None
     ) -> int:
         """Write the graph at a recovery target. Returns the time until which it is known to be current.
 
@@ -121,12 +121,12 @@ class Archive:
         state.graph.write(path)
         return until.time_us or replay.known_until_us(state)
 
-    def _catalog(self, until: Until, directory: Path) -> tuple[Catalog, int]:
+    def _catalog(self, until: Target, directory: Path) -> tuple[Catalog, int]:
         """Write ``system`` as :meth:`_write` does, and read it."""
         time_us = self._write(SYSTEM, until, directory)
         return Catalog.read(graph_path(directory, SYSTEM.name)), time_us
 
-    def as_backup(self, directory: Path, until: Until, name: str | None) -> BackupDirectory:
+    def as_backup(self, directory: Path, until: Target, name: str | None) -> BackupDirectory:
         """Write a point-in-time backup into an empty directory: of all databases, or of the one with this name."""
         if name is not None and until.time_us is None:
             return self._backup_database(directory, until, self._find_database(name))
@@ -168,17 +168,17 @@ class Archive:
         return backup
 
     def _backup_database(
-        self, directory: Path, until: Until, database: Database
+        self, directory: Path, until: Target, database: Database
     ) -> BackupDirectory:
         if database == SYSTEM:
             raise Rejected("`system` can only be restored with the whole cluster")
         time_us = self._write(database, until, directory)
-        if until == Until() and self._listing(database, [until], directory):
+        if until == Target() and self._listing(database, [until], directory):
             self.notes += filter(None, [self._describe_lag(database)])
         target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(CorruptBackup):
-            target_catalog = self._listing(database, [Until(time_us=time_us + 1)], directory)
+            target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
             raise Rejected(
                 f"no archived state of `system` lists `{database.name}`: pass a time to --until"
@@ -188,7 +188,7 @@ class Archive:
         return backup
 
     def _listing(
-        self, database: Database, targets: Iterable[Until], directory: Path
+        self, database: Database, targets: Iterable[Target], directory: Path
     ) -> Catalog | None:
         """Write ``system`` at the first target at which it lists a database. Returns that catalog, if any."""
         for target in targets:
@@ -203,13 +203,13 @@ class Archive:
         progress = self._status.get(database, Progress(0, 0))
         times_us = [snapshot.time_us for snapshot in self._replay(database).timeline.snapshots]
         earlier = self._system_targets(max([progress.complete_us, *times_us]))
-        return self._listing(database, itertools.chain([Until()], earlier), directory)
+        return self._listing(database, itertools.chain([Target()], earlier), directory)
 
-    def _system_targets(self, time_us: int) -> Iterator[Until]:
+    def _system_targets(self, time_us: int) -> Iterator[Target]:
         """Yield the recovery target of ``system`` at a time, and then each earlier one."""
-        yield (until := Until(time_us=time_us + 1))
+        yield (until := Target(time_us=time_us + 1))
         for row in self.transactions(SYSTEM.name, None, until):
-            yield Until(row["txId"])
+            yield Target(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
         names = [database.name for database in (SYSTEM, *databases)]
@@ -217,7 +217,7 @@ class Archive:
         return BackupDirectory(directory)
 
     def transactions(
-        self, name: str, since: Until | None, until: Until
+        self, name: str, since: Target | None, until: Target
     ) -> Iterator[dict[str, Any]]:
         """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
         replay, below = self._replay(self._find_database(name)), until.number or 1 << 63
@@ -255,7 +255,7 @@ class Archive:
             self._verify_database(self._replay(database), verification)
         # Corruption in `system` has already been reported.
         with tempfile.TemporaryDirectory() as directory, suppress(CorruptBackup):
-            catalog, _ = self._catalog(Until(), Path(directory))
+            catalog, _ = self._catalog(Target(), Path(directory))
             verification.problems += filter(
                 None, map(self._describe_lag, _listed_databases(catalog).values())
             )
@@ -268,7 +268,7 @@ class Archive:
         for snapshot in replay.timeline.snapshots:
             if (loaded := replay.load(snapshot)) is None or snapshot.is_stopped:
                 continue
-            if state is not None and not replay.advance(state, Until(snapshot.number + 1)):
+            if state is not None and not replay.advance(state, Target(snapshot.number + 1)):
                 verification.ranges.append(
                     f"{database.folder}: from transaction {first} to {state}"
                 )
@@ -286,7 +286,7 @@ class Archive:
             )
             state = loaded
         if state is not None:
-            replay.advance(state, Until())
+            replay.advance(state, Target())
             verification.ranges.append(f"{database.folder}: from transaction {first} to {state}")
         stopped = [
             snapshot

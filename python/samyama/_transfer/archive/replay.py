@@ -23,22 +23,22 @@ from samyama._transfer.archive.store import Store
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
-__all__ = ["Replay", "State", "Until"]
+__all__ = ["Replay", "State", "Target"]
 
 
 @dataclass(frozen=True)
-class Until:
+class Target:
     """A recovery target: just before a transaction or a time (microseconds since 1970). The default is the latest."""
 
     number: int | None = None
     time_us: int | None = None
 
     @classmethod
-    def parse(cls, text: str) -> Until:
+    def parse(cls, text: str) -> Target:
         """Raises: ValueError.
 
-        >>> Until.parse("17"), Until.parse("1970-01-01T01:00:01+01:00")
-        (Until(number=17, time_us=None), Until(number=None, time_us=1000000))
+        >>> Target.parse("17"), Target.parse("1970-01-01T01:00:01+01:00")
+        (Target(number=17, time_us=None), Target(number=None, time_us=1000000))
         """
         if text.isascii() and text.isdigit() and 0 < int(text) < 1 << 63:
             return cls(number=int(text))
@@ -95,7 +95,7 @@ class Replay:
         #: The names of the runs that were read.
         self.was_read: set[str] = set()
 
-    def state_at(self, until: Until) -> State:
+    def state_at(self, until: Target) -> State:
         """Raises: CorruptBackup: an object is missing or corrupt. Rejected: the archive does not cover the target."""
         snapshots = [
             snapshot
@@ -162,7 +162,7 @@ class Replay:
             default=0,
         )
 
-    def _unreachable_reason(self, state: State, until: Until) -> str | None:
+    def _unreachable_reason(self, state: State, until: Target) -> str | None:
         if until.number == state.number + 1:
             return None
         if until.time_us is not None and self._is_unchanged_until(state, until.time_us):
@@ -209,7 +209,7 @@ class Replay:
         )
         return f"{self._store}/{self._database.folder} has no run with the transactions {number + 1} to {last}"
 
-    def _before_start_error(self, until: Until) -> Exception:
+    def _before_start_error(self, until: Target) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
         if self.corrupt or first is None:
             lines = [
@@ -246,7 +246,7 @@ class Replay:
             return None
         return State(graph, snapshot.time_us)
 
-    def advance(self, state: State, until: Until) -> bool:
+    def advance(self, state: State, until: Target) -> bool:
         """Apply runs as far as possible. Returns whether the next transaction is known not to be before the target."""
         while until.number != state.number + 1:
             if (found := self.run_with(state.number + 1)) is None:

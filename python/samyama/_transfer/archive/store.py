@@ -98,17 +98,17 @@ class DirectoryStore:
         if not path.parent.exists():
             path.parent.mkdir(0o700, exist_ok=True)
             sync_directory(self._path)
-        with self._unfinished(path.parent, content) as unfinished:
+        with self._temporary_file(path.parent, content) as unfinished:
             unfinished.replace(path)
 
     def write_first(self, name: str, content: bytes) -> None:
         make_private_directory(self._path)
         sync_directory(self._path.parent)
-        with self._unfinished(self._path, content) as unfinished, suppress(FileExistsError):
+        with self._temporary_file(self._path, content) as unfinished, suppress(FileExistsError):
             os.link(unfinished, self._path / name)
 
     @contextmanager
-    def _unfinished(self, directory: Path, content: bytes | Path) -> Iterator[Path]:
+    def _temporary_file(self, directory: Path, content: bytes | Path) -> Iterator[Path]:
         """Yield a synced temporary file with the content, then sync its directory."""
         descriptor, name = tempfile.mkstemp(".part", dir=directory)
         try:

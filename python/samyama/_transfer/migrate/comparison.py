@@ -20,7 +20,7 @@ from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.pipeline import Progress
 from samyama._transfer.selection import name_pattern
 
-__all__ = ["Digest", "Sum", "differences", "digest_of"]
+__all__ = ["Digest", "Checksum", "differences", "digest_of"]
 
 HASH_BYTES = 16
 _MODULUS = 1 << 8 * HASH_BYTES
@@ -29,18 +29,18 @@ _UNKNOWN = bytes(HASH_BYTES)
 
 
 @dataclass(frozen=True)
-class Sum:
+class Checksum:
     """A count of nodes or relationships, and the sum of their hashes."""
 
     count: int = 0
     hashes: int = 0
 
-    def __add__(self, other: Sum) -> Sum:
-        return Sum(self.count + other.count, (self.hashes + other.hashes) % _MODULUS)
+    def __add__(self, other: Checksum) -> Checksum:
+        return Checksum(self.count + other.count, (self.hashes + other.hashes) % _MODULUS)
 
 
 #: The sums by pattern, such as ``(:`A`:`B`)`` for a set of labels and ``[:`R`]`` for a type.
-Digest = dict[str, Sum]
+Digest = dict[str, Checksum]
 
 
 def digest_of(endpoint: Endpoint, progress: Progress) -> Digest:
@@ -48,13 +48,13 @@ def digest_of(endpoint: Endpoint, progress: Progress) -> Digest:
 
     ``repr`` distinguishes all property values: 1 from 1.0, 0.0 from -0.0, and a zone from its offset.
     """
-    sums: defaultdict[str, Sum] = defaultdict(Sum)
+    sums: defaultdict[str, Checksum] = defaultdict(Checksum)
     nodes: dict[int, bytes] = {}
     with endpoint.graph() as source:
         batches = source.batches(lambda text: progress(f"hashing {endpoint.title}: {text}"))
         for of_nodes, rows in batches:
             for pattern, hashes in (_hash_nodes if of_nodes else _hash_relationships)(rows, nodes):
-                sums[pattern] += Sum(len(hashes), sum(map(int.from_bytes, hashes)))
+                sums[pattern] += Checksum(len(hashes), sum(map(int.from_bytes, hashes)))
     return dict(sums)
 
 
@@ -86,15 +86,15 @@ def _hash(data: bytes) -> bytes:
     return blake2b(data, digest_size=HASH_BYTES).digest()
 
 
-def differences(source: Mapping[str, Sum], target: Mapping[str, Sum]) -> list[str]:
+def differences(source: Mapping[str, Checksum], target: Mapping[str, Checksum]) -> list[str]:
     """Describe each label set and relationship type that differs.
 
-    >>> differences({"()": Sum(2, 7)}, {"()": Sum(1, 3)})
+    >>> differences({"()": Checksum(2, 7)}, {"()": Checksum(1, 3)})
     ['(): 2 in the source, 1 in the target']
     """
     found = []
     for pattern in sorted(source.keys() | target.keys()):
-        left, right = source.get(pattern, Sum()), target.get(pattern, Sum())
+        left, right = source.get(pattern, Checksum()), target.get(pattern, Checksum())
         if left.count != right.count:
             found.append(f"{pattern}: {left.count:,} in the source, {right.count:,} in the target")
         elif left != right:

@@ -18,7 +18,7 @@ from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 from tests.support.mirror import GRAPH, Mirror, entities
 
 from samyama import Change, ChangeFeed, Point, SamyamaError, Vector, connect
-from samyama._transfer.archive import Archive, Until, layout, open_store
+from samyama._transfer.archive import Archive, Target, layout, open_store
 from samyama._transfer.archive.store import Store
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
@@ -405,7 +405,7 @@ def _check_all(run: Run) -> None:
         with tempfile.TemporaryDirectory() as directory:
             try:
                 saved = archive.as_backup(
-                    Path(directory), Until(checkpoint.number + 1), checkpoint.database.name
+                    Path(directory), Target(checkpoint.number + 1), checkpoint.database.name
                 )
             except (CorruptBackup, Rejected) as error:
                 if _may_be_evicted(run):

@@ -60,7 +60,7 @@ def replace_member(run: Run) -> None:
     _refresh_members(run)
 
 
-def _is_expendable(run: Run, node: Node) -> bool:
+def _has_quorum_without(run: Run, node: Node) -> bool:
     """Return whether every database has a majority of voters without the node."""
     for name in ["system", *run.model.databases]:
         members = run.cluster.leader(run.timeout_s, database=name).status(name).members
@@ -76,7 +76,7 @@ def wipe_member(run: Run) -> None:
     check_all(run)
     old = run.pick(run.cluster)
     data = old.directory / "data"
-    if _has_stopped(run) or data.is_mount() or not _is_expendable(run, old):
+    if _has_stopped(run) or data.is_mount() or not _has_quorum_without(run, old):
         raise Skip
     new = _start_spare(run)
     run.trace(f"the disk of node {old.id} is wiped")

@@ -287,13 +287,13 @@ def property_test(expression: p.Expression, slot: int) -> tuple[str, str, p.Expr
         and (key := key_of(expression.operand))
     ):
         return key, "exists", p.Literal(None)
-    for point, corners in _areas(expression):
+    for point, corners in _bounding_boxes(expression):
         if (key := key_of(point)) is not None and slot not in slots_of(corners):
             return key, "area", corners
     return None
 
 
-def _areas(expression: p.Expression) -> list[tuple[p.Expression, p.Expression]]:
+def _bounding_boxes(expression: p.Expression) -> list[tuple[p.Expression, p.Expression]]:
     """Returns the points that a predicate confines to a box, each with the list of its two corners."""
     match expression:
         case p.Function(name="point.withinbbox", arguments=[point, *corners]):
