@@ -90,7 +90,7 @@ impl Array {
     }
 
     /// Gathers values by index. None yields a missing value.
-    pub(crate) fn pick(&self, indexes: impl Iterator<Item = Option<usize>>) -> Self {
+    pub(crate) fn gather(&self, indexes: impl Iterator<Item = Option<usize>>) -> Self {
         match self {
             Self::Integers(items) => {
                 Self::Integers(indexes.map(|at| at.map_or(NO_INTEGER, |at| items[at])).collect())

@@ -30,7 +30,7 @@ pub fn open_envelope<'a>(magic: &[u8; 8], version: u16, bytes: &'a [u8]) -> Resu
     if bytes.len() < ENVELOPE_BYTES || !bytes.starts_with(magic) {
         return Err(EnvelopeError::Magic);
     }
-    let mut content = &checked(bytes).ok_or(EnvelopeError::Checksum)?[magic.len()..];
+    let mut content = &verify_checksum(bytes).ok_or(EnvelopeError::Checksum)?[magic.len()..];
     match content.take_u16() {
         Ok(found) if found == version => Ok(content),
         Ok(found) => Err(EnvelopeError::Version(found)),
@@ -45,7 +45,7 @@ pub fn put_checksum(out: &mut Vec<u8>) {
 }
 
 /// Returns the bytes before the CRC32C at the end of `bytes`. Returns None if the checksum is wrong.
-pub fn checked(bytes: &[u8]) -> Option<&[u8]> {
+pub fn verify_checksum(bytes: &[u8]) -> Option<&[u8]> {
     let (content, crc) = bytes.split_last_chunk()?;
     (crc32c::crc32c(content) == u32::from_le_bytes(*crc)).then_some(content)
 }

@@ -15,7 +15,7 @@ mod read;
 mod write;
 
 pub use block::{read_block, write_block};
-pub use envelope::{ENVELOPE_BYTES, EnvelopeError, checked, envelope, open_envelope, put_checksum};
+pub use envelope::{ENVELOPE_BYTES, EnvelopeError, envelope, open_envelope, put_checksum, verify_checksum};
 pub use read::{FormatError, ReadBytes, malformed};
 pub use write::{WriteBytes, to_borsh};
 

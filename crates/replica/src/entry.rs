@@ -7,7 +7,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, checked, put_checksum};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_checksum};
 use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
@@ -216,7 +216,7 @@ impl Entry {
         if payload[4] != VERSION {
             return Err(EntryError::Version(payload[4]));
         }
-        let content = checked(payload).ok_or_else(|| corrupt("CRC mismatch"))?;
+        let content = verify_checksum(payload).ok_or_else(|| corrupt("CRC mismatch"))?;
         let mut fields = &content[MAGIC.len() + 1..];
         let [flags, _, _] = fields.take_array()?;
         let (epoch, first, [count, length, part, parts]): (_, u64, [u32; 4]) = fields.take_borsh()?;

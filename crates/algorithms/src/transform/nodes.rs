@@ -48,7 +48,7 @@ input! {
 }
 
 pub fn gather(input: Gather<'_>) -> Array {
-    input.values.pick(input.positions.iter().map(|position| Some(*position as usize)))
+    input.values.gather(input.positions.iter().map(|position| Some(*position as usize)))
 }
 
 input! {
@@ -63,7 +63,7 @@ input! {
 pub fn scatter(input: Scatter<'_>) -> Array {
     let positions = input.positions;
     let indexes = (0..input.count).map(|position| positions.binary_search(&(position as i64)).ok());
-    input.values.pick(indexes)
+    input.values.gather(indexes)
 }
 
 input! {

@@ -107,7 +107,7 @@ impl<'c> Cell<'c> {
 
     /// Returns a number that is the same for equivalent values. For an integer or an id it is the value itself.
     #[inline(always)]
-    pub(super) fn code(self) -> u64 {
+    pub(super) fn hash(self) -> u64 {
         let mut hasher = FxHasher::default();
         match self {
             Cell::Null => return NULL_ID,

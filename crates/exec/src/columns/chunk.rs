@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use samyama_graph::Value;
 
-use super::column::{ChunkColumn, NULLS, pick};
+use super::column::{ChunkColumn, NULLS, gather};
 use crate::plan::SlotSet;
 
 /// A chunk that is passed on has at least one row. A slot without a column is null.
@@ -88,32 +88,32 @@ impl<'a> Chunk<'a> {
         Chunk {
             rows: rows.len(),
             columns: self.columns_of(slots).map(|(slot, column)| (*slot, make(column))).collect(),
-            weights: self.weights.as_ref().map(|weights| pick(weights, rows)),
-            origins: self.origins.as_ref().map(|origins| pick(origins, rows)),
+            weights: self.weights.as_ref().map(|weights| gather(weights, rows)),
+            origins: self.origins.as_ref().map(|origins| gather(origins, rows)),
         }
     }
 
     /// Returns the rows at the positions `rows`, with the columns of `slots`.
-    pub(super) fn pick(&self, rows: &[u32], slots: SlotSet) -> Self {
-        self.with_columns(rows, slots, |column| column.pick(rows))
+    pub(super) fn gather(&self, rows: &[u32], slots: SlotSet) -> Self {
+        self.with_columns(rows, slots, |column| column.gather(rows))
     }
 
-    /// Like `pick`, for ascending positions. If all are equal, each value is stored once.
+    /// Like `gather`, for ascending positions. If all are equal, each value is stored once.
     pub(super) fn repeat(&self, rows: &[u32], slots: SlotSet) -> Self {
         match rows {
             [first, .., last] if first == last => {
                 self.with_columns(rows, slots, |column| ChunkColumn::Constant(column.value(*first as usize)))
             }
-            _ => self.pick(rows, slots),
+            _ => self.gather(rows, slots),
         }
     }
 
     /// Keeps the rows of a selection. Returns None if it is empty.
-    pub(super) fn narrow(self, selection: &[u32], slots: SlotSet) -> Option<Self> {
+    pub(super) fn filter(self, selection: &[u32], slots: SlotSet) -> Option<Self> {
         match selection.len() {
             0 => None,
             rows if rows == self.rows => Some(self.project(slots)),
-            _ => Some(self.pick(selection, slots)),
+            _ => Some(self.gather(selection, slots)),
         }
     }
 

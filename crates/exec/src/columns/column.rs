@@ -31,7 +31,7 @@ pub(super) static NULLS: ChunkColumn<'static> = ChunkColumn::Constant(Value::Nul
 
 /// Returns the items at the positions `rows`.
 #[inline]
-pub(super) fn pick<T: Clone>(items: &[T], rows: &[u32]) -> Vec<T> {
+pub(super) fn gather<T: Clone>(items: &[T], rows: &[u32]) -> Vec<T> {
     rows.iter().map(|row| items[*row as usize].clone()).collect()
 }
 
@@ -71,21 +71,21 @@ impl<'a> ChunkColumn<'a> {
     }
 
     /// Returns a column with the values at the positions `rows`.
-    pub(super) fn pick(&self, rows: &[u32]) -> Self {
+    pub(super) fn gather(&self, rows: &[u32]) -> Self {
         match self {
             ChunkColumn::Constant(value) => ChunkColumn::Constant(value.clone()),
-            ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(pick(ids, rows)),
-            ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(pick(ids, rows)),
-            ChunkColumn::Integers(numbers) => ChunkColumn::Integers(pick(numbers, rows)),
-            ChunkColumn::Floats(numbers) => ChunkColumn::Floats(pick(numbers, rows)),
-            ChunkColumn::Booleans(booleans) => ChunkColumn::Booleans(pick(booleans, rows)),
-            ChunkColumn::Cells(cells) => ChunkColumn::Cells(pick(cells, rows)),
-            ChunkColumn::Values(values) => ChunkColumn::Values(pick(values, rows)),
+            ChunkColumn::Nodes(ids) => ChunkColumn::Nodes(gather(ids, rows)),
+            ChunkColumn::Relationships(ids) => ChunkColumn::Relationships(gather(ids, rows)),
+            ChunkColumn::Integers(numbers) => ChunkColumn::Integers(gather(numbers, rows)),
+            ChunkColumn::Floats(numbers) => ChunkColumn::Floats(gather(numbers, rows)),
+            ChunkColumn::Booleans(booleans) => ChunkColumn::Booleans(gather(booleans, rows)),
+            ChunkColumn::Cells(cells) => ChunkColumn::Cells(gather(cells, rows)),
+            ChunkColumn::Values(values) => ChunkColumn::Values(gather(values, rows)),
         }
     }
 
-    /// Like `pick`, but [`NONE`] yields null.
-    pub(super) fn pick_or_null(&self, rows: &[u32]) -> Self {
+    /// Like `gather`, but [`NONE`] yields null.
+    pub(super) fn gather_or_null(&self, rows: &[u32]) -> Self {
         let convert =
             |ids: &[u64]| rows.iter().map(|row| ids.get(*row as usize).copied().unwrap_or(NULL_ID)).collect();
         match self {

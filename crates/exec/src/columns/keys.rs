@@ -17,11 +17,11 @@ const PROBES_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct KeyTable<'a> {
-    /// Maps codes to key numbers. Collisions probe `next_code`.
+    /// Maps hashes to key numbers. Collisions continue at `next_probe`.
     numbers: FxHashMap<u64, u32>,
     /// The keys, by number.
     pub(super) columns: Vec<ChunkColumn<'a>>,
-    /// The common layout of all keys so far, if their codes are unique.
+    /// The common layout of all keys so far, if their hashes are unique.
     exact: Option<KeyLayout>,
 }
 
@@ -35,9 +35,9 @@ enum KeyType {
     Integer,
 }
 
-/// Returns the layout of the keys if different keys have different codes, so that no values have to be compared.
+/// Returns the layout of the keys if different keys have different hashes, so that no values have to be compared.
 fn exact_layout(columns: &[&ChunkColumn<'_>]) -> Option<KeyLayout> {
-    // Two ids take half of the code each.
+    // Two ids take half of the hash each.
     let fit = |ids: &[u64]| columns.len() == 1 || ids.iter().fold(0, |bits, id| bits | id) >> 32 == 0;
     let key_type = |column: &&ChunkColumn<'_>| match column {
         ChunkColumn::Nodes(ids) if fit(ids) => Some(KeyType::Node),
@@ -52,34 +52,34 @@ fn exact_layout(columns: &[&ChunkColumn<'_>]) -> Option<KeyLayout> {
     if columns.len() <= 2 { columns.iter().map(key_type).collect() } else { None }
 }
 
-fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
-    let mut codes = vec![0_u64; rows];
+fn hashes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
+    let mut hashes = vec![0_u64; rows];
     let factor = if columns.len() <= 2 { 1 } else { MIXER };
-    let add = |code: &mut u64, part: u64| *code = code.wrapping_mul(factor).rotate_left(32) ^ part;
+    let add = |hash: &mut u64, part: u64| *hash = hash.wrapping_mul(factor).rotate_left(32) ^ part;
     for column in columns {
         match column {
-            ChunkColumn::Nodes(ids) => codes.iter_mut().zip(ids).for_each(|(code, id)| add(code, *id)),
+            ChunkColumn::Nodes(ids) => hashes.iter_mut().zip(ids).for_each(|(hash, id)| add(hash, *id)),
             ChunkColumn::Integers(numbers) => {
-                codes.iter_mut().zip(numbers).for_each(|(code, x)| add(code, *x as u64))
+                hashes.iter_mut().zip(numbers).for_each(|(hash, x)| add(hash, *x as u64))
             }
             ChunkColumn::Cells(cells) => {
-                codes.iter_mut().zip(cells).for_each(|(code, cell)| add(code, cell.code()))
+                hashes.iter_mut().zip(cells).for_each(|(hash, cell)| add(hash, cell.hash()))
             }
             ChunkColumn::Constant(_) => {
-                let part = column.cell(0).code();
-                codes.iter_mut().for_each(|code| add(code, part));
+                let part = column.cell(0).hash();
+                hashes.iter_mut().for_each(|hash| add(hash, part));
             }
-            _ => codes.iter_mut().enumerate().for_each(|(row, code)| add(code, column.cell(row).code())),
+            _ => hashes.iter_mut().enumerate().for_each(|(row, hash)| add(hash, column.cell(row).hash())),
         }
     }
-    codes
+    hashes
 }
 
 /// A client can craft colliding keys. In that case fall back to the row runtime, which is interruptible at
 /// every row.
-fn next_code(code: u64, probes: &mut usize) -> Result<u64> {
+fn next_probe(hash: u64, probes: &mut usize) -> Result<u64> {
     *probes += 1;
-    if *probes > PROBES_MAX { Err(too_large()) } else { Ok(code.wrapping_add(MIXER)) }
+    if *probes > PROBES_MAX { Err(too_large()) } else { Ok(hash.wrapping_add(MIXER)) }
 }
 
 #[inline(always)]
@@ -131,16 +131,16 @@ impl<'a> KeyTable<'a> {
         }
         let is_exact = self.exact.is_some();
         let (mut numbers, mut new) = (Vec::with_capacity(rows), Vec::new());
-        for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
+        for (row, mut hash) in hashes(columns, rows).into_iter().enumerate() {
             let (count, mut probes) = (self.numbers.len() as u32, 0);
             numbers.push(loop {
-                match self.numbers.entry(code) {
+                match self.numbers.entry(hash) {
                     Entry::Occupied(found)
                         if is_exact || is_same(&self.columns, *found.get(), columns, row) =>
                     {
                         break *found.get();
                     }
-                    Entry::Occupied(_) => code = next_code(code, &mut probes)?,
+                    Entry::Occupied(_) => hash = next_probe(hash, &mut probes)?,
                     Entry::Vacant(position) => {
                         for (stored, column) in self.columns.iter_mut().zip(columns) {
                             stored.push_from(column, row);
@@ -157,19 +157,19 @@ impl<'a> KeyTable<'a> {
     /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.
     pub(super) fn find(&self, columns: &[&ChunkColumn<'a>], rows: usize) -> Result<Vec<u32>> {
         let is_exact = self.exact.is_some() && self.exact == exact_layout(columns);
-        let number = |(row, mut code)| {
+        let number = |(row, mut hash)| {
             let mut probes = 0;
             Ok(loop {
-                match self.numbers.get(&code) {
+                match self.numbers.get(&hash) {
                     None => break NONE,
                     Some(number) if is_exact || is_same(&self.columns, *number, columns, row) => {
                         break *number;
                     }
-                    Some(_) => code = next_code(code, &mut probes)?,
+                    Some(_) => hash = next_probe(hash, &mut probes)?,
                 }
             })
         };
-        codes(columns, rows).into_iter().enumerate().map(number).collect()
+        hashes(columns, rows).into_iter().enumerate().map(number).collect()
     }
 }
 

@@ -54,7 +54,7 @@ impl Flags {
 }
 
 /// Java's line terminators, as character class members.
-const LINE_ENDS: &str = r"\n\r\x{85}\x{2028}\x{2029}";
+const LINE_TERMINATORS: &str = r"\n\r\x{85}\x{2028}\x{2029}";
 
 /// Escapes a character for `regex`, inside or outside a character class.
 pub(super) fn literal(c: char) -> String {
@@ -272,7 +272,7 @@ impl Translator<'_> {
         let text = match c {
             '.' if self.flags.dot_all => "(?s:.)".to_owned(),
             '.' if self.flags.unix_lines => r"[^\n]".to_owned(),
-            '.' => format!("[^{LINE_ENDS}]"),
+            '.' => format!("[^{LINE_TERMINATORS}]"),
             '$' if self.flags.unix_lines && self.ending == LineEnding::Marked => self.end_anchor()?,
             '^' | '$' if self.flags.multi_line => self.line_anchor(c).to_owned(),
             '^' => r"\A".to_owned(),
@@ -342,7 +342,7 @@ impl Translator<'_> {
             'A' | 'G' => r"\A".to_owned(),
             'z' => r"\z".to_owned(),
             'Z' => self.end_anchor()?,
-            'R' => format!(r"(?:\r\n|[{LINE_ENDS}\x0B\f])"),
+            'R' => format!(r"(?:\r\n|[{LINE_TERMINATORS}\x0B\f])"),
             'Q' => {
                 self.rest.next();
                 return self.quoted();

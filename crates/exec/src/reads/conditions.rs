@@ -56,7 +56,7 @@ fn collect<'p>(
 ) -> Option<()> {
     let is_node = |entity: &Expression| matches!(entity, Expression::Slot { slot } if *slot == node);
     let condition = |property: &Expression, kind, value: &'p Expression| match property {
-        Expression::Property { entity, key } if is_node(entity) && is_fixed(value, node) => {
+        Expression::Property { entity, key } if is_node(entity) && is_invariant(value, node) => {
             Some(ScanCondition { key: Arc::clone(key), kind, value })
         }
         _ => None,
@@ -99,13 +99,13 @@ fn kinds_of(operator: ComparisonOperator) -> Option<(ConditionKind, ConditionKin
     }
 }
 
-fn is_fixed(value: &Expression, node: u32) -> bool {
+fn is_invariant(value: &Expression, node: u32) -> bool {
     match value {
         Expression::Literal { .. } | Expression::Parameter { .. } | Expression::AutoParameter { .. } => true,
         Expression::Slot { slot } => *slot != node,
-        Expression::ListLiteral { items } => items.iter().all(|item| is_fixed(item, node)),
+        Expression::ListLiteral { items } => items.iter().all(|item| is_invariant(item, node)),
         Expression::Property { entity: inner, .. } | Expression::Once { value: inner, .. } => {
-            is_fixed(inner, node)
+            is_invariant(inner, node)
         }
         _ => false,
     }

@@ -57,7 +57,7 @@ const LANGUAGES: [(&str, &str, Algorithm); 19] = [
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Method {
-    Whole,
+    Keyword,
     Whitespace,
     UnicodeWhitespace,
     Letters,
@@ -76,7 +76,7 @@ pub struct Analyzer {
 
 static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
     let plain = [
-        ("keyword", &[][..], Method::Whole),
+        ("keyword", &[][..], Method::Keyword),
         ("cjk", &CJK_STOP_WORDS, Method::Bigrams),
         ("simple", &[], Method::Letters),
         ("standard", ENGLISH_STOP_WORDS, Method::Standard),
@@ -118,7 +118,7 @@ impl Analyzer {
 
     pub fn description(&self) -> String {
         let words = match self.method {
-            Method::Whole => "Treats the whole string as one token".into(),
+            Method::Keyword => "Treats the whole string as one token".into(),
             Method::Whitespace | Method::UnicodeWhitespace => {
                 "Splits on whitespace and preserves case".into()
             }
@@ -140,7 +140,7 @@ impl Analyzer {
             text.chars().filter_map(|character| character.to_lowercase().next()).collect::<String>()
         };
         match self.method {
-            Method::Whole | Method::Whitespace | Method::UnicodeWhitespace => text.to_owned(),
+            Method::Keyword | Method::Whitespace | Method::UnicodeWhitespace => text.to_owned(),
             Method::Stemming(Algorithm::Turkish) => {
                 lower(&text.nfc().collect::<String>().replace('I', "ı").replace('İ', "i").replace('’', "'"))
             }
@@ -161,7 +161,7 @@ impl Analyzer {
             position += 1;
         };
         match self.method {
-            Method::Whole => token(&text[..text.floor_char_boundary(TERM_BYTES_MAX)]),
+            Method::Keyword => token(&text[..text.floor_char_boundary(TERM_BYTES_MAX)]),
             Method::Whitespace => {
                 text.split(is_java_whitespace).for_each(|run| tokenizer::split_long(run, token))
             }

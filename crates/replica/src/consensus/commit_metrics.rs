@@ -1,6 +1,6 @@
 //! Measures commit latency and in-flight log entries.
 //!
-//! [`Measured`] wraps the log, which keeps instrumentation out of the writer and the log itself.
+//! [`MeteredLog`] wraps the log, which keeps instrumentation out of the writer and the log itself.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,12 +23,12 @@ pub struct CommitMetrics {
     pub bytes_in_flight: AtomicU64,
 }
 
-pub struct Measured<L> {
+pub struct MeteredLog<L> {
     inner: L,
     metrics: Arc<CommitMetrics>,
 }
 
-impl<L: ProposalLog> Measured<L> {
+impl<L: ProposalLog> MeteredLog<L> {
     pub fn new(inner: L, metrics: Arc<CommitMetrics>) -> Self {
         Self { inner, metrics }
     }
@@ -55,7 +55,7 @@ impl Drop for InFlight {
     }
 }
 
-impl<L: ProposalLog> ProposalLog for Measured<L> {
+impl<L: ProposalLog> ProposalLog for MeteredLog<L> {
     fn propose(&self, payload: Bytes) -> Boxed<Result<(LogIndex, Applied), ProposeError>> {
         let in_flight = InFlight::new(&self.metrics, payload.len() as u64);
         let started = Instant::now();

@@ -67,13 +67,13 @@ pub enum JobKind {
 }
 
 /// Sends a job's reply to its session. Reports the panic if dropped during unwinding.
-pub struct Requester {
+pub struct ReplySender {
     sender: Option<oneshot::Sender<Reply>>,
     /// Whether the transaction was proposed, after which only the log determines its outcome.
     pub(super) is_proposed: bool,
 }
 
-impl Requester {
+impl ReplySender {
     fn new(sender: oneshot::Sender<Reply>) -> Self {
         Self { sender: Some(sender), is_proposed: false }
     }
@@ -93,7 +93,7 @@ impl Requester {
     }
 }
 
-impl Drop for Requester {
+impl Drop for ReplySender {
     fn drop(&mut self) {
         if let Some(sender) = self.sender.take()
             && std::thread::panicking()
@@ -111,7 +111,7 @@ pub type Receivers = VecDeque<oneshot::Receiver<Reply>>;
 /// One request to the writer.
 pub struct Job {
     pub kind: JobKind,
-    pub reply: Requester,
+    pub reply: ReplySender,
     /// Whether it was part of the entry being filled when the writer panicked. It may have caused the panic.
     pub(super) is_suspect: bool,
     /// The id of its transaction. An auto-commit write or a first statement gets one when it first runs; until then it is 0.
@@ -132,7 +132,7 @@ impl Job {
     pub fn new(kind: JobKind) -> (Self, oneshot::Receiver<Reply>) {
         let (reply, receiver) = oneshot::channel();
         let (id, reply, successors) =
-            (kind.transaction().map_or(0, Transaction::id), Requester::new(reply), VecDeque::new());
+            (kind.transaction().map_or(0, Transaction::id), ReplySender::new(reply), VecDeque::new());
         let job = Self {
             kind,
             reply,
@@ -308,7 +308,7 @@ pub fn reject(job: Job, rejection: Rejection) {
     }
 }
 
-pub fn send(reply: Requester, message: Reply) {
+pub fn send(reply: ReplySender, message: Reply) {
     // The session may have closed.
     drop(reply.send(message));
 }

@@ -3,7 +3,7 @@
 //!
 //! This is safe despite partially updated state:
 //! - Each job has a single owner, so none runs twice. A job owned by the panicking code has already received
-//!   its reply ([`Requester`](super::job::Requester)).
+//!   its reply ([`ReplySender`](super::job::ReplySender)).
 //! - The head, the locks, the history and the keys are dropped and rebuilt from the applied state.
 //! - The outcomes of proposed entries depend only on the log.
 

@@ -14,7 +14,7 @@ use samyama_config::Config;
 use samyama_raft::{GroupId, Leadership, LogIndex, ReadError};
 use samyama_replica::catalog::{DatabaseRecord, NO_GROUP};
 use samyama_replica::consensus::Consensus;
-use samyama_replica::consensus::commit_metrics::{CommitMetrics, Measured};
+use samyama_replica::consensus::commit_metrics::{CommitMetrics, MeteredLog};
 use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
@@ -79,7 +79,7 @@ impl Database {
     ) -> Arc<Self> {
         let retained_bytes_max = (memory.bytes_max / RETAINED_DIVISOR).min(RETAINED_BYTES_MAX) as usize;
         let commits = Arc::new(CommitMetrics::default());
-        let log = Arc::new(Measured::new(raft.clone(), Arc::clone(&commits)));
+        let log = Arc::new(MeteredLog::new(raft.clone(), Arc::clone(&commits)));
         let composite = if group == NO_GROUP { name } else { "" };
         let plans = PlanCache::new(
             planner,

@@ -4,7 +4,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use samyama_api::{codes, gql};
-use samyama_bytes::{ReadBytes, checked, put_checksum, to_borsh};
+use samyama_bytes::{ReadBytes, put_checksum, to_borsh, verify_checksum};
 use samyama_exec::ExecError;
 use samyama_graph::Value;
 use samyama_replica::history::segment::Position;
@@ -35,13 +35,13 @@ pub struct Cursor {
     /// The number of that transaction's changes before the cursor.
     pub seen: u32,
     /// Part of the fingerprint after that transaction. Detects a cluster whose disks were rolled back.
-    check: u32,
+    fingerprint: u32,
 }
 
 impl Cursor {
     /// Returns the cursor after a whole transaction.
     pub fn after(source: Source, position: Position) -> Self {
-        Self { source, number: position.number, seen: ALL, check: position.fingerprint as u32 }
+        Self { source, number: position.number, seen: ALL, fingerprint: position.fingerprint as u32 }
     }
 
     /// Returns the cursor after the first `seen` changes of its transaction.
@@ -55,20 +55,20 @@ impl Cursor {
     }
 
     pub fn matches(&self, position: Position) -> bool {
-        self.check == position.fingerprint as u32
+        self.fingerprint == position.fingerprint as u32
     }
 
     pub fn to_value(self) -> Value {
-        let mut bytes = to_borsh(&(VERSION, self.source.0, self.number, self.seen, self.check));
+        let mut bytes = to_borsh(&(VERSION, self.source.0, self.number, self.seen, self.fingerprint));
         put_checksum(&mut bytes);
         URL_SAFE_NO_PAD.encode(bytes).into()
     }
 
     pub fn parse(text: &str) -> Result<Self, ExecError> {
         let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
-        match checked(&bytes).and_then(|mut fields| fields.take_borsh().ok()) {
-            Some((VERSION, source, number @ 0..=NUMBER_MAX, seen, check)) => {
-                Ok(Self { source: Source(source), number, seen, check })
+        match verify_checksum(&bytes).and_then(|mut fields| fields.take_borsh().ok()) {
+            Some((VERSION, source, number @ 0..=NUMBER_MAX, seen, fingerprint)) => {
+                Ok(Self { source: Source(source), number, seen, fingerprint })
             }
             _ => Err(invalid_identifier("is malformed")),
         }

@@ -34,7 +34,7 @@ use super::ClientSession;
 use super::forwarded::Forwarded;
 use super::leader::WriteTarget;
 use super::statement::{Pending, ResultState, Running};
-use super::stream::{Next, Stream};
+use super::stream::{Stream, StreamItem};
 use crate::admit::Admitted;
 use crate::admit::client::ClientContext;
 use crate::admit::options::from_now;
@@ -216,14 +216,14 @@ impl ClientSession {
                 .await?
                 .map_err(|error| from_exec_error(&error, timeout))?
             {
-                Next::Rows(batch, _permit) => {
+                StreamItem::Rows(batch, _permit) => {
                     let previous_len = buffered.len();
                     buffered.extend(batch.to_rows());
                     buffered_bytes += added_bytes(&buffered, previous_len);
                     drop(charge.take());
                     charge = Some(pending.admitted.settings.database.charge(buffered_bytes)?);
                 }
-                Next::End(_) => is_done = true,
+                StreamItem::End(_) => is_done = true,
             }
             if buffered.len() >= size {
                 buffered_bytes = added_bytes(&buffered[buffered.len() / size * size..], 0);
@@ -405,10 +405,10 @@ impl ClientSession {
                     // If the procedure has already stopped, its stream reports why.
                     drop(reply.send(outcome));
                 }
-                Either::Right(Next::Rows(batch, _permit)) => {
+                Either::Right(StreamItem::Rows(batch, _permit)) => {
                     self.append_rows(pending, batch.to_rows().collect(), progress)?
                 }
-                Either::Right(Next::End(_)) => return Ok(()),
+                Either::Right(StreamItem::End(_)) => return Ok(()),
             }
         }
     }

@@ -16,7 +16,7 @@ use samyama_replica::host::{Tokio, in_place};
 use samyama_replica::limits::INLINE_READ_BUDGET;
 use samyama_replica::stored_results::StoredEntities;
 
-use super::stream::{BufferPermit, Next, Stream};
+use super::stream::{BufferPermit, Stream, StreamItem};
 use crate::admit::databases::SessionDatabase;
 use crate::database::Database;
 use crate::forward::RecordDigest;
@@ -238,13 +238,13 @@ impl Rows {
         }
         let Some(stream) = &mut self.stream else { return Ok(false) };
         let next = stream.next().await;
-        if let Ok(Next::Rows(batch, capacity)) = next {
+        if let Ok(StreamItem::Rows(batch, capacity)) = next {
             self.ready.push_back(batch);
             self.capacity = Some(capacity);
             return Ok(true);
         }
         self.stream = None;
-        if let Next::End(done) = next? {
+        if let StreamItem::End(done) = next? {
             self.profile = done.profile;
         }
         Ok(false)

@@ -21,7 +21,7 @@ use crate::shares::memory::UnsentGuard;
 use crate::shares::quota::{Permit, Quota};
 use crate::shares::tenant::Tenant;
 
-pub enum Next {
+pub enum StreamItem {
     Rows(Batch, BufferPermit),
     End(ReadDone),
 }
@@ -34,7 +34,7 @@ pub struct BufferPermit {
 
 /// The receiving end of a stream.
 pub struct Stream {
-    batches: mpsc::UnboundedReceiver<Result<Next, ExecError>>,
+    batches: mpsc::UnboundedReceiver<Result<StreamItem, ExecError>>,
     capacity: Arc<Semaphore>,
     cancel: CancelFlag,
     has_ended: bool,
@@ -70,14 +70,14 @@ impl Stream {
             let result = engine::run_read(&statement, &view, RunOn::Pool, |batch| producer.send(batch));
             let result = producer.rejection.take().map_or(result, Err);
             // The reader may have been dropped.
-            drop(producer.batches.send(result.map(Next::End)));
+            drop(producer.batches.send(result.map(StreamItem::End)));
         });
         Ok(Self { batches, capacity, cancel, has_ended: false })
     }
 
-    pub async fn next(&mut self) -> Result<Next, ExecError> {
+    pub async fn next(&mut self) -> Result<StreamItem, ExecError> {
         let next = self.batches.recv().await.unwrap_or_else(|| Err(pool_thread_exited()));
-        self.has_ended = !matches!(next, Ok(Next::Rows(..)));
+        self.has_ended = !matches!(next, Ok(StreamItem::Rows(..)));
         next
     }
 }
@@ -99,7 +99,7 @@ struct Producer {
     /// The quota of threads blocked on clients.
     waiting: Arc<Quota>,
     runtime: Handle,
-    batches: mpsc::UnboundedSender<Result<Next, ExecError>>,
+    batches: mpsc::UnboundedSender<Result<StreamItem, ExecError>>,
     capacity: Arc<Semaphore>,
     /// This thread's pool slot. None while it waits for the client.
     slot: Option<Permit>,
@@ -128,7 +128,7 @@ impl Producer {
             return false;
         };
         let capacity = BufferPermit { _permit: permit, unsent };
-        self.batches.send(Ok(Next::Rows(batch, capacity))).is_ok()
+        self.batches.send(Ok(StreamItem::Rows(batch, capacity))).is_ok()
     }
 
     /// Waits for buffer space. Returns None if the client disconnected or too many threads are already

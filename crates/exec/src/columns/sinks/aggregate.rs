@@ -11,7 +11,7 @@ use samyama_graph::Value;
 use crate::ExecError;
 use crate::columns::Result;
 use crate::columns::cell::Cell;
-use crate::columns::column::{ChunkColumn, pick};
+use crate::columns::column::{ChunkColumn, gather};
 use crate::columns::keys::KeyTable;
 use crate::expression::Context;
 use crate::expression::functions::aggregation::Accumulator;
@@ -83,16 +83,16 @@ impl<'a> ColumnAggregate<'a> {
     ) -> Result<()> {
         let is_distinct = self.plan.distinct && !input.arguments.is_empty();
         if is_distinct {
-            // Treat group numbers as node ids, because two small ids fit into one code.
+            // Treat group numbers as node ids, because two small ids fit into one hash.
             let groups = ChunkColumn::Nodes(input.groups.iter().copied().map(u64::from).collect());
             let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len())?;
             if inserted.new.is_empty() {
                 return Ok(());
             }
             context.memory.track()?;
-            let arguments = input.arguments.iter().map(|column| column.pick(&inserted.new)).collect();
+            let arguments = input.arguments.iter().map(|column| column.gather(&inserted.new)).collect();
             (input, weights) =
-                (AggregateInput { groups: pick(&input.groups, &inserted.new), arguments }, None);
+                (AggregateInput { groups: gather(&input.groups, &inserted.new), arguments }, None);
         }
         let rows = 0..input.groups.len();
         let depends_on_earlier_rows = || match (&self.states, &input.arguments[..]) {
@@ -204,7 +204,7 @@ impl<'a> ColumnAggregate<'a> {
         }
         for input in part.deferred.into_iter().flatten() {
             context.steps(input.groups.len())?;
-            self.add(AggregateInput { groups: pick(groups, &input.groups), ..input }, None, context)?;
+            self.add(AggregateInput { groups: gather(groups, &input.groups), ..input }, None, context)?;
         }
         Ok(())
     }

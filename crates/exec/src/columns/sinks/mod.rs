@@ -81,6 +81,6 @@ impl<'a, S: Sink<'a>> Stage<'a> for SinkStage<'a, S> {
         }
         let rows = positions(self.at..self.result.rows.min(self.at + target_rows));
         self.at += rows.len();
-        Ok(Some(self.result.pick(&rows, SlotSet::ALL)))
+        Ok(Some(self.result.gather(&rows, SlotSet::ALL)))
     }
 }

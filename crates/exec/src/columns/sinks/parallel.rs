@@ -110,7 +110,7 @@ fn morsels(chunks: Vec<Chunk<'_>>, rows: usize) -> Vec<Chunk<'_>> {
         if chunk.rows <= size {
             morsels.push(chunk);
         } else {
-            morsels.extend(positions(0..chunk.rows).chunks(size).map(|rows| chunk.pick(rows, SlotSet::ALL)));
+            morsels.extend(positions(0..chunk.rows).chunks(size).map(|at| chunk.gather(at, SlotSet::ALL)));
         }
     }
     morsels

@@ -39,7 +39,7 @@ impl SortBuffer<'_> {
 }
 
 /// Returns an order-preserving abbreviated key for each value. Only ties need a full comparison.
-fn ranks(column: &ChunkColumn<'_>, rows: usize) -> Vec<u64> {
+fn abbreviated_keys(column: &ChunkColumn<'_>, rows: usize) -> Vec<u64> {
     let of_integer = |number: i64| number as u64 ^ 1 << 63;
     let of_string = |row| match column.cell(row) {
         Cell::String(text) => {
@@ -60,7 +60,7 @@ impl<'a> Sorting<'a> {
         let Some(first) = keys.first() else { return positions(0..rows.min(self.limit)) };
         let flip = if self.descending[0] { u64::MAX } else { 0 };
         let mut ranked: Vec<_> =
-            ranks(first, rows).into_iter().map(|rank| rank ^ flip).zip(0_u32..).collect();
+            abbreviated_keys(first, rows).into_iter().map(|key| key ^ flip).zip(0_u32..).collect();
         let by_keys = |a: u32, b: u32| {
             checkpoint.check();
             let mut orderings = keys.iter().zip(self.descending).map(|(key, descending)| {
@@ -153,9 +153,9 @@ impl<'a> Sink<'a> for Sorting<'a> {
         if candidates.is_empty() {
             return Ok(());
         }
-        let rows = chunk.pick(&candidates, SlotSet::ALL);
+        let rows = chunk.gather(&candidates, SlotSet::ALL);
         let mut keys = VectorizedExpression::evaluate_short(others, &rows, context)?;
-        keys.insert(0, first.pick(&candidates));
+        keys.insert(0, first.gather(&candidates));
         self.retain_top(&rows, &keys, context)
     }
 
@@ -171,6 +171,6 @@ impl<'a> Sink<'a> for Sorting<'a> {
         let sorted = interruptibly(context, |checkpoint| {
             self.first_rows(&self.buffer.keys, self.buffer.rows.rows, checkpoint)
         })?;
-        Ok(self.buffer.rows.pick(&sorted, SlotSet::ALL))
+        Ok(self.buffer.rows.gather(&sorted, SlotSet::ALL))
     }
 }

@@ -73,7 +73,7 @@ impl<'a> ApplyStage<'a> {
             columns: matches
                 .columns
                 .iter()
-                .map(|(slot, column)| (*slot, column.pick_or_null(&rows)))
+                .map(|(slot, column)| (*slot, column.gather_or_null(&rows)))
                 .collect(),
             weights: matches.weights.as_ref().map(weigh),
             origins: Some(origins),

@@ -56,7 +56,7 @@ pub(super) fn build<'a>(
                 counts.push(count);
             }
         }
-        Ok(chunk.narrow(&rows, needed).map(|mut chunk| {
+        Ok(chunk.filter(&rows, needed).map(|mut chunk| {
             chunk.scale_weights(counts);
             chunk
         }))

@@ -122,7 +122,7 @@ impl<'a> ExpandStage<'a> {
                 degrees.push(degree);
             }
         }
-        let Some(mut chunk) = std::mem::take(&mut self.input).narrow(&rows, self.needed) else {
+        let Some(mut chunk) = std::mem::take(&mut self.input).filter(&rows, self.needed) else {
             return Ok(None);
         };
         chunk.scale_weights(degrees);

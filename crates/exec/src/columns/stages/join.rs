@@ -110,7 +110,7 @@ impl<'a> Stage<'a> for JoinStage<'a> {
             }
         }
         let mut chunk = self.input.repeat(&left_rows, self.passed);
-        chunk.columns.extend(self.build_rows.pick(&right_rows, SlotSet::ALL).columns);
+        chunk.columns.extend(self.build_rows.gather(&right_rows, SlotSet::ALL).columns);
         Ok((chunk.rows > 0).then_some(chunk))
     }
 }

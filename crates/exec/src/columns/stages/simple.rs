@@ -58,7 +58,7 @@ pub(super) fn filter<'a>(
         for (condition, needed) in conditions.iter_mut().rev() {
             let booleans = condition.booleans(&chunk, context)?;
             let selection = select(booleans.len(), |row| booleans[row] == Some(true));
-            let Some(rest) = chunk.narrow(&selection, *needed) else { return Ok(None) };
+            let Some(rest) = chunk.filter(&selection, *needed) else { return Ok(None) };
             chunk = rest;
         }
         Ok(Some(chunk))
@@ -89,7 +89,7 @@ pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn
         let inserted = seen.insert(&columns, chunk.rows)?;
         context.memory.track()?;
         chunk.weights = None;
-        Ok(chunk.narrow(&inserted.new, needed))
+        Ok(chunk.filter(&inserted.new, needed))
     })
 }
 
@@ -115,7 +115,7 @@ pub(super) fn skip<'a>(
         let skipped = remaining.min(chunk.rows);
         remaining -= skipped;
         let rest = positions(skipped..chunk.rows);
-        Ok(chunk.narrow(&rest, SlotSet::ALL))
+        Ok(chunk.filter(&rest, SlotSet::ALL))
     }))
 }
 
@@ -136,7 +136,7 @@ impl<'a> Stage<'a> for LimitStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, _: &mut Context<'a>) -> Result<()> {
         let rows = self.remaining.min(input.rows);
         self.remaining -= rows;
-        self.output = input.narrow(&positions(0..rows), SlotSet::ALL);
+        self.output = input.filter(&positions(0..rows), SlotSet::ALL);
         Ok(())
     }
 

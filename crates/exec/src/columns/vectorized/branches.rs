@@ -3,7 +3,7 @@
 use super::VectorizedExpression;
 use crate::columns::Result;
 use crate::columns::chunk::{Chunk, positions, select};
-use crate::columns::column::{ChunkColumn, NULLS, pick};
+use crate::columns::column::{ChunkColumn, NULLS, gather};
 use crate::expression::Context;
 
 /// Evaluates AND (`short_circuit` is false) or OR (`short_circuit` is true).
@@ -69,8 +69,8 @@ pub(super) fn case<'a>(
         if let Some(condition) = conditions.get_mut(branch).filter(|_| !matched.is_empty()) {
             let column = condition.evaluate_for(chunk, &matched, context)?;
             let booleans = column.booleans(matched.len())?;
-            undecided = pick(&matched, &select(matched.len(), |at| booleans[at] != Some(true)));
-            matched = pick(&matched, &select(matched.len(), |at| booleans[at] == Some(true)));
+            undecided = gather(&matched, &select(matched.len(), |at| booleans[at] != Some(true)));
+            matched = gather(&matched, &select(matched.len(), |at| booleans[at] == Some(true)));
         }
         if !matched.is_empty() {
             output.set(&matched, result.evaluate_for(chunk, &matched, context)?);
@@ -87,7 +87,7 @@ pub(super) fn coalesce<'a>(
     let (mut output, mut undecided) = (Branches::new(chunk.rows), positions(0..chunk.rows));
     for argument in arguments {
         let column = argument.evaluate_for(chunk, &undecided, context)?;
-        let nulls = pick(&undecided, &select(undecided.len(), |at| column.cell(at).is_null()));
+        let nulls = gather(&undecided, &select(undecided.len(), |at| column.cell(at).is_null()));
         output.set(&undecided, column);
         undecided = nulls;
         if undecided.is_empty() {

@@ -130,7 +130,7 @@ impl<'a> VectorizedExpression<'a> {
         if chunk.rows > 1
             && chunk.columns_of(self.used).all(|(_, column)| matches!(column, ChunkColumn::Constant(_)))
         {
-            let first = self.compute(&chunk.pick(&[0], self.used), context)?;
+            let first = self.compute(&chunk.gather(&[0], self.used), context)?;
             return Ok(Cow::Owned(ChunkColumn::Constant(first.value(0))));
         }
         self.compute(chunk, context).map(Cow::Owned)
@@ -176,7 +176,7 @@ impl<'a> VectorizedExpression<'a> {
         if selection.len() == chunk.rows {
             return Ok(self.evaluate(chunk, context)?.into_owned());
         }
-        Ok(self.evaluate(&chunk.pick(selection, self.used), context)?.into_owned())
+        Ok(self.evaluate(&chunk.gather(selection, self.used), context)?.into_owned())
     }
 
     fn compute(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<ChunkColumn<'a>> {

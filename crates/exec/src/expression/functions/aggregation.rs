@@ -34,7 +34,7 @@ enum AggregateState {
         continuous: bool,
     },
     /// The running mean and the sum of squared differences, by Welford's algorithm.
-    Deviation {
+    StdDev {
         count: i64,
         mean: f64,
         squares: f64,
@@ -56,8 +56,8 @@ impl Accumulator {
                 let continuous = matches!(function, F::PercentileCont);
                 AggregateState::Percentile { values: Vec::new(), percentile: None, continuous }
             }
-            F::StDev => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: false },
-            F::StDevP => AggregateState::Deviation { count: 0, mean: 0.0, squares: 0.0, population: true },
+            F::StDev => AggregateState::StdDev { count: 0, mean: 0.0, squares: 0.0, population: false },
+            F::StDevP => AggregateState::StdDev { count: 0, mean: 0.0, squares: 0.0, population: true },
         };
         Accumulator { state, seen: distinct.then(FxHashSet::default) }
     }
@@ -101,7 +101,7 @@ impl Accumulator {
                 context.memory.track()?;
                 values.push(value.clone());
             }
-            AggregateState::Deviation { count, mean, squares, .. } => {
+            AggregateState::StdDev { count, mean, squares, .. } => {
                 let x = number("stDev", value)?;
                 *count += 1;
                 let delta = x - *mean;
@@ -132,9 +132,9 @@ impl Accumulator {
             AggregateState::Percentile { values, percentile, continuous } => {
                 percentile_of(values, percentile, continuous)
             }
-            AggregateState::Deviation { count: 0, .. } => Value::Null,
-            AggregateState::Deviation { count: 1, .. } => Value::Float(0.0),
-            AggregateState::Deviation { count, squares, population, .. } => {
+            AggregateState::StdDev { count: 0, .. } => Value::Null,
+            AggregateState::StdDev { count: 1, .. } => Value::Float(0.0),
+            AggregateState::StdDev { count, squares, population, .. } => {
                 let divisor = if population { count } else { (count - 1).max(1) };
                 Value::Float((squares / divisor as f64).sqrt())
             }

@@ -23,7 +23,7 @@ const ROUNDING: f64 = (3_u64 << 51) as f64;
 pub struct Vector {
     numbers: Arc<[f32]>,
     /// The squared norm.
-    square: f64,
+    norm_sq: f64,
 }
 
 impl PartialEq for Vector {
@@ -49,8 +49,8 @@ impl Vector {
     }
 
     pub(super) fn new(numbers: Arc<[f32]>) -> Option<Self> {
-        let square = sum(&numbers, &numbers, |x, y| x * y);
-        (square.is_finite() && !numbers.is_empty()).then_some(Vector { numbers, square })
+        let norm_sq = sum(&numbers, &numbers, |x, y| x * y);
+        (norm_sq.is_finite() && !numbers.is_empty()).then_some(Vector { numbers, norm_sq })
     }
 
     pub fn numbers(&self) -> &[f32] {
@@ -59,7 +59,7 @@ impl Vector {
 
     /// Returns false for a vector of zeros under the cosine similarity, because it has no direction.
     pub(super) fn is_comparable(&self, similarity: Similarity) -> bool {
-        similarity == Similarity::Euclidean || self.square > 0.0
+        similarity == Similarity::Euclidean || self.norm_sq > 0.0
     }
 
     pub(super) fn distance(&self, other: &Vector, similarity: Similarity) -> f64 {
@@ -67,7 +67,7 @@ impl Vector {
             Similarity::Euclidean => sum(&self.numbers, &other.numbers, |x, y| (x - y) * (x - y)),
             Similarity::Cosine => {
                 let product = sum(&self.numbers, &other.numbers, |x, y| x * y);
-                (2.0 - 2.0 * product / (self.square * other.square).sqrt()).clamp(0.0, 4.0)
+                (2.0 - 2.0 * product / (self.norm_sq * other.norm_sq).sqrt()).clamp(0.0, 4.0)
             }
         }
     }
@@ -80,9 +80,9 @@ pub(super) struct Quantized {
     pub(super) vector: Vector,
     bytes: Arc<[i8]>,
     /// The quantization step.
-    unit: f64,
+    scale: f64,
     /// The squared norm of the quantized copy.
-    square: f64,
+    norm_sq: f64,
     /// The Euclidean distance between the vector and the copy.
     error: f64,
 }
@@ -99,20 +99,20 @@ impl Quantized {
         let bytes: Arc<[i8]> =
             numbers.iter().map(|x| (f64::from(*x) * factor + ROUNDING).to_bits() as i8).collect();
         let residual = sum(numbers, numbers, |x, _| (x - (x * factor + ROUNDING - ROUNDING) * step).powi(2));
-        let scale = if similarity == Similarity::Cosine { vector.square.sqrt().recip() } else { 1.0 };
-        let unit = step * scale;
-        let square = unit * unit * byte_product(&bytes, &bytes);
+        let inverse_norm = if similarity == Similarity::Cosine { vector.norm_sq.sqrt().recip() } else { 1.0 };
+        let scale = step * inverse_norm;
+        let norm_sq = scale * scale * dot_product(&bytes, &bytes);
         // The second term covers the rounding errors of `distance` itself.
-        let error = residual.sqrt() * scale + square.sqrt() * 1e-7;
-        Quantized { vector: vector.clone(), bytes, unit, square, error }
+        let error = residual.sqrt() * inverse_norm + norm_sq.sqrt() * 1e-7;
+        Quantized { vector: vector.clone(), bytes, scale, norm_sq, error }
     }
 
     /// Returns the approximate distance, or the exact one if the vectors are too close to resolve when
     /// quantized.
     #[inline]
     pub(super) fn distance(&self, other: &Quantized, similarity: Similarity) -> f64 {
-        let product = self.unit * other.unit * byte_product(&self.bytes, &other.bytes);
-        let distance = self.square + other.square - 2.0 * product;
+        let product = self.scale * other.scale * dot_product(&self.bytes, &other.bytes);
+        let distance = self.norm_sq + other.norm_sq - 2.0 * product;
         if distance > (DISTANCE_PER_ERROR_MIN * (self.error + other.error)).powi(2) {
             distance
         } else {
@@ -146,17 +146,17 @@ fn sum(a: &[f32], b: &[f32], term: impl Fn(f64, f64) -> f64) -> f64 {
 
 /// Returns the dot product of two lists of the same length. No byte may be -128.
 #[inline]
-fn byte_product(a: &[i8], b: &[i8]) -> f64 {
+fn dot_product(a: &[i8], b: &[i8]) -> f64 {
     #[cfg(target_arch = "x86_64")]
     if a.len() <= PRODUCTS_MAX && is_x86_feature_detected!("avx2") {
         // SAFETY: The function only requires AVX2, which the processor has just reported.
-        return unsafe { byte_product_avx2(a, b) };
+        return unsafe { dot_product_avx2(a, b) };
     }
-    byte_product_portable(a, b)
+    dot_product_portable(a, b)
 }
 
 #[inline]
-fn byte_product_portable(a: &[i8], b: &[i8]) -> f64 {
+fn dot_product_portable(a: &[i8], b: &[i8]) -> f64 {
     let part = |a: &[i8], b: &[i8]| a.iter().zip(b).map(|(x, y)| i32::from(*x) * i32::from(*y)).sum::<i32>();
     a.chunks(PRODUCTS_MAX).zip(b.chunks(PRODUCTS_MAX)).map(|(a, b)| f64::from(part(a, b))).sum()
 }
@@ -164,7 +164,7 @@ fn byte_product_portable(a: &[i8], b: &[i8]) -> f64 {
 /// Multiplies 32 bytes at a time, versus 8 with autovectorization.
 #[cfg(target_arch = "x86_64")]
 #[target_feature(enable = "avx2")]
-fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {
+fn dot_product_avx2(a: &[i8], b: &[i8]) -> f64 {
     use std::arch::x86_64::*;
     let ((a, a_rest), (b, b_rest)) = (a.as_chunks::<32>(), b.as_chunks::<32>());
     let mut sums = _mm256_setzero_si256();
@@ -178,7 +178,7 @@ fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {
     }
     // SAFETY: Both types have 32 bytes, and any bits are valid integers.
     let sums = unsafe { std::mem::transmute::<__m256i, [i32; 8]>(sums) };
-    f64::from(sums.iter().sum::<i32>()) + byte_product_portable(a_rest, b_rest)
+    f64::from(sums.iter().sum::<i32>()) + dot_product_portable(a_rest, b_rest)
 }
 
 /// Runs a version of `work` that is compiled for AVX2, if the processor has these instructions.
@@ -207,7 +207,7 @@ mod tests {
                 |step: usize| (0..len).map(|i| ((i * step % 255) as i32 - 127) as i8).collect::<Vec<_>>();
             for (a, b) in [(bytes(7), bytes(101)), (bytes(0), bytes(0))] {
                 let expected: f64 = a.iter().zip(&b).map(|(x, y)| f64::from(*x) * f64::from(*y)).sum();
-                assert_eq!((byte_product(&a, &b), byte_product_portable(&a, &b)), (expected, expected));
+                assert_eq!((dot_product(&a, &b), dot_product_portable(&a, &b)), (expected, expected));
             }
         }
     }

@@ -24,7 +24,7 @@ const LINKS_MAX: usize = 31;
 /// Maximum links selected on insertion. Later insertions add more.
 const NEW_LINKS_MAX: usize = 20;
 /// The candidate list size on insertion (`efConstruction`).
-const INSERT_CANDIDATES: usize = 100;
+const EF_CONSTRUCTION: usize = 100;
 /// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
 /// The sample size for estimating filter selectivity.
@@ -118,7 +118,7 @@ impl Hnsw {
         let top = top_layer(point);
         let mut nearest = self.descend(&new, top);
         let mut links = vec![Links::default(); top + 1];
-        let beam = Beam { width: INSERT_CANDIDATES, visits_max: usize::MAX, accepts: None };
+        let beam = Beam { width: EF_CONSTRUCTION, visits_max: usize::MAX, accepts: None };
         for layer in (0..=top.min(self.height())).rev() {
             nearest = self.search_layer(&new, &nearest, layer, &beam).unwrap_or_default();
             links[layer] = self.select_neighbors(&nearest, NEW_LINKS_MAX);
