@@ -21,7 +21,7 @@ from samyama._cypher.planner.query_graph import (
     group_names,
     type_names,
 )
-from samyama._cypher.semantic.scope import INSIDE
+from samyama._cypher.semantic.scope import SINGLETON_SUFFIX
 from samyama._cypher.tree import conjuncts
 
 __all__ = ["PatternReader"]
@@ -134,7 +134,7 @@ class PatternReader:
         )
         for name in group_names(pattern):
             group = self.context.new_slot()
-            relationship.groups[name] = names[name.removesuffix(INSIDE)] = group
+            relationship.groups[name] = names[name.removesuffix(SINGLETON_SUFFIX)] = group
         return relationship
 
     def _add_node(self, names: Names, node: ast.NodePattern) -> int:

@@ -118,7 +118,7 @@ class Analyser:
         if name in scope.names:
             at = self.name_position(node, name)
             self.fail(at, e.ALREADY_BOUND, f"Variable `{name}` already declared")
-        if name in scope.fixed:
+        if name in scope.outer:
             self.fail_shadowed(node, name)
         symbol = scope.names[name] = self.symbol(name, kind)
         return symbol
@@ -129,7 +129,7 @@ class Analyser:
         Raises: CypherError: there is none. If an earlier clause has hidden the variable, the
         message says which.
         """
-        symbol = scope.names.get(name) or scope.fixed.get(name)
+        symbol = scope.names.get(name) or scope.outer.get(name)
         if symbol is not None:
             return symbol
         if name in scope.hidden:

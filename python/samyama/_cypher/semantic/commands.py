@@ -57,11 +57,11 @@ def _show(queries: Queries, command: ast.Show) -> None:
             message = "No clause can follow RETURN"
             queries.analyser.fail(clause, e.CLAUSE_AFTER_RETURN, message)
         if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
-            scope.fixed = renamed
+            scope.outer = renamed
         if isinstance(clause, ast.Projection) and clause.is_return and clause.star:
             _expand_return_star(clause, [variable for _, variable in pairs], scope)
         scope, _ = queries.clause(clause, scope)
-        scope.fixed = {}
+        scope.outer = {}
         ended = isinstance(clause, ast.Projection) and clause.is_return
 
 

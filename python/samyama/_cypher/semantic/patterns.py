@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.semantic.scope import Scope, Symbol, display_name, inside
+from samyama._cypher.semantic.scope import Scope, Symbol, display_name, singleton_name
 from samyama._cypher.semantic.types import (
     FLOAT,
     INTEGER,
@@ -145,12 +145,12 @@ class Patterns:
             name = part.variable
             if name not in groups:
                 groups[name] = self.analyser.declare(scope, name, list_of(single), part)
-                self.analyser.analysis.types[inside(groups[name].name)] = single
+                self.analyser.analysis.types[singleton_name(groups[name].name)] = single
             elif isinstance(part, ast.RelationshipPattern):
                 message = f"Cannot use the same relationship variable `{name}` twice in a pattern"
                 self.analyser.fail(part, e.DUPLICATE_RELATIONSHIP, message)
             self.check_kind(part, name, Symbol(name, groups[name].type.item), single)
-            part.variable = inside(groups[name].name)
+            part.variable = singleton_name(groups[name].name)
 
     # ------------------------------------------------------------------------------------------------ conditions
 

@@ -117,7 +117,7 @@ class Projections:
         if not clause.star:
             return
         # In a WHEN branch, `*` does not include the incoming variables.
-        is_branch = any(symbol.name in self.analyser.replaceable for symbol in scope.fixed.values())
+        is_branch = any(symbol.name in self.analyser.replaceable for symbol in scope.outer.values())
         if not scope.names and (is_branch or not clause.items) and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
             self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
@@ -160,14 +160,14 @@ class Projections:
     def _symbol(self, item: ast.Item, kind: Type, scope: Scope, is_returned: bool) -> Symbol:
         """Returns the variable of an item. A variable that is only passed on stays the same."""
         known = scope.find(item.name)
-        outer = scope.fixed.get(item.name)
+        outer = scope.outer.get(item.name)
         if is_returned and outer is not None and outer.name in self.analyser.replaceable:
             return self.analyser.symbol(item.name, kind)
         expression = item.expression
         name = expression.name if isinstance(expression, ast.Variable) else None
         if known is not None and name == known.name:
             return known
-        if item.name in scope.fixed and item.aliased:
+        if item.name in scope.outer and item.aliased:
             self.analyser.fail_shadowed(item, item.name)
         return self.analyser.symbol(item.name, kind)
 
@@ -194,7 +194,7 @@ class Projections:
         It has the new variables, and also the old ones unless rows were merged.
         """
         if not state.merges_rows:
-            return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
+            return Scope({**scope.names, **names}, scope.outer, scope.hidden)
         what = "DISTINCT" if state.clause.distinct else "an aggregate"
         reason = f"is not visible after a {state.keyword} with {what}, which does not project it"
         return scope.after_projection(names, e.INACCESSIBLE_VARIABLE, reason)

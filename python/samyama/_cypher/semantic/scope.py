@@ -14,13 +14,13 @@ from typing import NamedTuple
 from samyama._cypher.errors import Problem
 from samyama._cypher.semantic.types import Type
 
-__all__ = ["INSIDE", "Scope", "Symbol", "inside", "display_name"]
+__all__ = ["SINGLETON_SUFFIX", "Scope", "Symbol", "singleton_name", "display_name"]
 
 # Separates a name from its generated suffix.
 _MARK = "\0"
 #: Marks the variable of a quantified path pattern inside the pattern, where it is a single value
 #: and not a list.
-INSIDE = _MARK + "inside"
+SINGLETON_SUFFIX = _MARK + "inside"
 
 
 def numbered(name: str, number: int) -> str:
@@ -33,9 +33,9 @@ def display_name(name: str) -> str:
     return name.split(_MARK, 1)[0]
 
 
-def inside(name: str) -> str:
+def singleton_name(name: str) -> str:
     """Returns the name that the variable of a quantified path pattern has inside the pattern."""
-    return name + INSIDE
+    return name + SINGLETON_SUFFIX
 
 
 class Symbol(NamedTuple):
@@ -49,7 +49,7 @@ class Symbol(NamedTuple):
 class Scope:
     """The variables at one point in a statement, by the name that the user wrote.
 
-    ``names`` holds the variables that the next WITH can hide. ``fixed`` holds the outer variables. They stay visible
+    ``names`` holds the variables that the next WITH can hide. ``outer`` holds the imported variables. They stay visible
     after every WITH in the subquery, and no other variable can have their name.
 
     ``hidden`` holds names that exist but are not visible. For each there is an error to report, and
@@ -57,34 +57,34 @@ class Scope:
     """
 
     names: dict[str, Symbol] = field(default_factory=dict)
-    fixed: dict[str, Symbol] = field(default_factory=dict)
+    outer: dict[str, Symbol] = field(default_factory=dict)
     hidden: dict[str, tuple[Problem, str]] = field(default_factory=dict)
 
     @property
     def size(self) -> int:
         """The number of variables that can be used here."""
-        return len(self.names) + len(self.fixed)
+        return len(self.names) + len(self.outer)
 
     def find(self, name: str) -> Symbol | None:
-        return self.names.get(name) or self.fixed.get(name)
+        return self.names.get(name) or self.outer.get(name)
 
     def visible(self) -> dict[str, Symbol]:
         """Returns all variables that can be used here."""
-        return self.fixed | self.names
+        return self.outer | self.names
 
     def copy(self) -> Scope:
-        return Scope(dict(self.names), self.fixed, self.hidden)
+        return Scope(dict(self.names), self.outer, self.hidden)
 
     def after_projection(self, names: dict[str, Symbol], problem: Problem, reason: str) -> Scope:
         """Returns the scope after a clause that passes on only ``names``."""
         dropped = {name: (problem, reason) for name in self.names if name not in names}
         hidden = {n: c for n, c in self.hidden.items() if n not in names}
-        return Scope(names, self.fixed, hidden | dropped)
+        return Scope(names, self.outer, hidden | dropped)
 
     def without(self, names: Iterable[str | None], problem: Problem, reason: str) -> Scope:
         """Returns this scope with a better explanation for names that are not visible in it."""
         hidden = {name: (problem, reason) for name in names if name is not None}
-        return Scope(self.names, self.fixed, self.hidden | hidden)
+        return Scope(self.names, self.outer, self.hidden | hidden)
 
     def enclosing(self) -> Scope:
         """Returns the scope at the beginning of a subquery that can use all variables of this scope."""

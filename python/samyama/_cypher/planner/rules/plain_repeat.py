@@ -13,7 +13,7 @@ from collections.abc import Sequence, Set
 from dataclasses import replace
 
 from samyama._cypher import ast
-from samyama._cypher.semantic.scope import INSIDE
+from samyama._cypher.semantic.scope import SINGLETON_SUFFIX
 
 __all__ = ["apply"]
 
@@ -33,7 +33,7 @@ def apply(
             if new is not old:
                 result[number] = replace(path, relationships=parts)
                 if new.variable:
-                    renamed[new.variable] = new.variable.removesuffix(INSIDE)
+                    renamed[new.variable] = new.variable.removesuffix(SINGLETON_SUFFIX)
     return result, renamed
 
 
