@@ -100,11 +100,11 @@ class Subqueries:
         reason = "is not visible inside CALL { }; import it with CALL (name) { }"
         hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, reason))}
         if clause.imports is not None:
-            fixed: dict[str, Symbol] = {}
+            outer: dict[str, Symbol] = {}
             for name in clause.imports:
-                fixed[name] = self.analyser.resolve(scope, name, clause)
-            clause.imports = [symbol.name for symbol in fixed.values()]
-            return Scope({}, fixed, hidden)
+                outer[name] = self.analyser.resolve(scope, name, clause)
+            clause.imports = [symbol.name for symbol in outer.values()]
+            return Scope({}, outer, hidden)
         return Scope(self._importing_with(clause, scope), {}, hidden)
 
     def _importing_with(self, clause: ast.CallSubquery, scope: Scope) -> dict[str, Symbol]:

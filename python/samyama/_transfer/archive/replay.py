@@ -1,4 +1,4 @@
-"""Builds the graph that one database had at a point in time, from a snapshot and the runs after it."""
+"""Builds a database's graph at a point in time, from a snapshot and the later log segments (runs)."""
 
 from __future__ import annotations
 
