@@ -38,10 +38,10 @@ input! {
         ids: &'a [i64],
         dimension: usize,
         seed: i64,
-        round_weights: Vec<f64>,
-        self_weight: f64,
+        iteration_weights: Vec<f64>,
+        node_self_influence: f64,
         /// Scales the initial vectors.
-        degree_power: f64,
+        normalization_strength: f64,
         /// This many trailing coordinates of the initial vectors come from `features`.
         feature_dimension: usize,
         features: Vec<&'a Array>,
@@ -55,8 +55,8 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
             job.failed("a weight is missing or too large. Project the property with a `defaultValue`")
         );
     }
-    let (round_weights, chunk) = (&input.round_weights, CHUNK_NODES * dimension);
-    job.begin_round(0, round_weights.len() + 1)?;
+    let (iteration_weights, chunk) = (&input.iteration_weights, CHUNK_NODES * dimension);
+    job.begin_round(0, iteration_weights.len() + 1)?;
     let mut current = initial_vectors(&input, job)?;
     let (mut embeddings, mut next) = (vec![0.0; current.len()], vec![0.0; current.len()]);
     let mut accumulate = |vectors: &[f32], weight: f64| {
@@ -67,9 +67,9 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
         };
         if weight == 0.0 { Ok(()) } else { job.in_parallel(&mut embeddings, chunk, || (), add).map(drop) }
     };
-    accumulate(&current, input.self_weight)?;
-    for (round, weight) in round_weights.iter().enumerate() {
-        job.begin_round(round + 1, round_weights.len() + 1)?;
+    accumulate(&current, input.node_self_influence)?;
+    for (round, weight) in iteration_weights.iter().enumerate() {
+        job.begin_round(round + 1, iteration_weights.len() + 1)?;
         job.in_parallel(
             &mut next,
             chunk,
@@ -95,7 +95,7 @@ pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecEr
 fn initial_vectors(input: &FastRp<'_>, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
     let (adjacency, ids) = (input.graph.adjacency, input.ids);
     let (dimension, feature_dimension) = (input.dimension, input.feature_dimension);
-    let (power, features) = (input.degree_power, &input.features);
+    let (power, features) = (input.normalization_strength, &input.features);
     let mut random = Xoshiro256PlusPlus::seed_from_u64(input.seed as u64);
     let (salt, entry) = (random.random::<u64>(), (3.0 / dimension as f32).sqrt());
     let mut vectors = vec![0.0; ids.len() * dimension];

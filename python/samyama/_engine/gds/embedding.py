@@ -53,9 +53,9 @@ class FastRp(Weighted, kw_only=True):
             ids=graph.ids,
             dimension=self.embedding_dimension,
             seed=seed_or_random(self.random_seed),
-            round_weights=tuple(self.iteration_weights),
-            self_weight=self.node_self_influence,
-            degree_power=self.normalization_strength,
+            iteration_weights=tuple(self.iteration_weights),
+            node_self_influence=self.node_self_influence,
+            normalization_strength=self.normalization_strength,
             feature_dimension=int(self.embedding_dimension * self.property_ratio),
             features=tuple(map(graph.node_property, dict.fromkeys(self.feature_properties))),
         )

@@ -180,9 +180,9 @@ class FastRp(Operation[Array], kw_only=True):
     ids: Array
     dimension: int
     seed: int
-    round_weights: tuple[float, ...]
-    self_weight: float
-    degree_power: float
+    iteration_weights: tuple[float, ...]
+    node_self_influence: float
+    normalization_strength: float
     feature_dimension: int
     features: tuple[Array, ...]
 
