@@ -8,7 +8,7 @@ import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
 
-__all__ = ["DatabaseStatus", "Fingerprints", "MemberStatus", "ListedDatabase", "NodeStatus"]
+__all__ = ["DatabaseStatus", "Fingerprints", "MemberStatus", "DatabasePlacement", "NodeStatus"]
 
 
 class MemberStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,7 +64,7 @@ class DatabaseStatus(_ReplicaStatus, frozen=True, kw_only=True):
     group: int
 
 
-class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
+class DatabasePlacement(msgspec.Struct, frozen=True, kw_only=True):
     """A database's intended placement, and the state of its replica on the responding node."""
 
     name: str
@@ -102,7 +102,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     #: The databases besides ``system`` that the node serves.
     databases: list[DatabaseStatus] = []
     #: All databases except ``system`` and composite ones, whether or not this node hosts them.
-    listed: list[ListedDatabase] = []
+    listed: list[DatabasePlacement] = []
     #: True until ``listed`` reflects the current membership.
     is_placement_pending: bool = False
     #: ``member``, ``waiting`` (to be added) or ``removed``.

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from samyama._client.status import Fingerprints, ListedDatabase, MemberStatus, NodeStatus
+from samyama._client.status import DatabasePlacement, Fingerprints, MemberStatus, NodeStatus
 from samyama._ops.cluster.diagnosis import diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse
 from samyama._ops.cluster.verification import VerifyResult, compare
@@ -155,7 +155,7 @@ def test_different_graphs_at_one_index_come_first() -> None:
 
 
 def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None:
-    listed = ListedDatabase(
+    listed = DatabasePlacement(
         name="neo4j", group=1, is_stopped=False, primaries=[1, 2, 3], secondaries=[], state="online"
     )
 

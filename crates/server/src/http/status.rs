@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::Handlers;
 use crate::limits::READY_TIMEOUT;
 
-/// Returns the node's status as a JSON object. `python/samyama/_ops/cluster/client.py` reads it.
+/// Returns the node's status as a JSON object. `python/samyama/_client/status.py` reads it.
 pub fn page(handlers: &Handlers) -> String {
     let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
     let status = database.raft.status();

@@ -5,7 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._client.status import DatabaseStatus, ListedDatabase, MemberStatus
+from samyama._client.status import DatabasePlacement, DatabaseStatus, MemberStatus
 from samyama._ops.cluster.state import ClusterState
 
 __all__ = [
@@ -89,7 +89,7 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
-    def database_state(listed: ListedDatabase) -> DatabaseState:
+    def database_state(listed: DatabasePlacement) -> DatabaseState:
         # A node that is behind may still have an earlier database of this name, in another group.
         return DatabaseState(
             name=listed.name,

@@ -1,7 +1,7 @@
 """Starts worker processes, and leases each to one session at a time.
 
 All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
-inner transactions or the parts of a composite query. Killing a worker affects no other client.
+inner transactions or the subqueries of a composite query. Killing a worker affects no other client.
 """
 
 from __future__ import annotations
