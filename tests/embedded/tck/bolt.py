@@ -176,8 +176,8 @@ def _days(date: time.Date) -> int:
     return int(date.to_ordinal()) - _EPOCH_DAY
 
 
-def _nanoseconds(clock: time.Time) -> int:
-    return ((clock.hour * 60 + clock.minute) * 60 + clock.second) * _SECOND_NS + clock.nanosecond
+def _nanoseconds(value: time.Time) -> int:
+    return ((value.hour * 60 + value.minute) * 60 + value.second) * _SECOND_NS + value.nanosecond
 
 
 def _offset(value: Any) -> int:

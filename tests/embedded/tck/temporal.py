@@ -16,9 +16,9 @@ def text(kind: str, parts: tuple[Any, ...]) -> str:
         case "date":
             return _date(parts[0])
         case "local_time":
-            return _clock(parts[0])
+            return _time_of_day(parts[0])
         case "time":
-            return _clock(parts[0]) + _offset(parts[1])
+            return _time_of_day(parts[0]) + _offset(parts[1])
         case "local_datetime":
             return _local_datetime(*parts)
         case "datetime":
@@ -51,7 +51,7 @@ def _fraction(nanoseconds: int) -> str:
     return f".{digits}" if digits else ""
 
 
-def _clock(nanoseconds: int) -> str:
+def _time_of_day(nanoseconds: int) -> str:
     seconds, remainder = divmod(nanoseconds, _SECOND_NS)
     hours, minutes, seconds = seconds // 3600, seconds // 60 % 60, seconds % 60
     tail = f":{seconds:02}{_fraction(remainder)}" if seconds or remainder else ""
@@ -60,7 +60,7 @@ def _clock(nanoseconds: int) -> str:
 
 def _local_datetime(seconds: int, nanoseconds: int) -> str:
     days, remainder = divmod(seconds, _DAY_S)
-    return f"{_date(days)}T{_clock(remainder * _SECOND_NS + nanoseconds)}"
+    return f"{_date(days)}T{_time_of_day(remainder * _SECOND_NS + nanoseconds)}"
 
 
 def _offset(seconds: int) -> str:
@@ -85,10 +85,10 @@ def _duration(months: int, days: int, seconds: int, nanoseconds: int) -> str:
     hours, remainder = split(seconds * _SECOND_NS + nanoseconds, 3600 * _SECOND_NS)
     minutes, remainder = split(remainder, 60 * _SECOND_NS)
     whole, fraction = split(remainder, _SECOND_NS)
-    clock = part(hours, "H") + part(minutes, "M")
+    time = part(hours, "H") + part(minutes, "M")
     if remainder:
         digits = f"{abs(fraction):09}".rstrip("0")
         sign = "-" if remainder < 0 else ""
-        clock += f"{sign}{abs(whole)}{'.' + digits if digits else ''}S"
+        time += f"{sign}{abs(whole)}{'.' + digits if digits else ''}S"
     date = part(years, "Y") + part(months, "M") + part(days, "D")
-    return f"P{date}{'T' + clock if clock else ''}" if date or clock else "PT0S"
+    return f"P{date}{'T' + time if time else ''}" if date or time else "PT0S"

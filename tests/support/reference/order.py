@@ -98,8 +98,8 @@ def _maps(a: dict[str, Any], b: dict[str, Any]) -> int:
 
 
 def _duration_key(value: Duration) -> Any:
-    length = value.months * _MONTH_NS + value.days * DAY_NS + value.clock_ns
-    return length, value.months, value.days, value.clock_ns
+    length = value.months * _MONTH_NS + value.days * DAY_NS + value.time_ns
+    return length, value.months, value.days, value.time_ns
 
 
 def _point_key(value: Point) -> Any:

@@ -1,4 +1,4 @@
-"""Builds a database's graph at a point in time, from a snapshot and the later log segments (runs)."""
+"""Builds a database's graph at a point in time, from a snapshot and the later log files (runs)."""
 
 from __future__ import annotations
 

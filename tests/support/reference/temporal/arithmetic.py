@@ -19,12 +19,12 @@ __all__ = ["add", "add_durations", "negate"]
 
 
 def negate(value: Duration) -> Duration:
-    return Duration.of(-value.months, -value.days, -value.clock_ns)
+    return Duration.of(-value.months, -value.days, -value.time_ns)
 
 
 def add_durations(left: Duration, right: Duration) -> Duration:
     return Duration.of(
-        left.months + right.months, left.days + right.days, left.clock_ns + right.clock_ns
+        left.months + right.months, left.days + right.days, left.time_ns + right.time_ns
     )
 
 
@@ -35,20 +35,20 @@ def _shift(days: int, duration: Duration) -> int:
 
 def add(value: Temporal, duration: Duration) -> Temporal:
     """Of the seconds, a date adds whole days, a time the remainder, and a zoned datetime all as elapsed time."""
-    clock = duration.clock_ns
+    time = duration.time_ns
     match value:
         case Date():
-            whole = abs(clock) // DAY_NS
-            return Date(_shift(value.days, duration) + (whole if clock >= 0 else -whole))
+            whole = abs(time) // DAY_NS
+            return Date(_shift(value.days, duration) + (whole if time >= 0 else -whole))
         case LocalTime():
-            return LocalTime((value.ns + clock) % DAY_NS)
+            return LocalTime((value.ns + time) % DAY_NS)
         case Time():
-            return Time((value.ns + clock) % DAY_NS, value.offset)
+            return Time((value.ns + time) % DAY_NS, value.offset)
         case LocalDateTime():
             days, remainder = divmod(value.ns, DAY_NS)
-            return LocalDateTime(_shift(days, duration) * DAY_NS + remainder + clock)
+            return LocalDateTime(_shift(days, duration) * DAY_NS + remainder + time)
         case DateTime():
             days, remainder = divmod(value.ns, DAY_NS)
             zone = zone_of(value)
             moved = in_zone(_shift(days, duration) * DAY_NS + remainder, zone)
-            return convert(DateTime(moved.ns + clock, moved.offset), zone)
+            return convert(DateTime(moved.ns + time, moved.offset), zone)

@@ -39,10 +39,10 @@ def _align(a: Any, b: Any) -> tuple[DateTime, DateTime, Zone]:
 
 def _last_full_day(first: DateTime, second: DateTime) -> int:
     """Return the last complete day: the second's date, unless its time of day has not reached the first's."""
-    (day_a, clock_a), (day_b, clock_b) = divmod(first.ns, DAY_NS), divmod(second.ns, DAY_NS)
+    (day_a, time_a), (day_b, time_b) = divmod(first.ns, DAY_NS), divmod(second.ns, DAY_NS)
     if day_b > day_a:
-        return day_b - (clock_b < clock_a)
-    return day_b + (day_b < day_a and clock_b > clock_a)
+        return day_b - (time_b < time_a)
+    return day_b + (day_b < day_a and time_b > time_a)
 
 
 def _whole_months(start: int, end: int) -> int:
@@ -57,8 +57,8 @@ def _split(first: DateTime, second: DateTime, zone: Zone, group: str) -> Duratio
     """Split the interval into whole months, whole days and the remaining time."""
 
     def advance(months: int, days: int) -> DateTime:
-        day, clock = divmod(first.ns, DAY_NS)
-        return in_zone((add_months(day, months) + days) * DAY_NS + clock, zone)
+        day, time = divmod(first.ns, DAY_NS)
+        return in_zone((add_months(day, months) + days) * DAY_NS + time, zone)
 
     months = 0
     if group in ("between", "months"):

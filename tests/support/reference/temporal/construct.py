@@ -29,7 +29,7 @@ from tests.support.reference.temporal.values import (
 )
 from tests.support.reference.temporal.zones import offset_at_instant, resolve_local
 
-__all__ = ["build_clock", "build_days", "construct", "construct_duration", "non_null_fields"]
+__all__ = ["build_time", "build_days", "construct", "construct_duration", "non_null_fields"]
 
 #: An offset in seconds, the name of a zone, or none.
 Zone = int | str | None
@@ -103,7 +103,7 @@ def build_days(fields: Mapping[str, Any], base: int | None) -> int:
 
 
 _FRACTIONS = {"millisecond": 10**6, "microsecond": 10**3, "nanosecond": 1}
-_CLOCK_FIELDS = ("hour", "minute", "second", *_FRACTIONS)
+_TIME_FIELDS = ("hour", "minute", "second", *_FRACTIONS)
 
 
 def _require_larger_fields(fields: Mapping[str, Any], *names: str) -> None:
@@ -113,9 +113,9 @@ def _require_larger_fields(fields: Mapping[str, Any], *names: str) -> None:
         _invalid(f"{' and '.join(names)} must be specified from largest to smallest")
 
 
-def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
+def build_time(fields: Mapping[str, Any], base: int | None) -> int:
     """Nanoseconds of the day."""
-    if base is None and any(name in fields for name in _CLOCK_FIELDS):
+    if base is None and any(name in fields for name in _TIME_FIELDS):
         _require_larger_fields(fields, "hour", "minute", "second")
     whole, ns = divmod(base or 0, SECOND_NS)
     hour = _integer(fields, "hour", whole // 3600)
@@ -177,7 +177,7 @@ def _days(fields: Mapping[str, Any]) -> int:
     base = date_of(source)
     if source is not None and base is None:
         fail("TypeError", "InvalidArgumentValue", "a base without a date")
-    if base is None and any(name in fields for name in ("time", *_CLOCK_FIELDS)):
+    if base is None and any(name in fields for name in ("time", *_TIME_FIELDS)):
         _require_full_date(fields)
     return build_days(fields, base)
 
@@ -191,12 +191,12 @@ def _require_full_date(fields: Mapping[str, Any]) -> None:
         _invalid("month and day must be specified")
 
 
-def _clock(fields: Mapping[str, Any]) -> int:
+def _time_of_day(fields: Mapping[str, Any]) -> int:
     source = _source(fields, "time")
     base = time_of(source)
     if source is not None and base is None:
         fail("TypeError", "InvalidArgumentValue", "a base without a time")
-    return build_clock(fields, base)
+    return build_time(fields, base)
 
 
 def _requested_zone(fields: Mapping[str, Any]) -> Zone:
@@ -213,35 +213,35 @@ def _date_from_map(fields: Mapping[str, Any]) -> Date:
 
 
 def _local_time_from_map(fields: Mapping[str, Any]) -> LocalTime:
-    return LocalTime(_clock(fields))
+    return LocalTime(_time_of_day(fields))
 
 
 def _local_datetime_from_map(fields: Mapping[str, Any]) -> LocalDateTime:
-    return LocalDateTime(_days(fields) * DAY_NS + _clock(fields))
+    return LocalDateTime(_days(fields) * DAY_NS + _time_of_day(fields))
 
 
 def _time_from_map(fields: Mapping[str, Any]) -> Time:
     source = _source(fields, "time")
-    source_zone, target_zone, clock = zone_of(source), _requested_zone(fields), _clock(fields)
+    source_zone, target_zone, time = zone_of(source), _requested_zone(fields), _time_of_day(fields)
     day = date_of(source) or 0
     if isinstance(source, DateTime):
-        value = in_zone(day * DAY_NS + clock, source_zone)
+        value = in_zone(day * DAY_NS + time, source_zone)
         value = convert(value, source_zone if target_zone is None else target_zone)
         return Time(value.ns % DAY_NS, value.offset)
     if source_zone is None:
-        offset = in_zone(day * DAY_NS + clock, target_zone).offset
-        return Time(clock, offset)
+        offset = in_zone(day * DAY_NS + time, target_zone).offset
+        return Time(time, offset)
     assert isinstance(source_zone, int), "a time has an offset"
     offset = (
         source_zone
         if target_zone is None
-        else convert(DateTime(clock, source_zone), target_zone).offset
+        else convert(DateTime(time, source_zone), target_zone).offset
     )
-    return Time((clock + (offset - source_zone) * SECOND_NS) % DAY_NS, offset)
+    return Time((time + (offset - source_zone) * SECOND_NS) % DAY_NS, offset)
 
 
 def _datetime_from_map(fields: Mapping[str, Any]) -> DateTime:
-    local = _days(fields) * DAY_NS + _clock(fields)
+    local = _days(fields) * DAY_NS + _time_of_day(fields)
     source_zone = zone_of(_source(fields, "time"))
     target_zone = _requested_zone(fields)
     if source_zone is None:
@@ -282,7 +282,7 @@ def _with_defaults(fields: Mapping[str, Any]) -> dict[str, Any]:
     """A null field takes its minimum, unless there is a base value."""
     if set(fields) & (_SOURCES - {"timezone"}):
         return non_null_fields(fields)
-    minimums = dict.fromkeys(_CLOCK_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
+    minimums = dict.fromkeys(_TIME_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
     return non_null_fields(
         {name: minimums.get(name) if v is None else v for name, v in fields.items()}
     )
@@ -297,7 +297,7 @@ def _check_names(kind: str, fields: Mapping[str, Any]) -> None:
     if kind in _DATED:
         allowed |= {"date", "year", *(name for form in _FORMS for name in form)}
     if kind != "date":
-        allowed |= {"time", *_CLOCK_FIELDS}
+        allowed |= {"time", *_TIME_FIELDS}
     if kind in ("localdatetime", "datetime"):
         allowed.add("datetime")
     if kind == "datetime":

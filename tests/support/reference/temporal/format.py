@@ -24,13 +24,13 @@ def format_temporal(value: Temporal | Duration) -> str:
         case Date():
             return _date(value.days)
         case LocalTime():
-            return _clock(value.ns)
+            return _time_of_day(value.ns)
         case Time():
-            return _clock(value.ns) + format_offset(value.offset)
+            return _time_of_day(value.ns) + format_offset(value.offset)
         case LocalDateTime():
-            return f"{_date(value.ns // DAY_NS)}T{_clock(value.ns % DAY_NS)}"
+            return f"{_date(value.ns // DAY_NS)}T{_time_of_day(value.ns % DAY_NS)}"
         case DateTime():
-            local = f"{_date(value.ns // DAY_NS)}T{_clock(value.ns % DAY_NS)}"
+            local = f"{_date(value.ns // DAY_NS)}T{_time_of_day(value.ns % DAY_NS)}"
             zone = "" if value.zone is None else f"[{value.zone}]"
             return local + format_offset(value.offset) + zone
         case Duration():
@@ -43,7 +43,7 @@ def _date(days: int) -> str:
     return f"{sign}{abs(year):04}-{month:02}-{day:02}"
 
 
-def _clock(ns: int) -> str:
+def _time_of_day(ns: int) -> str:
     """Always include seconds, and only as many fractional digits as needed."""
     seconds, remainder = divmod(ns, SECOND_NS)
     text = f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}"
@@ -62,13 +62,13 @@ def _toward_zero(number: int, divisor: int) -> tuple[int, int]:
 def _duration(value: Duration) -> str:
     years, months = _toward_zero(value.months, 12)
     date = _part(years, "Y") + _part(months, "M") + _part(value.days, "D")
-    hours, remainder = _toward_zero(value.clock_ns, 3600 * SECOND_NS)
+    hours, remainder = _toward_zero(value.time_ns, 3600 * SECOND_NS)
     minutes, remainder = _toward_zero(remainder, 60 * SECOND_NS)
-    clock = _part(hours, "H") + _part(minutes, "M")
+    time = _part(hours, "H") + _part(minutes, "M")
     if remainder:
         seconds, ns = divmod(abs(remainder), SECOND_NS)
         digits = f"{ns:09}".rstrip("0")
-        clock += f"{'-' if remainder < 0 else ''}{seconds}{'.' + digits if digits else ''}S"
-    if not date and not clock:
+        time += f"{'-' if remainder < 0 else ''}{seconds}{'.' + digits if digits else ''}S"
+    if not date and not time:
         return "PT0S"
-    return "P" + date + ("T" + clock if clock else "")
+    return "P" + date + ("T" + time if time else "")

@@ -88,7 +88,7 @@ def _days(text: str) -> int:
     _fail_parse("date", text)
 
 
-def _clock(text: str, kind: str) -> int:
+def _time_of_day(text: str, kind: str) -> int:
     match = next(filter(None, (form.fullmatch(text) for form in _TIMES)), None)
     if match is None:
         _fail_parse(kind, text)
@@ -122,19 +122,19 @@ def parse_date(text: str) -> Date:
 
 
 def parse_local_time(text: str) -> LocalTime:
-    return LocalTime(_clock(text.removeprefix("T"), "local time"))
+    return LocalTime(_time_of_day(text.removeprefix("T"), "local time"))
 
 
 def parse_time(text: str) -> Time:
-    clock, offset, name = _split_zone(text, "time")
+    time, offset, name = _split_zone(text, "time")
     if name is not None:
         fail("ArgumentError", "InvalidArgumentValue", "a time without a date has no named zone")
-    return Time(_clock(clock.removeprefix("T"), "time"), offset or 0)
+    return Time(_time_of_day(time.removeprefix("T"), "time"), offset or 0)
 
 
 def _local(text: str, kind: str) -> int:
-    date, _, clock = text.replace("t", "T").partition("T")
-    return _days(date) * DAY_NS + (_clock(clock, kind) if clock else 0)
+    date, _, time = text.replace("t", "T").partition("T")
+    return _days(date) * DAY_NS + (_time_of_day(time, kind) if time else 0)
 
 
 def parse_local_datetime(text: str) -> LocalDateTime:
@@ -142,10 +142,10 @@ def parse_local_datetime(text: str) -> LocalDateTime:
 
 
 def parse_datetime(text: str) -> DateTime:
-    date, has_time, clock = re.sub("^([^[T]*)t", r"\1T", text).partition("T")
+    date, has_time, time = re.sub("^([^[T]*)t", r"\1T", text).partition("T")
     if has_time:
-        clock, offset, name = _split_zone(clock, "datetime")
-        text = f"{date}T{clock}"
+        time, offset, name = _split_zone(time, "datetime")
+        text = f"{date}T{time}"
     else:
         bracket = text.find("[")
         name = None if bracket < 0 else zone_name(text[bracket + 1 : -1])

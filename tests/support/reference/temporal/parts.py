@@ -57,7 +57,7 @@ def part_of(value: Temporal | Duration, name: str) -> Any:
 
 def _instant(value: Temporal) -> dict[str, Any]:
     parts: dict[str, Any] = {}
-    days, clock = date_of(value), time_of(value)
+    days, time = date_of(value), time_of(value)
     if days is not None:
         year, month, day = year_month_day(days)
         week_year, week, day_of_week = week_year_week_day(days)
@@ -71,8 +71,8 @@ def _instant(value: Temporal) -> dict[str, Any]:
             "quarterDay": day_of_quarter,
         }
         parts |= {"ordinalDay": ordinal_day(days)}
-    if clock is not None:
-        seconds, ns = divmod(clock, SECOND_NS)
+    if time is not None:
+        seconds, ns = divmod(time, SECOND_NS)
         parts |= {"hour": seconds // 3600, "minute": seconds // 60 % 60, "second": seconds % 60}
         parts |= {"millisecond": ns // 10**6, "microsecond": ns // 10**3, "nanosecond": ns}
     if isinstance(value, Time | DateTime):
@@ -87,7 +87,7 @@ def _instant(value: Temporal) -> dict[str, Any]:
 
 def _duration(value: Duration) -> dict[str, int]:
     """Return each component group in each unit, and each unit's remainder within the next larger one."""
-    months, days, clock = value.months, value.days, value.clock_ns
+    months, days, time = value.months, value.days, value.time_ns
     seconds = value.seconds
     return {
         "years": _quotient(months, 12),
@@ -98,9 +98,9 @@ def _duration(value: Duration) -> dict[str, int]:
         "hours": _quotient(seconds, 3600),
         "minutes": _quotient(seconds, 60),
         "seconds": seconds,
-        "milliseconds": clock // 10**6,
-        "microseconds": clock // 10**3,
-        "nanoseconds": clock,
+        "milliseconds": time // 10**6,
+        "microseconds": time // 10**3,
+        "nanoseconds": time,
         "quartersOfYear": _remainder(_quotient(months, 3), 4),
         "monthsOfQuarter": _remainder(months, 3),
         "monthsOfYear": _remainder(months, 12),

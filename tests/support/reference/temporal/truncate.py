@@ -16,8 +16,8 @@ from tests.support.reference.temporal.construct import (
     _FRACTIONS,
     _check_names,
     _requested_zone,
-    build_clock,
     build_days,
+    build_time,
     in_zone,
     non_null_fields,
     zone_of,
@@ -35,7 +35,7 @@ from tests.support.reference.temporal.values import (
 __all__ = ["truncate"]
 
 _YEARS = {"millennium": 1000, "century": 100, "decade": 10, "year": 1}
-_CLOCKS = {
+_UNIT_NS = {
     "hour": 3600 * SECOND_NS,
     "minute": 60 * SECOND_NS,
     "second": SECOND_NS,
@@ -64,12 +64,12 @@ def _override_fields(fields: Mapping[str, Any], truncated: int, step: int) -> in
     """Apply fields to a time truncated to ``step``. Subsecond fields below the step are added; others replace."""
     above = {name: value for name, value in fields.items() if _FRACTIONS.get(name, step) >= step}
     if any(name in _FRACTIONS for name in above):
-        return build_clock(above, truncated)
+        return build_time(above, truncated)
     below = {name: value for name, value in fields.items() if name not in above}
     for name, value in below.items():
         if not 0 <= value < min(step, SECOND_NS) // _FRACTIONS[name]:
             fail("ArgumentError", "InvalidArgumentValue", f"{name} {value} is out of its range")
-    return build_clock(above, truncated) + sum(
+    return build_time(above, truncated) + sum(
         _FRACTIONS[name] * value for name, value in below.items()
     )
 
@@ -81,20 +81,20 @@ def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None)
     fields = non_null_fields(fields or {})
     _check_names(kind, fields)
     unit = str(unit).lower()
-    days, clock = date_of(value), time_of(value)
-    is_clock_unit = unit in _CLOCKS
+    days, time = date_of(value), time_of(value)
+    is_time_unit = unit in _UNIT_NS
     known = (
-        is_clock_unit or unit in _YEARS or unit in ("weekyear", "quarter", "month", "week", "day")
+        is_time_unit or unit in _YEARS or unit in ("weekyear", "quarter", "month", "week", "day")
     )
     needs_date = kind not in ("time", "localtime")
-    if not known or (needs_date and days is None) or (kind == "date" and is_clock_unit):
+    if not known or (needs_date and days is None) or (kind == "date" and is_time_unit):
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
-    if clock is None and (is_clock_unit or kind in ("time", "localtime")):
+    if time is None and (is_time_unit or kind in ("time", "localtime")):
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
-    if days is None and not (is_clock_unit or unit == "day"):
+    if days is None and not (is_time_unit or unit == "day"):
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
-    truncated = (clock or 0) // _CLOCKS[unit] * _CLOCKS[unit] if is_clock_unit else 0
-    truncated = _override_fields(fields, truncated, _CLOCKS.get(unit, DAY_NS))
+    truncated = (time or 0) // _UNIT_NS[unit] * _UNIT_NS[unit] if is_time_unit else 0
+    truncated = _override_fields(fields, truncated, _UNIT_NS.get(unit, DAY_NS))
     requested = _requested_zone(fields)
     zone = zone_of(value) if requested is None else requested
     if kind == "localtime":
@@ -103,7 +103,7 @@ def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None)
         base = (days or 0) * DAY_NS + truncated
         return Time(truncated, in_zone(base, zone).offset)
     assert days is not None, "checked above"
-    days = build_days(fields, _days(unit, days) if not is_clock_unit else days)
+    days = build_days(fields, _days(unit, days) if not is_time_unit else days)
     if kind == "date":
         return Date(days)
     local = days * DAY_NS + truncated

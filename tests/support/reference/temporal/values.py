@@ -101,7 +101,7 @@ class Duration:
         return cls(months, days, seconds, remainder)
 
     @property
-    def clock_ns(self) -> int:
+    def time_ns(self) -> int:
         """Seconds and nanoseconds as one number."""
         return self.seconds * SECOND_NS + self.nanoseconds
 

@@ -71,8 +71,8 @@ def _python_datetime(ns: int) -> dt.datetime:
     if year > 9_998:
         year = 9_600 + year % 400
     seconds = remainder // SECOND_NS
-    clock = dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60)
-    return dt.datetime.combine(dt.date(year, month, day), clock)
+    time = dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60)
+    return dt.datetime.combine(dt.date(year, month, day), time)
 
 
 def _seconds(delta: dt.timedelta | None) -> int:

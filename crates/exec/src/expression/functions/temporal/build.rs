@@ -398,8 +398,8 @@ pub(super) fn time_of(map: &Map, base: Option<u64>) -> Result<u64, ExecError> {
         return Err(invalid("a time component cannot be specified without all larger components"));
     }
     let base_ns = base.unwrap_or(0);
-    let clock = base_ns / NS_PER_SECOND;
-    let (hour, minute) = (hour.unwrap_or(clock / 3600), minute.unwrap_or(clock / 60 % 60));
-    let second = hour * 3600 + minute * 60 + second.unwrap_or(clock % 60);
+    let base_s = base_ns / NS_PER_SECOND;
+    let (hour, minute) = (hour.unwrap_or(base_s / 3600), minute.unwrap_or(base_s / 60 % 60));
+    let second = hour * 3600 + minute * 60 + second.unwrap_or(base_s % 60);
     Ok(second * NS_PER_SECOND + fraction.unwrap_or(base_ns % NS_PER_SECOND))
 }

@@ -61,8 +61,8 @@ pub(super) fn convert_format(
         return Ok(None);
     }
     let error = || invalid(format!("'{text}' cannot be parsed as `{}`", from.name));
-    let clock = text.split_once('T').map_or(if from.kind.has_date() { "" } else { text }, |(_, clock)| clock);
-    if from.kind.has_time() == clock.is_empty() || from.kind.has_zone() != clock.contains(['Z', '+', '-']) {
+    let time = text.split_once('T').map_or(if from.kind.has_date() { "" } else { text }, |(_, time)| time);
+    if from.kind.has_time() == time.is_empty() || from.kind.has_zone() != time.contains(['Z', '+', '-']) {
         return Err(error());
     }
     let value = construct(from.kind, &[Value::from(text.to_owned())], context)?;
@@ -88,7 +88,7 @@ fn format_fields(parts: &TemporalFields, format: &Format) -> Option<String> {
     }
     if format.kind.has_time() {
         text.push_str(if format.kind.has_date() { "T" } else { "" });
-        text.push_str(&clock_text(parts.nanoseconds?, if format.is_utc { 3 } else { 1 }));
+        text.push_str(&time_text(parts.nanoseconds?, if format.is_utc { 3 } else { 1 }));
     }
     if format.kind.has_zone() {
         let zone = parts.zone.as_ref()?;
@@ -102,7 +102,7 @@ fn format_fields(parts: &TemporalFields, format: &Format) -> Option<String> {
 
 /// Returns the time of day. The fraction has as many digits as it needs, rounded up
 /// to a multiple of `digits`.
-fn clock_text(nanoseconds: u64, digits: usize) -> String {
+fn time_text(nanoseconds: u64, digits: usize) -> String {
     let (second, fraction) = (nanoseconds / NS_PER_SECOND, nanoseconds % NS_PER_SECOND);
     let (fraction, point) = (format!("{fraction:09}"), if fraction == 0 { "" } else { "." });
     let needed = fraction.trim_end_matches('0').len().next_multiple_of(digits);

@@ -63,8 +63,8 @@ fn parse_date_form(found: &Captures<'_>) -> Result<Amounts, ExecError> {
     let mut amounts = Amounts::default();
     // The extended and the basic form of the date have different groups in the expression.
     let groups = [(2, 5, "years", 9999.0), (3, 6, "months", 12.0), (4, 7, "days", 31.0)];
-    let clock = [(8, 8, "hours", 24.0), (9, 9, "minutes", 60.0), (10, 10, "seconds", 60.0)];
-    for (extended, basic, unit, max) in groups.into_iter().chain(clock) {
+    let time = [(8, 8, "hours", 24.0), (9, 9, "minutes", 60.0), (10, 10, "seconds", 60.0)];
+    for (extended, basic, unit, max) in groups.into_iter().chain(time) {
         let Some(number) = found.get(extended).or_else(|| found.get(basic)) else { continue };
         let number = number.as_str();
         if number.replace(',', ".").parse::<f64>().is_ok_and(|number| number > max) {

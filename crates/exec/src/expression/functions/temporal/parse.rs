@@ -31,7 +31,7 @@ static DATE: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A time of day, optionally followed by an offset, a named zone or both.
-static CLOCK: LazyLock<Regex> = LazyLock::new(|| {
+static TIME: LazyLock<Regex> = LazyLock::new(|| {
     let fraction = "(?:[.,](?<f>[0-9]{1,9}))?";
     let extended = format!("(?<h>[0-9]{{1,2}})(?::(?<m>[0-9]{{1,2}})(?::(?<s>[0-9]{{1,2}}){fraction})?)?");
     let basic = "(?<bh>[0-9]{2})(?<bm>[0-9]{2})(?:(?<bs>[0-9]{2})(?:[.,](?<bf>[0-9]{1,9}))?)?";
@@ -48,8 +48,8 @@ fn number(found: &Captures<'_>, groups: &[&str]) -> Option<i64> {
 /// has. The time may be missing after a date.
 pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError> {
     let error = || parse_error(text, kind.name(), kind.example());
-    let (date, clock) = match (kind.has_date(), kind.has_time()) {
-        (true, true) => text.split_once(['T', 't']).map_or((text, None), |(date, clock)| (date, Some(clock))),
+    let (date, time) = match (kind.has_date(), kind.has_time()) {
+        (true, true) => text.split_once(['T', 't']).map_or((text, None), |(date, time)| (date, Some(time))),
         (true, false) => (text, None),
         _ => ("", Some(text.strip_prefix('T').unwrap_or(text))),
     };
@@ -58,8 +58,8 @@ pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError>
         let found = DATE.captures(date).ok_or_else(error)?;
         parsed.days = Some(checked_days(day_of(&found).ok_or_else(error)?)?);
     }
-    let Some(clock) = clock else { return Ok(parsed) };
-    let found = CLOCK.captures(clock).ok_or_else(error)?;
+    let Some(time) = time else { return Ok(parsed) };
+    let found = TIME.captures(time).ok_or_else(error)?;
     parsed.nanoseconds = Some(nanoseconds_of(&found).ok_or_else(error)?);
     let (offset, zone) = (found.name("offset"), found.name("zone"));
     if !kind.has_zone() && (offset.is_some() || zone.is_some()) {
