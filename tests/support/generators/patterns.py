@@ -20,22 +20,22 @@ class Patterns:
         """Return the paths of one MATCH and the resulting scope. No relationship variable is repeated."""
         after = scope.copy()
         self.earlier = scope
-        fixed = set(scope.of("relationship"))
+        bound = set(scope.of("relationship"))
         parts = []
         for _ in range(self.choices.weighted((75, 1), (25, min(2, maximum)))):
-            parts.append(self.path(after, fixed))
+            parts.append(self.path(after, bound))
         return ", ".join(parts), after
 
     def path(
         self,
         scope: Scope,
-        fixed: set[str],
+        bound: set[str],
         *,
         hops: int | None = None,
         named: bool = True,
         quantified: bool = True,
     ) -> str:
-        """Generate a path and add its variables to the scope. Relationships in ``fixed`` cannot be bound again."""
+        """Generate a path and add its variables to the scope. Each relationship in ``bound`` may be reused once."""
         if named is False or hops is not None:
             self.earlier = scope.copy()
         if hops is None:
@@ -48,7 +48,7 @@ class Patterns:
             elif form == "many" and hop < 2:
                 nodes += [self.variable_length(scope), self.node(scope)]
             else:
-                nodes += [self.relationship(scope, fixed), self.node(scope)]
+                nodes += [self.relationship(scope, bound), self.node(scope)]
         text = "".join(nodes)
         if named and self.choices.chance(15):
             name = self.names.fresh("p")
@@ -95,11 +95,11 @@ class Patterns:
         left, right = self.choices.weighted((45, ("-", "->")), (25, ("<-", "-")), (30, ("-", "-")))
         return f"{left}{bracket}{right}"
 
-    def relationship(self, scope: Scope, fixed: set[str]) -> str:
-        known = [name for name in scope.of("relationship") if name in fixed]
+    def relationship(self, scope: Scope, bound: set[str]) -> str:
+        known = [name for name in scope.of("relationship") if name in bound]
         if known and self.choices.chance(12):
             name = self.choices.pick(known)
-            fixed.discard(name)
+            bound.discard(name)
             return self._arrow(name)
         name = self.names.fresh("r") if self.choices.chance(60) else ""
         body = f"{name}{self._types()}{self._predicates(name, scope, 'relationship')}"

@@ -329,9 +329,9 @@ class Queries:
         """Inside EXISTS and COUNT: patterns, or a query."""
         if self.depth >= 2 or self.choices.chance(60):
             inner = scope.copy()
-            fixed = set(inner.of("relationship"))
+            bound = set(inner.of("relationship"))
             hops = self.choices.between(0, 2)
-            text = self.patterns.path(inner, fixed, hops=hops, named=False)
+            text = self.patterns.path(inner, bound, hops=hops, named=False)
             where = ""
             if self.choices.chance(30):
                 where = f" WHERE {self.expressions.of('boolean', inner, min(depth, 1))}"

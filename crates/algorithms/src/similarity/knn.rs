@@ -44,7 +44,7 @@ input! {
         sample_rate: f64,
         random_joins: usize,
         /// The search has converged when a round changes at most this fraction of the entries.
-        change_min: f64,
+        delta_threshold: f64,
     }
 }
 
@@ -93,7 +93,7 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
         })?;
         comparisons += workers.iter().map(|worker| worker.comparisons).sum::<usize>();
         let changes = workers.iter().map(|worker| worker.changes).sum::<usize>();
-        has_converged = round > 0 && changes as f64 <= input.change_min * (count * length) as f64;
+        has_converged = round > 0 && changes as f64 <= input.delta_threshold * (count * length) as f64;
         round += 1;
     }
     let cutoff = input.cutoff;

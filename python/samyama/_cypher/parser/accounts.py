@@ -173,7 +173,7 @@ class Accounts(Privileges):
         self.at += lookahead + 1
         names: list[ast.Expr] = []
         if not kinds and target in KINDS:
-            names, target = self._owners(target)
+            names, target = self._grantees(target)
         elif kinds == ["CURRENT"]:
             target = "CURRENT USER"
         if target == "USER" and self.accept_words("WITH", "AUTH"):
@@ -190,7 +190,7 @@ class Accounts(Privileges):
         what = self.text[start : self.end()][len("SHOW") :].strip()
         return ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
 
-    def _owners(self, kind: str) -> tuple[list[ast.Expr], str]:
+    def _grantees(self, kind: str) -> tuple[list[ast.Expr], str]:
         """Parses the names before PRIVILEGES. Returns them and the SHOW target."""
 
         def is_privilege() -> bool:

@@ -172,7 +172,7 @@ class Knn(Operation[tuple[tuple[Array, Array, Array], int, int, bool]], kw_only=
     seed: int
     sample_rate: float
     random_joins: int
-    change_min: float
+    delta_threshold: float
 
 
 class FastRp(Operation[Array], kw_only=True):

@@ -145,7 +145,7 @@ class Knn(Algorithm, kw_only=True):
             seed=seed_or_random(self.random_seed),
             sample_rate=self.sample_rate,
             random_joins=self.random_joins,
-            change_min=self.delta_threshold,
+            delta_threshold=self.delta_threshold,
         )
         arrays, rounds, comparisons, has_converged = graph.engine.compute(
             operation, self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads))
