@@ -72,10 +72,10 @@ def _leaders(cluster: Cluster, databases: int) -> dict[str, Node]:
     """Wait until each new database is led by its preferred leader, and return the leaders."""
 
     def spread() -> dict[str, Node] | None:
-        listed = cluster.nodes[0].status().listed
+        placement = cluster.nodes[0].status().placements
         preferred = {
             database.name: database.preferred_leader
-            for database in listed
+            for database in placement
             if database.preferred_leader
         }
         is_spread = (

@@ -107,9 +107,13 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
 def _progress(http: str, name: str) -> str | None:
     """Return what a node is doing to replace its replica, or None if it is done."""
     status = Admin(http, current_login()).status()
-    listed = next((entry for entry in status.listed if entry.name == name), None)
-    if listed is None or listed.state == "online":
+    placement = next((entry for entry in status.placements if entry.name == name), None)
+    if placement is None or placement.state == "online":
         return None
-    if listed.state == "quarantined":
+    if placement.state == "quarantined":
         return "waiting until a majority of the other primaries has removed the old replica"
-    return "receiving a new replica" if status.id in listed.primaries + listed.secondaries else None
+    return (
+        "receiving a new replica"
+        if status.id in placement.primaries + placement.secondaries
+        else None
+    )

@@ -102,8 +102,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     #: The databases besides ``system`` that the node serves.
     databases: list[DatabaseStatus] = []
     #: All databases except ``system`` and composite ones, whether or not this node hosts them.
-    listed: list[DatabasePlacement] = []
-    #: True until ``listed`` reflects the current membership.
+    placements: list[DatabasePlacement] = []
+    #: True until ``placements`` reflects the current membership.
     is_placement_pending: bool = False
     #: ``member``, ``waiting`` (to be added) or ``removed``.
     membership_state: str = "member"
@@ -131,7 +131,9 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
             return self
         served = (entry for entry in self.databases if entry.name == database)
         fields = _replica_fields(next(served, _ReplicaStatus(role="none")))
-        reason = next((entry.quarantined for entry in self.listed if entry.name == database), None)
+        reason = next(
+            (entry.quarantined for entry in self.placements if entry.name == database), None
+        )
         return msgspec.structs.replace(self, quarantined=reason, **fields)
 
     @property

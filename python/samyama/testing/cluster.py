@@ -563,7 +563,7 @@ def _have_equal_databases(statuses: Sequence[NodeStatus]) -> bool:
     replicas_by_name: dict[str, list[DatabaseStatus]] = {}
     for status in statuses:
         served = {database.group for database in status.databases}
-        assigned = (db for db in status.listed if status.id in db.primaries + db.secondaries)
+        assigned = (db for db in status.placements if status.id in db.primaries + db.secondaries)
         if not all(db.group in served or db.is_stopped or db.quarantined for db in assigned):
             return False
         for database in (status.system, *status.databases):

@@ -236,7 +236,7 @@ def test_a_graph_is_sent_to_the_member_that_will_host_it(
             BackupDirectory(backup.path), samyama.connect(source.uri), messages.append, 120
         ).database("old.books", name)
         [[host]] = [
-            entry.primaries for entry in source.node(1).status().listed if entry.name == name
+            entry.primaries for entry in source.node(1).status().placements if entry.name == name
         ]
         assert f"{name}: 100% sent to {source.node(host).http}" in messages
 
@@ -258,7 +258,7 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
     source.start()
 
     def last_entry(node: Node) -> Any:
-        [group] = [entry.group for entry in second.status().listed if entry.name == "late"]
+        [group] = [entry.group for entry in second.status().placements if entry.name == "late"]
         with Admin(node.http).open_replica("late", group, 120) as replica:
             return replica and replica.last_entry
 
@@ -277,8 +277,8 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
 ) -> None:
     node = source.node(1)
     run_query(node, "CREATE DATABASE large TOPOLOGY 1 PRIMARY WAIT")
-    [listed] = [entry for entry in node.status().listed if entry.name == "large"]
-    host = source.node(listed.primaries[0])
+    [placement] = [entry for entry in node.status().placements if entry.name == "large"]
+    host = source.node(placement.primaries[0])
     # The graph has to be larger than the socket buffers.
     run_query(
         host,
@@ -297,7 +297,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
         .nodes
         > 0
     )
-    with Admin(host.http).open_replica("large", listed.group, 120) as replica:
+    with Admin(host.http).open_replica("large", placement.group, 120) as replica:
         assert replica is not None
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
         (tmp_path / "part").write_bytes(b"".join(replica.chunks))

@@ -154,10 +154,10 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
     keyed = {"db": "one", "tx_metadata": {"samyama.idempotency_key": "first"}}
     admin.run("CREATE ()", **keyed)
     # A transfer to the preferred leader would end the open transaction. On a slow machine, it can come after WAIT.
-    (listed,) = (entry for entry in cluster.leader().status().listed if entry.name == "one")
+    (placement,) = (entry for entry in cluster.leader().status().placements if entry.name == "one")
     wait_until(
         "the preferred leader",
-        lambda: cluster.database_leaders().get("one") == listed.preferred_leader,
+        lambda: cluster.database_leaders().get("one") == placement.preferred_leader,
         TIMEOUT_S,
     )
     client.begin(db="one")

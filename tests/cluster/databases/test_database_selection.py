@@ -242,4 +242,4 @@ def test_a_composite_database_is_not_ready_while_a_constituent_is_stopped(cluste
         ready = partial(Admin(node.http).get, "/health/ready?database=whole")
         wait_until("the composite database to be ready", lambda: ready()[0] == 200, 60)
         operator.run("STOP DATABASE films WAIT")
-        assert ready() == (503, "not ready: part whole.films: the database is stopped\n")
+        assert ready() == (503, "not ready: constituent whole.films: the database is stopped\n")

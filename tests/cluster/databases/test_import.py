@@ -121,7 +121,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         with pytest.raises(Unfinished, match=r"lost the graph.*DROP DATABASE `lost`"):
             target.load(seed, (), print)
     statuses = [node.status() for node in three_nodes]
-    states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
+    states = {db.state for status in statuses for db in status.placements if db.name == "lost"}
     assert states <= {"starting", None}
     assert all(db.name != "lost" for status in statuses for db in status.databases)
     wait_until(

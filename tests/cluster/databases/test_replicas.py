@@ -174,7 +174,7 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
 
     def quarantined() -> set[str]:
         status = victim.try_status()
-        return {entry.name for entry in status.listed if entry.quarantined} if status else set()
+        return {entry.name for entry in status.placements if entry.quarantined} if status else set()
 
     for _ in ("at the first start", "and after a restart"):
         victim.kill()

@@ -155,13 +155,13 @@ def test_different_graphs_at_one_index_come_first() -> None:
 
 
 def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None:
-    listed = DatabasePlacement(
+    placement = DatabasePlacement(
         name="neo4j", group=1, is_stopped=False, primaries=[1, 2, 3], secondaries=[], state="online"
     )
 
     def with_data(id: int, **other: Any) -> NodeStatus:
         replica = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
-        return node(id, listed=[listed], databases=[replica])
+        return node(id, placements=[placement], databases=[replica])
 
     assert messages(state(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",

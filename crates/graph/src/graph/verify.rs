@@ -124,7 +124,7 @@ impl Graph {
             }
         }
         if self.pattern_counts.all() != patterns {
-            return Err("the counts of (label, side, type) differ from a recount".into());
+            return Err("the counts of (label, direction, type) differ from a recount".into());
         }
         self.verify_degrees(count)?;
         Ok(fingerprint)

@@ -34,7 +34,7 @@ pub fn page(handlers: &Handlers) -> String {
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
         "databases": others.iter().map(|other| replica(other, &other.raft.status())).collect::<Vec<_>>(),
         "is_placement_pending": !handlers.node_context.catalog().is_placed_on(&status.members),
-        "listed": placements(handlers),
+        "placements": placements(handlers),
         "membership_state": membership_state_name(&status.membership_state),
         "bolt": status.address.bolt,
         "peer": status.address.peer,
@@ -221,7 +221,7 @@ async fn constituent_error(node_context: &NodeContext, composite: &str) -> Optio
             lookup => readiness_error(node_context, lookup).await,
         };
         if let Some(reason) = reason {
-            return Some(format!("part {constituent}: {reason}"));
+            return Some(format!("constituent {constituent}: {reason}"));
         }
     }
     None

@@ -95,7 +95,7 @@ pub struct Settings {
     /// The address at which clients reach this node.
     pub advertised_address: AdvertisedAddress,
     /// Every setting with its value as a string, for SHOW SETTINGS.
-    pub listed: Vec<(String, String)>,
+    pub flat: Vec<(String, String)>,
     /// The edition of Neo4j that `dbms.components()` reports.
     pub edition: String,
     /// None for an in-memory node.
@@ -129,7 +129,7 @@ impl NodeContext {
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 advertised_address: AdvertisedAddress::new(config),
-                listed: config.flat_settings.clone(),
+                flat: config.flat_settings.clone(),
                 edition: config.procedures.edition.clone(),
                 data_directory: raft.as_ref().and_then(RaftProcess::directory),
             },

@@ -114,7 +114,7 @@ fn components(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureCon
 
 fn settings(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let mut privileges = CallerPrivileges::new(session, context)?;
-    let settings = session.node_context.settings.listed.iter();
+    let settings = session.node_context.settings.flat.iter();
     let settings = settings.filter(|(name, _)| privileges.allows(Action::ShowSetting, Some(SYSTEM), name));
     rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
 }

@@ -122,7 +122,7 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     if instead_of is not None and instead_of not in ids and node.id not in ids:
         raise Rejected(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
     # Fail early: the leader would only reject the last step, leaving the new node a learner.
-    stopped = next((entry.name for entry in leader.listed if entry.is_stopped), None)
+    stopped = next((entry.name for entry in leader.placements if entry.is_stopped), None)
     if instead_of in ids and stopped is not None:
         raise Rejected(
             f"database {stopped} is stopped, and only a running database can be moved:"

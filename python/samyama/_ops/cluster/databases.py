@@ -89,26 +89,29 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
-    def database_state(listed: DatabasePlacement) -> DatabaseState:
+    def database_state(placement: DatabasePlacement) -> DatabaseState:
         # A node that is behind may still have an earlier database of this name, in another group.
         return DatabaseState(
-            name=listed.name,
-            is_stopped=listed.is_stopped,
-            primaries=listed.primaries,
-            secondaries=listed.secondaries,
-            preferred_leader=listed.preferred_leader,
+            name=placement.name,
+            is_stopped=placement.is_stopped,
+            primaries=placement.primaries,
+            secondaries=placement.secondaries,
+            preferred_leader=placement.preferred_leader,
             replicas={
-                s.id: entry for s in members for entry in s.databases if entry.group == listed.group
+                s.id: entry
+                for s in members
+                for entry in s.databases
+                if entry.group == placement.group
             },
             quarantined={
                 s.id: entry.quarantined
                 for s in members
-                for entry in s.listed
-                if entry.group == listed.group and entry.quarantined is not None
+                for entry in s.placements
+                if entry.group == placement.group and entry.quarantined is not None
             },
         )
 
-    return [*map(database_state, newest.listed), system]
+    return [*map(database_state, newest.placements), system]
 
 
 def is_lagging(member: MemberStatus) -> bool:

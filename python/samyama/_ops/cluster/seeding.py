@@ -115,7 +115,7 @@ class Seeder:
         """A receiver that has lost its seed opens an empty replica, as the others do."""
         receiver_status = statuses[self._receiver]
         is_empty = receiver_status is not None and any(
-            entry.name == name and entry.is_empty for entry in receiver_status.listed
+            entry.name == name and entry.is_empty for entry in receiver_status.placements
         )
         if is_empty and all(
             status is None or status.for_database(name).role == "none"
@@ -136,9 +136,11 @@ def _status(member: Member) -> NodeStatus | None:
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:
     """Return whether a member has its replica of a database, or needs none."""
     # An in-memory node lists no databases.
-    listed = next((entry for entry in status.listed if entry.name == name), None)
-    if listed is not None and status.id not in listed.primaries + listed.secondaries:
+    placement = next((entry for entry in status.placements if entry.name == name), None)
+    if placement is not None and status.id not in placement.primaries + placement.secondaries:
         return True
     replica = status.for_database(name)
-    lacks_vote = listed is not None and status.id in listed.primaries and replica.role == "learner"
+    lacks_vote = (
+        placement is not None and status.id in placement.primaries and replica.role == "learner"
+    )
     return replica.fingerprint == fingerprint and replica.leader is not None and not lacks_vote

@@ -133,7 +133,7 @@ def record_a_checkpoint(run: Run) -> None:
     with suppress(SamyamaError, OSError):
         groups = {
             replica.name: replica.group
-            for replica in run.pick(run.cluster).status(database="system").listed
+            for replica in run.pick(run.cluster).status(database="system").placements
         }
         identity = (database.name, groups.get(database.name))
         progress = {
