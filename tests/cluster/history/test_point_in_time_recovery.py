@@ -176,8 +176,8 @@ def test_s3_stores_large_objects_and_only_one_marker(
         store.write("a/large", tmp_path / "sent")
         store.download("a/large", tmp_path / "received")
         assert (tmp_path / "received").read_bytes() == content
-        store.write_first("marker", b"first")
-        store.write_first("marker", b"second")
+        store.write_if_absent("marker", b"first")
+        store.write_if_absent("marker", b"second")
         store.delete("a/large")
         assert (store.sizes(), store.read("marker")) == ({"marker": 5}, b"first")
         assert open_store("s3://backups/gra").sizes() == {}

@@ -185,7 +185,7 @@ def claim(store: Store, cluster: str) -> None:
             raise Rejected(
                 f"{store} is not an archive, and contains {other[0]}: use an empty location"
             )
-        store.write_first(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
+        store.write_if_absent(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
     if check_marker(store) != cluster:
         raise Rejected(
             f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"

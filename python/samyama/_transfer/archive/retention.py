@@ -39,5 +39,5 @@ def establish(store: Store, requested_s: float | None) -> float:
     if requested_s is not None:
         store.write(NAME, dump_checked(_Retention(*FORMAT, round(requested_s * 1_000))))
     elif not list_timelines(store):
-        store.write_first(NAME, dump_checked(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
+        store.write_if_absent(NAME, dump_checked(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
     return read(store)

@@ -38,8 +38,8 @@ class Store(Protocol):
 
     def write(self, name: str, content: bytes | Path) -> None: ...
 
-    def write_first(self, name: str, content: bytes) -> None:
-        """Write the first object of a store, unless one with this name exists."""
+    def write_if_absent(self, name: str, content: bytes) -> None:
+        """Write a top-level object, unless one with this name exists."""
 
     def delete(self, name: str) -> None:
         """Delete an object, if it exists."""
@@ -101,7 +101,7 @@ class DirectoryStore:
         with self._temporary_file(path.parent, content) as unfinished:
             unfinished.replace(path)
 
-    def write_first(self, name: str, content: bytes) -> None:
+    def write_if_absent(self, name: str, content: bytes) -> None:
         make_private_directory(self._path)
         sync_directory(self._path.parent)
         with self._temporary_file(self._path, content) as unfinished, suppress(FileExistsError):
@@ -198,7 +198,7 @@ class BucketStore:
                 name, content, chunk_size=max(8 << 20, size // 9_000), max_concurrency=4
             )
 
-    def write_first(self, name: str, content: bytes) -> None:
+    def write_if_absent(self, name: str, content: bytes) -> None:
         with suppress(FileExistsError), self._translate_errors(name):
             self._store.put(name, content, mode="create")
 
