@@ -275,7 +275,7 @@ class RelationshipPattern(Node):
 
     ``length`` is None for a single relationship. For a variable-length path it is the minimum and maximum number of
     relationships; a maximum of None means that there is no limit. ``direction`` is ``out``, ``in``, ``both``, or
-    ``arrows`` for ``<-->``.
+    ``bidir`` for the bidirectional ``<-->``.
     """
 
     variable: str | None

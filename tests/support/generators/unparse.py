@@ -268,8 +268,8 @@ def _relationship(node: ast.RelationshipPattern) -> str:
     if node.length is not None:
         text += _length(*node.length)
     text += _predicates(node)
-    left = "<-" if node.direction in ("in", "arrows") else "-"
-    right = "->" if node.direction in ("out", "arrows") else "-"
+    left = "<-" if node.direction in ("in", "bidir") else "-"
+    right = "->" if node.direction in ("out", "bidir") else "-"
     return f"{left}[{text}]{right}" if text else left + right
 
 

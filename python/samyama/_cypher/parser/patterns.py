@@ -260,7 +260,7 @@ class Patterns(Cursor):
         right = self.accept_op(">")
         pattern.direction = "both" if left == right else ("in" if left else "out")
         if left and right:
-            pattern.direction = "arrows"  # any direction in MATCH, an error in CREATE
+            pattern.direction = "bidir"  # any direction in MATCH, an error in CREATE
         quantifier = self._quantifier_bounds()
         if quantifier is not None:
             if pattern.length is not None:

@@ -26,7 +26,7 @@ from samyama._cypher.tree import conjuncts
 
 __all__ = ["PatternReader"]
 
-_DIRECTIONS: dict[str, p.Direction] = {"out": "out", "in": "in", "both": "both", "arrows": "both"}
+_DIRECTIONS: dict[str, p.Direction] = {"out": "out", "in": "in", "both": "both", "bidir": "both"}
 
 
 class PatternReader:

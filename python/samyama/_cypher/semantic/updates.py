@@ -134,7 +134,7 @@ class Updates:
         if not is_value and not isinstance(pattern.types, ast.LabelName):
             message = f"Exactly one relationship type must be specified in {keyword}"
             self.analyser.fail(pattern, e.ONE_TYPE, message)
-        if keyword == "CREATE" and pattern.direction in ("both", "arrows"):
+        if keyword == "CREATE" and pattern.direction in ("both", "bidir"):
             message = "Only directed relationships are supported in CREATE"
             self.analyser.fail(pattern, e.NO_DIRECTION, message)
         self.expressions.label_values(pattern.types, visible)

@@ -29,7 +29,7 @@ __all__ = ["Directions"]
 def _is_undirected(_: ast.PathPattern, step: Step) -> bool:
     return (
         isinstance(step, ast.RelationshipPattern)
-        and step.direction in ("both", "arrows")
+        and step.direction in ("both", "bidir")
         and step.length is None
         and step.where is None
     )

@@ -146,7 +146,7 @@ def _check_created_relationship(
         fail_static("VariableAlreadyBound", pattern.variable)
     if not _is_one_name(pattern.types):
         fail_static("NoSingleRelationshipType")
-    if pattern.direction in ("both", "arrows") and not merges:
+    if pattern.direction in ("both", "bidir") and not merges:
         fail_static("RequiresDirectedRelationship")
 
 
