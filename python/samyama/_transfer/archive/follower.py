@@ -91,7 +91,7 @@ class Follower:
                 self._store_run(*fetch_run(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
-        if end == sources[0].last and self._end[1] not in (None, sources[0].check):
+        if end == sources[0].last and self._end[1] not in (None, sources[0].checksum):
             raise _mismatch(end)
         self.has_diverged = False
         self._mark_complete(leader)
@@ -106,7 +106,7 @@ class Follower:
         run = max(self.timeline.runs, key=lambda run: run.last, default=None)
         base = self.timeline.newest_base()
         if run is None or (base is not None and base.number > run.last):
-            return None if base is None else (base.number, base.check)
+            return None if base is None else (base.number, base.checksum)
         content = self._store.read(run.name(self.timeline.database))
         with suppress(OSError):
             return run.last, short_fingerprint(HistoryRun(content).last[2])
@@ -127,8 +127,8 @@ class Follower:
         """Return where runs can begin: at the oldest snapshot that the history still reaches, or else at its end."""
         for snapshot in self.timeline.snapshots:
             if newest.base <= snapshot.number <= newest.last:
-                return snapshot.number, None if snapshot.is_stopped else snapshot.check
-        return newest.last, newest.check
+                return snapshot.number, None if snapshot.is_stopped else snapshot.checksum
+        return newest.last, newest.checksum
 
     def _skip_gap(self, newest: Source) -> None:
         assert self._end is not None

@@ -88,14 +88,14 @@ class SnapshotFile(NamedTuple):
     number: int
     time_us: int
     #: See :func:`short_fingerprint`.
-    check: int
+    checksum: int
     #: The snapshot of a stopped database may end with entries that are never committed, so the runs may not match it.
     is_stopped: bool
     size_bytes: int
 
     def name(self, database: Database) -> str:
         kind = "stopped" if self.is_stopped else "graph"
-        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.check}.{kind}"
+        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}.{kind}"
 
 
 class RunFile(NamedTuple):
@@ -157,9 +157,9 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             match [int(number) for number in match[3].split("-")], match[4]:
                 case [first, last, time_us, too_large], "run":
                     timeline.runs.append(RunFile(first, last, time_us, too_large, size))
-                case [number, time_us, check], ("graph" | "stopped") as kind:
+                case [number, time_us, checksum], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
-                        SnapshotFile(number, time_us, check, kind == "stopped", size)
+                        SnapshotFile(number, time_us, checksum, kind == "stopped", size)
                     )
     return timelines
 

@@ -36,7 +36,7 @@ class Source(NamedTuple):
     base: int
     last: int
     #: The low bits of the fingerprint after ``last``.
-    check: int
+    checksum: int
     #: No later transaction had been acknowledged by this time. Only a leader knows that.
     complete_us: int | None
 
