@@ -9,8 +9,8 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_graph::{Draft, Value, View};
 use samyama_replica::catalog;
+use samyama_replica::history::log_file;
 use samyama_replica::history::record::{COUNTER_NAMES, Record};
-use samyama_replica::history::run;
 use samyama_replica::history::segment::{HistorySegment, Position};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
@@ -53,11 +53,12 @@ impl LoadedGraph {
 
     /// Applies archived transactions up to `last`, verifying the fingerprint after each, and returns the
     /// resulting graph.
-    fn after(&self, py: Python<'_>, run: &HistoryRun, last: u64) -> PyResult<Self> {
+    fn after(&self, py: Python<'_>, log_file: &HistoryLog, last: u64) -> PyResult<Self> {
         let apply = || -> io::Result<View> {
             let (mut draft, first) = (Draft::new(&self.0), self.0.transaction_number() + 1);
-            for record in run.records().filter(|record| (first..=last).contains(&record.position.number)) {
-                run::apply(&record, &mut draft)?;
+            for record in log_file.records().filter(|record| (first..=last).contains(&record.position.number))
+            {
+                log_file::apply(&record, &mut draft)?;
             }
             Ok(draft.freeze())
         };
@@ -97,9 +98,9 @@ impl LoadedGraph {
 /// Consecutive transactions, at least one. A position is a transaction number, its commit time in microseconds, and the fingerprint
 /// after it.
 #[pyclass(frozen, module = "samyama._core")]
-pub struct HistoryRun(Vec<HistorySegment>);
+pub struct HistoryLog(Vec<HistorySegment>);
 
-impl HistoryRun {
+impl HistoryLog {
     fn records(&self) -> impl Iterator<Item = Record<'_>> {
         self.0.iter().flat_map(HistorySegment::records)
     }
@@ -110,11 +111,11 @@ fn position(Position { number, commit_us, fingerprint }: Position) -> (u64, u64,
 }
 
 #[pymethods]
-impl HistoryRun {
+impl HistoryLog {
     /// Raises `OSError` if the bytes are corrupt.
     #[new]
     fn new(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
-        let segments = detached(py, || run::read(bytes))??;
+        let segments = detached(py, || log_file::read(bytes))??;
         if segments.is_empty() {
             Err(io::Error::other("it has no transactions").into())
         } else {

@@ -115,7 +115,7 @@ mod _core {
     #[pymodule_export]
     use super::arrow::ArrowEncoder;
     #[pymodule_export]
-    use super::backup::{HistoryRun, LoadedGraph};
+    use super::backup::{HistoryLog, LoadedGraph};
     #[pymodule_export]
     use super::certificates::{make_ca, make_certificate};
     #[pymodule_export]

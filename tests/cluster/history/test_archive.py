@@ -140,7 +140,7 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
         ):
             file.unlink() if content is None else file.write_bytes(content)
             message = (
-                f"has no run with the transactions {reached + 1} to"
+                f"has no log file with the transactions {reached + 1} to"
                 if content is None
                 else file.name
             )
@@ -166,13 +166,13 @@ def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) ->
         assert source.fingerprint(Target(number + 1)) == source.fingerprints[number]
     with pytest.raises(CorruptBackup, match=f"recoverable point is transaction {large} "):
         source.fingerprint(Target(lost[1]))
-    assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
+    assert f"has no log file with the transactions {large + 1} to {lost[-1]}" in source.problems()
 
 
 def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
     source: Source, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(follower, "MERGED_RUNS_MAX", 3)
+    monkeypatch.setattr(follower, "MERGED_FILES_MAX", 3)
     stop, archiver, path = threading.Event(), source.archiver(), source.directory / "archive"
     thread = threading.Thread(target=archiver.run, args=(stop,))
 

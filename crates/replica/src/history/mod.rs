@@ -9,11 +9,11 @@
 //! - [`segment`]: consecutive records in one buffer.
 //! - [`changes`]: the net change of each node and relationship, for the change feed.
 //! - [`time_travel`]: reconstructs earlier graphs.
-//! - [`run`]: the archive format and its replay during a restore.
+//! - [`log_file`]: the archive format and its replay during a restore.
 
 pub mod changes;
+pub mod log_file;
 pub mod record;
-pub mod run;
 pub mod segment;
 #[cfg(test)]
 mod tests;

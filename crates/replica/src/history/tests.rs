@@ -5,7 +5,7 @@ use samyama_raft::Leadership;
 
 use super::changes::CaptureMode;
 use super::record::{Description, Origin};
-use super::{History, run};
+use super::{History, log_file};
 use crate::entry::{Entry, EntryBuilder, EntryRecords, WriterEpoch};
 
 /// Returns a history of transactions that create one node each. Number n is committed at the time 10 n.
@@ -70,15 +70,18 @@ fn history_respects_its_limit_and_round_trips() {
 }
 
 #[test]
-fn corrupt_runs_are_detected() {
+fn corrupt_log_files_are_detected() {
     let (history, mut encoded) = (build_history(8, usize::MAX), Vec::new());
-    run::write(&history.segments_after(4, usize::MAX).expect("nothing was evicted"), &mut encoded)
+    log_file::write(&history.segments_after(4, usize::MAX).expect("nothing was evicted"), &mut encoded)
         .expect("writing to a Vec cannot fail");
-    assert_eq!(run::read(&encoded).expect("valid encoding")[0].records().count(), 4);
-    assert!(run::read(&encoded.repeat(2)).is_err(), "the second run does not follow the first");
+    assert_eq!(log_file::read(&encoded).expect("valid encoding")[0].records().count(), 4);
+    assert!(log_file::read(&encoded.repeat(2)).is_err(), "the second log file does not follow the first");
     for bit in 0..encoded.len() * 8 {
         let mut corrupt = encoded.clone();
         corrupt[bit / 8] ^= 1 << (bit % 8);
-        assert!(run::read(&corrupt).is_err() && run::read(&encoded[..bit / 8]).is_err(), "bit {bit}");
+        assert!(
+            log_file::read(&corrupt).is_err() && log_file::read(&encoded[..bit / 8]).is_err(),
+            "bit {bit}"
+        );
     }
 }

@@ -14,7 +14,7 @@ use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
-use samyama_replica::history::run;
+use samyama_replica::history::log_file;
 use samyama_session::node::archive_sources::ArchiveSource;
 use serde_json::json;
 
@@ -25,7 +25,7 @@ use super::{HEADER_TIMEOUT, Handlers, error_response, json};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
 /// A response ends with the segment that reaches this size.
-const RUN_BYTES_TARGET: usize = 8 << 20;
+const LOG_FILE_BYTES_TARGET: usize = 8 << 20;
 /// The archiver polls every second, so identical requests are audited once per interval.
 const AUDIT_INTERVAL: Duration = Duration::from_secs(600);
 const AUDITED_MAX: usize = 4_096;
@@ -122,9 +122,14 @@ pub fn history(
     })?;
     let segments = archive_sources(handlers)
         .get(database_id)
-        .and_then(|source| source.history.lock().segments_after(after, RUN_BYTES_TARGET));
+        .and_then(|source| source.history.lock().segments_after(after, LOG_FILE_BYTES_TARGET));
     let segments = segments.ok_or_else(|| {
         error_response(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
-    Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, database_id))
+    Ok(backup::send(
+        move |out| log_file::write(&segments, out),
+        backup::slot(handlers)?,
+        permission,
+        database_id,
+    ))
 }

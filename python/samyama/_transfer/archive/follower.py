@@ -7,24 +7,24 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from samyama._core import HistoryRun
+from samyama._core import HistoryLog
 from samyama._transfer.archive.layout import (
+    LogFile,
     Progress,
-    RunFile,
     SnapshotFile,
     Timeline,
     short_fingerprint,
 )
-from samyama._transfer.archive.sources import Source, fetch_run
+from samyama._transfer.archive.sources import Source, fetch_log
 from samyama._transfer.archive.store import Store
 from samyama.errors import Rejected
 
 __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 
 #: Small runs are merged into one object at this count or total size.
-MERGED_RUNS_MAX, MERGED_BYTES_MAX = 256, 4 << 20
-#: A new snapshot is taken once the runs exceed both the last snapshot and this size.
-RUN_BYTES_MIN = 64 << 20
+MERGED_FILES_MAX, MERGED_BYTES_MAX = 256, 4 << 20
+#: A new snapshot is taken once the log files exceed both the last snapshot and this size.
+LOG_BYTES_MIN = 64 << 20
 
 log = logging.getLogger("samyama.archive")
 
@@ -65,10 +65,10 @@ class Follower:
 
     def __init__(self, store: Store, timeline: Timeline, progress: Progress | None) -> None:
         self._store, self.timeline, self.progress = store, timeline, progress
-        #: The transaction after which the next run begins, and its short fingerprint, if known.
+        #: The transaction after which the next log file begins, and its short fingerprint, if known.
         self._end: tuple[int, int | None] | None = None
-        #: The newest runs, which are not merged yet.
-        self._small: list[tuple[RunFile, bytes]] = []
+        #: The newest log files, which are not merged yet.
+        self._small: list[tuple[LogFile, bytes]] = []
         #: Whether the cluster and the archive have different transactions with the same numbers.
         self.has_diverged = False
 
@@ -88,7 +88,7 @@ class Follower:
             return
         while (end := self._end[0]) < sources[0].last:
             if candidates := [source for source in sources if source.base <= end < source.last]:
-                self._store_run(*fetch_run(self.timeline.database, end, candidates))
+                self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
         if end == sources[0].last and self._end[1] not in (None, sources[0].checksum):
@@ -103,16 +103,16 @@ class Follower:
         return self._stored_end()
 
     def _stored_end(self) -> tuple[int, int] | None:
-        run = max(self.timeline.runs, key=lambda run: run.last, default=None)
+        wal = max(self.timeline.logs, key=lambda wal: wal.last, default=None)
         base = self.timeline.newest_base()
-        if run is None or (base is not None and base.number > run.last):
+        if wal is None or (base is not None and base.number > wal.last):
             return None if base is None else (base.number, base.checksum)
-        content = self._store.read(run.name(self.timeline.database))
+        content = self._store.read(wal.name(self.timeline.database))
         with suppress(OSError):
-            return run.last, short_fingerprint(HistoryRun(content).last[2])
-        log.warning("%s is corrupt and will be rewritten", run.name(self.timeline.database))
-        self._store.delete(run.name(self.timeline.database))
-        self.timeline.runs.remove(run)
+            return wal.last, short_fingerprint(HistoryLog(content).last[2])
+        log.warning("%s is corrupt and will be rewritten", wal.name(self.timeline.database))
+        self._store.delete(wal.name(self.timeline.database))
+        self.timeline.logs.remove(wal)
         return self._stored_end()
 
     def _check_not_behind(self, leader: Source) -> None:
@@ -124,7 +124,7 @@ class Follower:
             raise Diverged(f"its leader is at transaction {leader.last}, behind the archive")
 
     def _resume_point(self, newest: Source) -> tuple[int, int | None]:
-        """Return where runs can begin: at the oldest snapshot that the history still reaches, or else at its end."""
+        """Return where the log can begin: at the oldest snapshot that the history still reaches, or else at its end."""
         for snapshot in self.timeline.snapshots:
             if newest.base <= snapshot.number <= newest.last:
                 return snapshot.number, None if snapshot.is_stopped else snapshot.checksum
@@ -139,33 +139,33 @@ class Follower:
         )
         self._end, self._small = self._resume_point(newest), []
 
-    def _store_run(self, run: HistoryRun, content: bytes) -> None:
+    def _store_log(self, wal: HistoryLog, content: bytes) -> None:
         assert self._end is not None
-        (base, _, before), (last, time_us, fingerprint) = run.base, run.last
+        (base, _, before), (last, time_us, fingerprint) = wal.base, wal.last
         if self._end not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        file = RunFile(base + 1, last, time_us, max(run.without_effects, default=0), len(content))
-        self._add_run(file, content)
+        file = LogFile(base + 1, last, time_us, max(wal.without_effects, default=0), len(content))
+        self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if file.too_large or len(content) >= MERGED_BYTES_MAX // 2:
             self._small = []
             return
         self._small.append((file, content))
         small_bytes = sum(part.size_bytes for part, _ in self._small)
-        if len(self._small) >= MERGED_RUNS_MAX or small_bytes >= MERGED_BYTES_MAX:
+        if len(self._small) >= MERGED_FILES_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
             merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
-            self._add_run(merged, b"".join(content for _, content in small))
+            self._add_log(merged, b"".join(content for _, content in small))
             for part, _ in small:
                 self._delete(part)
 
-    def _add_run(self, file: RunFile, content: bytes) -> None:
+    def _add_log(self, file: LogFile, content: bytes) -> None:
         self._store.write(file.name(self.timeline.database), content)
-        bisect.insort(self.timeline.runs, file)
+        bisect.insort(self.timeline.logs, file)
 
-    def _delete(self, file: RunFile | SnapshotFile) -> None:
+    def _delete(self, file: LogFile | SnapshotFile) -> None:
         self._store.delete(file.name(self.timeline.database))
-        self.timeline.runs = [run for run in self.timeline.runs if run != file]
+        self.timeline.logs = [wal for wal in self.timeline.logs if wal != file]
         self.timeline.snapshots = [
             snapshot for snapshot in self.timeline.snapshots if snapshot != file
         ]
@@ -198,9 +198,9 @@ class Follower:
             return False
         if base is None or last is None or last < self._end[0]:
             return True
-        later = [run for run in self.timeline.runs if run.last > base.number]
+        later = [wal for wal in self.timeline.logs if wal.last > base.number]
         is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
-        return is_old or sum(run.size_bytes for run in later) > max(base.size_bytes, RUN_BYTES_MIN)
+        return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)
 
     def expire(self, before_us: int) -> None:
         """Delete objects that are not needed to restore to ``before_us`` or later."""
@@ -210,5 +210,5 @@ class Follower:
     def delete_all(self) -> None:
         for snapshot in self.timeline.snapshots:
             self._delete(snapshot)
-        for run in self.timeline.runs:
-            self._delete(run)
+        for wal in self.timeline.logs:
+            self._delete(wal)

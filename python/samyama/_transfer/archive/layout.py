@@ -20,7 +20,7 @@ __all__ = [
     "SYSTEM",
     "Database",
     "Progress",
-    "RunFile",
+    "LogFile",
     "SnapshotFile",
     "Timeline",
     "check_marker",
@@ -89,7 +89,7 @@ class SnapshotFile(NamedTuple):
     time_us: int
     #: See :func:`short_fingerprint`.
     checksum: int
-    #: The snapshot of a stopped database may end with entries that are never committed, so the runs may not match it.
+    #: The snapshot of a stopped database may end with entries that are never committed, so the log may not match it.
     is_stopped: bool
     size_bytes: int
 
@@ -98,7 +98,7 @@ class SnapshotFile(NamedTuple):
         return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}.{kind}"
 
 
-class RunFile(NamedTuple):
+class LogFile(NamedTuple):
     """The transactions from ``first`` to ``last``, which was committed at ``time_us``."""
 
     first: int
@@ -114,11 +114,11 @@ class RunFile(NamedTuple):
 
 @dataclass
 class Timeline:
-    """The objects of one database, each list in ascending order. Runs may overlap."""
+    """The objects of one database, each list in ascending order. Log files may overlap."""
 
     database: Database
     snapshots: list[SnapshotFile] = field(default_factory=list)
-    runs: list[RunFile] = field(default_factory=list)
+    logs: list[LogFile] = field(default_factory=list)
 
     def newest_base(self) -> SnapshotFile | None:
         return next(
@@ -130,12 +130,12 @@ class Timeline:
         if (base := self.newest_base()) is None:
             return None
         number = base.number
-        for run in self.runs:
-            if run.first <= number + 1 <= run.last:
-                number = run.last if run.too_large <= number else number
+        for wal in self.logs:
+            if wal.first <= number + 1 <= wal.last:
+                number = wal.last if wal.too_large <= number else number
         return number
 
-    def expired(self, before_us: int) -> list[SnapshotFile | RunFile]:
+    def expired(self, before_us: int) -> list[SnapshotFile | LogFile]:
         """Return the objects not needed to restore to ``before_us`` or later. Snapshots come first to avoid gaps."""
         bases = [
             snapshot.number
@@ -144,7 +144,7 @@ class Timeline:
         ]
         number = max(bases, default=-1)
         snapshots = [snapshot for snapshot in self.snapshots if snapshot.number < number]
-        return [*snapshots, *(run for run in self.runs if run.last <= number)]
+        return [*snapshots, *(wal for wal in self.logs if wal.last <= number)]
 
 
 def list_timelines(store: Store) -> dict[Database, Timeline]:
@@ -156,7 +156,7 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             timeline = timelines.setdefault(database, Timeline(database))
             match [int(number) for number in match[3].split("-")], match[4]:
                 case [first, last, time_us, too_large], "run":
-                    timeline.runs.append(RunFile(first, last, time_us, too_large, size))
+                    timeline.logs.append(LogFile(first, last, time_us, too_large, size))
                 case [number, time_us, checksum], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
                         SnapshotFile(number, time_us, checksum, kind == "stopped", size)

@@ -107,7 +107,7 @@ class Archive:
         try:
             state = replay.state_at(until)
         except (Rejected, CorruptBackup):
-            # The runs cannot show that a database did not change while it was stopped. `system` can.
+            # The log files cannot show that a database did not change while it was stopped. `system` can.
             snapshots = [
                 snapshot
                 for snapshot in replay.timeline.snapshots
@@ -222,22 +222,22 @@ class Archive:
         """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
         replay, below = self._replay(self._find_database(name)), until.number or 1 << 63
         last = replay.last()
-        while runs := [run for run in replay.timeline.runs if run.first < below]:
+        while logs := [wal for wal in replay.timeline.logs if wal.first < below]:
             if until.time_us is not None:
                 below = min(
-                    [below, *(run.last + 1 for run in runs if run.time_us >= until.time_us)]
+                    [below, *(wal.last + 1 for wal in logs if wal.time_us >= until.time_us)]
                 )
             file = max(
-                (run for run in runs if run.first < below),
-                key=lambda run: (min(run.last, below - 1), -run.first),
+                (wal for wal in logs if wal.first < below),
+                key=lambda wal: (min(wal.last, below - 1), -wal.first),
             )
-            if (run := replay.read(file)) is None:
+            if (wal := replay.read(file)) is None:
                 if replay.corrupt:
                     raise CorruptBackup("\n".join(replay.corrupt.values()))
                 continue
             if file.last + 1 < min(below, last + 1) and until.includes(file.last + 1, file.time_us):
                 self.notes.append(replay.describe_gap(file.last))
-            for row in reversed(run.transactions()):
+            for row in reversed(wal.transactions()):
                 if since is not None and since.includes(row["txId"], row["commitTime"]):
                     return
                 if row["txId"] < below and until.includes(row["txId"], row["commitTime"]):
@@ -264,7 +264,7 @@ class Archive:
     def _verify_database(self, replay: Replay, verification: Verification) -> None:
         database, progress = replay.timeline.database, self._status.get(replay.timeline.database)
         state: State | None = None
-        first, problems, read = 0, [], replay.timeline.runs
+        first, problems, read = 0, [], replay.timeline.logs
         for snapshot in replay.timeline.snapshots:
             if (loaded := replay.load(snapshot)) is None or snapshot.is_stopped:
                 continue

@@ -1,4 +1,4 @@
-"""Builds a database's graph at a point in time, from a snapshot and the later log files (runs)."""
+"""Builds a database's graph at a point in time, from a snapshot and the later log files."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from samyama._core import HistoryRun, LoadedGraph
+from samyama._core import HistoryLog, LoadedGraph
 from samyama._transfer.archive.layout import (
     EPOCH,
     SYSTEM,
+    LogFile,
     Progress,
-    RunFile,
     SnapshotFile,
     Timeline,
     format_time,
@@ -92,7 +92,7 @@ class Replay:
         self._database = timeline.database
         #: The error for each unusable object, by name.
         self.corrupt: dict[str, str] = {}
-        #: The names of the runs that were read.
+        #: The names of the log files that were read.
         self.was_read: set[str] = set()
 
     def state_at(self, until: Target) -> State:
@@ -131,8 +131,8 @@ class Replay:
         return state
 
     def _is_continued(self, state: State) -> bool:
-        """Return whether the runs continue a stopped database's snapshot, which may have uncommitted entries."""
-        if (found := self.run_with(state.number + 1)) is None:
+        """Return whether the log files continue a stopped database's snapshot, which may have uncommitted entries."""
+        if (found := self.log_with(state.number + 1)) is None:
             return False
         known = (
             (number, fingerprint)
@@ -157,7 +157,7 @@ class Replay:
         if self._progress is not None:
             return self._progress.last
         return max(
-            [run.last for run in self.timeline.runs]
+            [wal.last for wal in self.timeline.logs]
             + [snapshot.number for snapshot in self.timeline.snapshots],
             default=0,
         )
@@ -185,29 +185,29 @@ class Replay:
         ]
         return any(snapshot.time_us >= time_us for snapshot in later)
 
-    def _runs_with(self, number: int) -> list[RunFile]:
-        return [run for run in self.timeline.runs if run.first <= number <= run.last]
+    def _logs_with(self, number: int) -> list[LogFile]:
+        return [wal for wal in self.timeline.logs if wal.first <= number <= wal.last]
 
-    def _intact_runs_with(self, number: int) -> list[RunFile]:
+    def _intact_logs_with(self, number: int) -> list[LogFile]:
         return [
-            run for run in self._runs_with(number) if run.name(self._database) not in self.corrupt
+            wal for wal in self._logs_with(number) if wal.name(self._database) not in self.corrupt
         ]
 
     def is_next_too_large(self, number: int) -> bool:
-        """Return whether :meth:`advance` has stopped at ``number`` although a run has the next transaction."""
-        return bool(self._intact_runs_with(number + 1))
+        """Return whether :meth:`advance` has stopped at ``number`` although a log file has the next transaction."""
+        return bool(self._intact_logs_with(number + 1))
 
     def describe_gap(self, number: int) -> str:
         """Explain why :meth:`advance` has stopped at ``number``."""
         if self.is_next_too_large(number):
             return f"transaction {number + 1} was too large for the history, and is only in the next snapshot"
-        if self._runs_with(number + 1):
-            return f"the run with transaction {number + 1} cannot be used"
+        if self._logs_with(number + 1):
+            return f"the log file with transaction {number + 1} cannot be used"
         last = min(
-            (run.first - 1 for run in self.timeline.runs if run.first > number),
+            (wal.first - 1 for wal in self.timeline.logs if wal.first > number),
             default=self.last(),
         )
-        return f"{self._store}/{self._database.folder} has no run with the transactions {number + 1} to {last}"
+        return f"{self._store}/{self._database.folder} has no log file with the transactions {number + 1} to {last}"
 
     def _before_start_error(self, until: Target) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
@@ -247,17 +247,17 @@ class Replay:
         return State(graph, snapshot.time_us)
 
     def advance(self, state: State, until: Target) -> bool:
-        """Apply runs as far as possible. Returns whether the next transaction is known not to be before the target."""
+        """Replay as far as possible. Returns whether the next transaction is known not to be before the target."""
         while until.number != state.number + 1:
-            if (found := self.run_with(state.number + 1)) is None:
+            if (found := self.log_with(state.number + 1)) is None:
                 return False
-            file, run = found
-            later = [position for position in run.positions() if position[0] > state.number]
+            file, wal = found
+            later = [position for position in wal.positions() if position[0] > state.number]
             included = [
                 (number, time_us) for number, time_us, _ in later if until.includes(number, time_us)
             ]
             too_large = min(
-                (number for number in run.without_effects if number > state.number),
+                (number for number in wal.without_effects if number > state.number),
                 default=file.last + 1,
             )
             if replayable := [position for position in included if position[0] < too_large]:
@@ -266,7 +266,7 @@ class Replay:
                 )
                 try:
                     state.graph, state.time_us = (
-                        state.graph.after(run, replayable[-1][0]),
+                        state.graph.after(wal, replayable[-1][0]),
                         replayable[-1][1],
                     )
                 except OSError as error:
@@ -276,34 +276,34 @@ class Replay:
                 return len(replayable) == len(included)
         return True
 
-    def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:
-        """Return the run that has a transaction and reaches furthest, or None if none can be used."""
-        while usable := self._intact_runs_with(number):
-            file = max(usable, key=lambda run: run.last)
-            if (run := self.read(file)) is not None:
-                return file, run
+    def log_with(self, number: int) -> tuple[LogFile, HistoryLog] | None:
+        """Return the log file that has a transaction and reaches furthest, or None if none can be used."""
+        while usable := self._intact_logs_with(number):
+            file = max(usable, key=lambda wal: wal.last)
+            if (wal := self.read(file)) is not None:
+                return file, wal
         return None
 
-    def read(self, file: RunFile) -> HistoryRun | None:
-        """Return None if the run is corrupt, or if an archiver has merged it into another one since the listing."""
+    def read(self, file: LogFile) -> HistoryLog | None:
+        """Return None if the file is corrupt, or if an archiver has merged it into another one since the listing."""
         self.was_read.add(name := file.name(self._database))
         try:
             content = self._store.read(name)
         except FileNotFoundError:
             listed = list_timelines(self._store).get(self._database, Timeline(self._database))
-            self.timeline.runs = [run for run in listed.runs if run != file]
+            self.timeline.logs = [wal for wal in listed.logs if wal != file]
             return None
         try:
-            run = HistoryRun(content)
+            wal = HistoryLog(content)
         except OSError as error:
             self._record_corruption(name, str(error))
             return None
-        if (run.base[0] + 1, run.last[0]) != (file.first, file.last):
+        if (wal.base[0] + 1, wal.last[0]) != (file.first, file.last):
             self._record_corruption(
-                name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}"
+                name, f"it has the transactions {wal.base[0] + 1} to {wal.last[0]}"
             )
             return None
-        return run
+        return wal
 
     def _record_corruption(self, name: str, reason: str) -> None:
         self.corrupt[name] = f"{self._store}/{name}: {reason}"

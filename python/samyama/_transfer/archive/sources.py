@@ -8,15 +8,15 @@ from typing import NamedTuple
 import msgspec
 
 from samyama._client.admin import Member
-from samyama._core import HistoryRun
+from samyama._core import HistoryLog
 from samyama._transfer.archive.layout import Database
 from samyama.errors import Unavailable, Unreachable
 
-__all__ = ["Report", "Source", "request_report", "fetch_run"]
+__all__ = ["Report", "Source", "request_report", "fetch_log"]
 
 #: A member that hangs delays each round by this.
 REPORT_TIMEOUT_S = 1.5
-RUN_TIMEOUT_S = 10
+LOG_TIMEOUT_S = 10
 
 #: A member serves four downloads at a time. Two are left for snapshots and backups.
 _DOWNLOADS = threading.Semaphore(2)
@@ -70,16 +70,16 @@ def request_report(member: Member, archived: dict[Database, int]) -> Report:
     return Report(response.cluster, response.now_us, sources)
 
 
-def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[HistoryRun, bytes]:
+def fetch_log(database: Database, after: int, sources: list[Source]) -> tuple[HistoryLog, bytes]:
     """Return some of the next transactions, from the first source that sends them. Raises: Unavailable, Rejected."""
     problems = []
     for member in (source.member for source in sources):
         try:
-            with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as stream:
+            with _DOWNLOADS, member.admin.open_replica(*database, LOG_TIMEOUT_S, after) as stream:
                 if stream is None:
                     raise Unavailable(f"{member.http} no longer retains them")
                 content = b"".join(stream.chunks)
-            return HistoryRun(content), content
+            return HistoryLog(content), content
         except Unavailable as error:
             problems.append(str(error))
         except OSError as error:

@@ -1,4 +1,4 @@
-//! A run: consecutive transactions as the archive stores them (`docs/format/history.md`). Runs that follow
+//! A log file: consecutive transactions as the archive stores them (`docs/format/history.md`). Log files that follow
 //! each other can be concatenated.
 
 use std::io::{self, Write};
@@ -17,7 +17,7 @@ pub fn write(segments: &[HistorySegment], out: &mut dyn Write) -> io::Result<()>
     segments.iter().try_for_each(|segment| write_block(segment, out))
 }
 
-/// Reads one or more runs.
+/// Reads one or more log files.
 ///
 /// # Errors
 /// The input is corrupt, truncated or has a gap.
