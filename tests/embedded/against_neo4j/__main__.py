@@ -18,13 +18,13 @@ from typing import TypeVar
 import click
 from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
 from tests.embedded.against_neo4j.cases import case_files
-from tests.embedded.against_neo4j.forms import Form, all_forms
 from tests.embedded.against_neo4j.harness import ComparedServer
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, Neo4jUnavailable
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results, write_results
 from tests.embedded.against_neo4j.report import DifferenceReport
 from tests.embedded.against_neo4j.runner import Combination, Runner, clear_graph, prepare
+from tests.embedded.against_neo4j.templates import Template, all_templates
 from tests.embedded.features.scripts import SETTINGS, load_all
 from tests.support.paths import ROOT
 from tests.support.reports import write_report
@@ -77,8 +77,8 @@ def main(
 
         ours = stack.enter_context(Cluster(1, settings=_CLUSTER)).nodes[0].bolt
         if "expressions" in parts:
-            forms = [form for form in all_forms() if fnmatch.fnmatchcase(form.text, only)]
-            compare_expressions(forms, ours, neo4j(LTS), report, record=record)
+            templates = [t for t in all_templates() if fnmatch.fnmatchcase(t.text, only)]
+            compare_expressions(templates, ours, neo4j(LTS), report, record=record)
         if "queries" in parts:
             compare_queries(seed, queries, ours, neo4j(LTS), report, 5)
         if "queries25" in parts:
@@ -95,28 +95,30 @@ def main(
 
 
 def compare_expressions(
-    forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, record: bool
+    templates: list[Template], ours: str, theirs: str, report: DifferenceReport, *, record: bool
 ) -> None:
-    selected = all_forms()
+    selected = all_templates()
     recorded = read_results(EXPRESSIONS.read_text("utf-8"), selected)
     prepare(ours)
     prepare(theirs)
 
-    def run_query(form: Form, conns: tuple[Runner, Runner]) -> tuple[Form, Comparison, Comparison]:
+    def run_query(
+        t: Template, conns: tuple[Runner, Runner]
+    ) -> tuple[Template, Comparison, Comparison]:
         samyama, neo4j = conns
-        expected = recorded[form.text]
-        combinations = matrix.informative_combinations(form, {} if record else expected)
-        results = samyama.results(form.text, combinations, expected)
-        return form, results, neo4j.results(form.text, combinations, expected or results)
+        expected = recorded[t.text]
+        combinations = matrix.useful_inputs(t, {} if record else expected)
+        results = samyama.results(t.text, combinations, expected)
+        return t, results, neo4j.results(t.text, combinations, expected or results)
 
-    for form, results, neo4j_results in _run_parallel(
-        run_query, forms, lambda: (Runner(ours), Runner(theirs))
+    for template, results, neo4j_results in _run_parallel(
+        run_query, templates, lambda: (Runner(ours), Runner(theirs))
     ):
-        recorded[form.text] = neo4j_results
-        mismatches = list(matrix.differences(form, results, neo4j_results, report.known))
+        recorded[template.text] = neo4j_results
+        mismatches = list(matrix.differences(template, results, neo4j_results, report.known))
         report.add("combinations", len(results), mismatches)
     if record:
-        selected = [form for form in selected if recorded[form.text]]
+        selected = [t for t in selected if recorded[t.text]]
         EXPRESSIONS.write_text(write_results(selected, recorded), "utf-8")
 
 

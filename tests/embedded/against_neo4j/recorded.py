@@ -7,11 +7,11 @@ line has a result and the indexes of the combinations that produced it: ``error 
 from __future__ import annotations
 
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from tests.embedded.against_neo4j.forms import Form
 from tests.embedded.against_neo4j.runner import Combination
+from tests.embedded.against_neo4j.templates import Template
 
 __all__ = ["EXPRESSIONS", "Results", "read_results", "write_results"]
 
@@ -19,22 +19,22 @@ EXPRESSIONS = Path(__file__).parent / "recordings" / "expressions.txt"
 Results = dict[str, dict[Combination, str]]
 
 
-def _header(form: Form) -> str:
-    return f"# {form.text} {zlib.crc32(repr(form.domains).encode()):08x}"
+def _header(template: Template) -> str:
+    return f"# {template.text} {zlib.crc32(repr(template.domains).encode()):08x}"
 
 
-def write_results(forms: Iterable[Form], results: Mapping[str, Mapping[Combination, str]]) -> str:
+def write_results(templates: Iterable[Template], results: Results) -> str:
     lines = []
-    for form in forms:
+    for template in templates:
         numbers: dict[str, list[int]] = {}
-        for number, combination in enumerate(form.combinations()):
-            numbers.setdefault(results[form.text][combination], []).append(number)
-        lines.append(_header(form))
+        for number, combination in enumerate(template.combinations()):
+            numbers.setdefault(results[template.text][combination], []).append(number)
+        lines.append(_header(template))
         lines += [f"{result}\t{_ranges(indexes)}" for result, indexes in numbers.items()]
     return "".join(f"{line}\n" for line in lines)
 
 
-def read_results(text: str, forms: Iterable[Form]) -> Results:
+def read_results(text: str, templates: Iterable[Template]) -> Results:
     """Return the results of the expressions whose argument values are unchanged."""
     by_header: dict[str, list[str]] = {}
     for line in text.splitlines():
@@ -43,12 +43,12 @@ def read_results(text: str, forms: Iterable[Form]) -> Results:
         else:
             lines.append(line)
     results: Results = {}
-    for form in forms:
-        combinations = list(form.combinations())
-        results[form.text] = {
+    for template in templates:
+        combinations = list(template.combinations())
+        results[template.text] = {
             combinations[number]: result
             for result, _, numbers in (
-                line.partition("\t") for line in by_header.get(_header(form), [])
+                line.partition("\t") for line in by_header.get(_header(template), [])
             )
             for number in _numbers(numbers)
         }

@@ -47,7 +47,7 @@ class Runner:
         self._parameters: dict[str, Any] = {}
 
     def results(
-        self, form: str, combinations: Sequence[Combination], expected: Mapping[Combination, str]
+        self, expr: str, combinations: Sequence[Combination], expected: Mapping[Combination, str]
     ) -> dict[Combination, str]:
         """Evaluate an expression for each combination. A failure gives ``error`` and its code.
 
@@ -57,24 +57,24 @@ class Runner:
         batchable = []
         for combination in combinations:
             if expected.get(combination, "error").startswith("error"):
-                evaluated |= self._run_query(form, [combination])
+                evaluated |= self._run_query(expr, [combination])
             else:
                 batchable.append(combination)
         for first in range(0, len(batchable), BATCH_ROWS_MAX):
-            evaluated |= self._run_query(form, batchable[first : first + BATCH_ROWS_MAX])
+            evaluated |= self._run_query(expr, batchable[first : first + BATCH_ROWS_MAX])
         return evaluated
 
-    def _run_query(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
+    def _run_query(self, expr: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
         """Evaluate a batch in one statement, and bisect on failure."""
-        text, parameters = self._statement(form, combinations)
+        text, parameters = self._statement(expr, combinations)
         try:
             rows = self.connection.run(text, parameters).rows
         except BoltFailure as failure:
             if len(combinations) == 1:
                 return {combinations[0]: error_text(failure)}
             half = len(combinations) // 2
-            return self._run_query(form, combinations[:half]) | self._run_query(
-                form, combinations[half:]
+            return self._run_query(expr, combinations[:half]) | self._run_query(
+                expr, combinations[half:]
             )
         return {
             combination: text_of(row[0])
@@ -82,7 +82,7 @@ class Runner:
         }
 
     def _statement(
-        self, form: str, combinations: Sequence[Combination]
+        self, expr: str, combinations: Sequence[Combination]
     ) -> tuple[str, dict[str, Any]]:
         """The values come out of a list of mixed types, so that no type is known before the statement runs."""
         values = list(dict.fromkeys(value for combination in combinations for value in combination))
@@ -93,8 +93,8 @@ class Runner:
         arguments = [_LETTERS[i] for i in range(len(combinations[0]))]
         aliases = ", ".join(f"v[row[{i}]] AS {letter}" for i, letter in enumerate(arguments))
         for letter in arguments:
-            form = form.replace(f"${letter}", letter)
-        evaluation = form if form.startswith("CREATE") else f"RETURN {form}"
+            expr = expr.replace(f"${letter}", letter)
+        evaluation = expr if expr.startswith("CREATE") else f"RETURN {expr}"
         aliases = aliases or "row"
         text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {aliases} {evaluation} AS answer"
         rows = [[positions[value] for value in combination] for combination in combinations]

@@ -7,11 +7,11 @@ import itertools
 import msgspec
 import pytest
 from tests.embedded.against_neo4j.cases import case_files
-from tests.embedded.against_neo4j.forms import all_forms
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
 from tests.embedded.against_neo4j.matrix import differences
 from tests.embedded.against_neo4j.recorded import EXPRESSIONS, read_results
 from tests.embedded.against_neo4j.runner import Runner, prepare
+from tests.embedded.against_neo4j.templates import all_templates
 from tests.embedded.tck.suite import find_suite
 
 import samyama
@@ -20,24 +20,24 @@ from samyama.errors import ClientError
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
-FORMS = all_forms()
+TEMPLATES = all_templates()
 #: A prime stride, so that the sample covers all values of each argument.
 SAMPLE_STRIDE = 97
 
 
 @pytest.mark.cluster
 def test_sampled_expressions_match_neo4j() -> None:
-    recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), TEMPLATES)
     known, unexpected = KnownDifferences(), []
     with Cluster(1) as cluster:
         prepare(cluster.nodes[0].bolt)
         connection = Runner(cluster.nodes[0].bolt)
-        for number, form in enumerate(FORMS):
-            step = 1 if form.is_always_compared else SAMPLE_STRIDE
-            first = number % min(step, len(recorded[form.text]))
-            sample = dict(itertools.islice(recorded[form.text].items(), first, None, step))
-            ours = connection.results(form.text, list(sample), sample)
-            mismatches = differences(form, ours, sample, known)
+        for number, template in enumerate(TEMPLATES):
+            step = 1 if template.is_always_compared else SAMPLE_STRIDE
+            first = number % min(step, len(recorded[template.text]))
+            sample = dict(itertools.islice(recorded[template.text].items(), first, None, step))
+            ours = connection.results(template.text, list(sample), sample)
+            mismatches = differences(template, ours, sample, known)
             unexpected += mismatches
     assert_allowed(unexpected)
 
@@ -85,8 +85,8 @@ def assert_allowed(mismatches: list[Difference]) -> None:
 
 
 def test_every_expression_has_recorded_results() -> None:
-    recorded = read_results(EXPRESSIONS.read_text("utf-8"), FORMS)
-    missing = [form.text for form in FORMS if not recorded[form.text]]
+    recorded = read_results(EXPRESSIONS.read_text("utf-8"), TEMPLATES)
+    missing = [template.text for template in TEMPLATES if not recorded[template.text]]
     assert not missing, (
         f"run `make long NAME=against-neo4j ARGS=--record`: no recorded results for {missing}"
     )

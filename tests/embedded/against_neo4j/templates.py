@@ -21,7 +21,7 @@ from tests.embedded.against_neo4j.values import (
 from samyama._cypher.semantic.signatures import FUNCTIONS, SYNTAX, Argument, Function
 from samyama._cypher.semantic.types import ANY
 
-__all__ = ["Form", "all_forms"]
+__all__ = ["Template", "all_templates"]
 
 #: Not comparable: time-dependent, random, or missing in Neo4j.
 NOT_COMPARED = {
@@ -51,7 +51,7 @@ _TEMPORAL = {"date", "time", "datetime", "localtime", "localdatetime", "duration
 
 
 @dataclass(frozen=True)
-class Form:
+class Template:
     """``text`` has the placeholders ``$a``, ``$b`` and ``$c``; ``domains`` lists the values for each."""
 
     text: str
@@ -70,19 +70,19 @@ def _is_informative(a: str, b: str) -> bool:
     return a in REPRESENTATIVES or b in REPRESENTATIVES or TYPES[a] == TYPES[b]
 
 
-def all_forms() -> list[Form]:
-    forms = [Form(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
+def all_templates() -> list[Template]:
+    templates = [Template(text, (VALUES,) * (2 if "$b" in text else 1)) for text in _OPERATORS]
     for function in FUNCTIONS:
         if function.name not in NOT_COMPARED | SYNTAX | _CYPHER_25_ONLY and not (
             function.body or function.name.startswith(("apoc.", "gds."))
         ):
             calls = list(_calls(function))
-            forms += [*calls, *(_uppercase_call(function, call) for call in calls[:1])]
-    return [*forms, _STORED, *_temporal_fields(), *_selections(), *_spelling_variants()]
+            templates += [*calls, *(_uppercase_call(function, call) for call in calls[:1])]
+    return [*templates, _STORED, *_temporal_fields(), *_selections(), *_spelling_variants()]
 
 
 #: Property values, including overwrites of another value.
-_STORED = Form(
+_STORED = Template(
     "CREATE (q {v: $a}) SET q.v = $b WITH q, q.v AS stored DELETE q RETURN stored",
     (("null", "[1, 2, 3]", "'a'"), VALUES),
 )
@@ -121,7 +121,7 @@ _OPERATORS = (
 )
 
 
-def _calls(function: Function) -> Iterator[Form]:
+def _calls(function: Function) -> Iterator[Template]:
     """Calls of a function with each supported arity."""
     if function.name.endswith(_CLOCKS):
         return
@@ -129,7 +129,7 @@ def _calls(function: Function) -> Iterator[Form]:
         yield from _aggregates(function)
         return
     if function.name in _TEMPORAL:
-        yield Form(f"{function.name}($a)", ((*VALUES, *TEMPORAL_INPUTS),))
+        yield Template(f"{function.name}($a)", ((*VALUES, *TEMPORAL_INPUTS),))
         return
     if function.name.endswith(".truncate"):
         yield from _truncations(function.name)
@@ -140,13 +140,13 @@ def _calls(function: Function) -> Iterator[Form]:
         candidates = [_sample_values(argument, count) for argument in function.arguments[:count]]
         if function.max_arity is None:
             candidates = [VALUES] * count
-        yield Form(f"{function.name}({placeholders})", tuple(candidates))
+        yield Template(f"{function.name}({placeholders})", tuple(candidates))
 
 
-def _uppercase_call(function: Function, call: Form) -> Form:
+def _uppercase_call(function: Function, call: Template) -> Template:
     """The call with the function's name in upper case, and a sample of its arguments."""
     text = call.text.replace(f"{function.name}(", f"{function.name.upper()}(")
-    return Form(text, tuple(values[1::7] for values in call.domains))
+    return Template(text, tuple(values[1::7] for values in call.domains))
 
 
 def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
@@ -163,15 +163,15 @@ def _sample_values(argument: Argument, count: int) -> tuple[str, ...]:
     return tuple(dict.fromkeys([*matching, *others]))
 
 
-def _aggregates(function: Function) -> Iterator[Form]:
+def _aggregates(function: Function) -> Iterator[Template]:
     if function.min_arity == 2:
         percentiles = ("0.5", "0", "1.0", "1.5", "null", "'a'")
         text = f"COLLECT {{ UNWIND [$a, $b] AS x RETURN {function.name}(x, $c) }}"
-        yield Form(text, (VALUES, ("2", "1.5", "null", "'a'"), percentiles))
+        yield Template(text, (VALUES, ("2", "1.5", "null", "'a'"), percentiles))
         return
     for distinct in ("", "DISTINCT "):
-        call = f"{function.name}({distinct}x)"
-        yield Form(f"COLLECT {{ UNWIND [$a, $b] AS x RETURN {call} }}", (VALUES, REPRESENTATIVES))
+        text = f"COLLECT {{ UNWIND [$a, $b] AS x RETURN {function.name}({distinct}x) }}"
+        yield Template(text, (VALUES, REPRESENTATIVES))
 
 
 _UNITS = (
@@ -187,11 +187,11 @@ _TEMPORAL_VALUES = tuple(
 _FIELDS = ("{day: 2}", "{dayOfWeek: 3}", "{nanosecond: 5}", "{hour: 1, minute: 2}", "{month: 2}")
 
 
-def _truncations(name: str) -> Iterator[Form]:
+def _truncations(name: str) -> Iterator[Template]:
     units = tuple(f"'{unit}'" for unit in _UNITS)
     values = (*_TEMPORAL_VALUES, "null", "'a'", "'2024-02-29'", "{year: 2024, month: 2}")
-    yield Form(f"{name}($a, $b)", ((*units, "null", "2"), values))
-    yield Form(f"{name}($a, $b, $c)", (units, _TEMPORAL_VALUES, _FIELDS))
+    yield Template(f"{name}($a, $b)", ((*units, "null", "2"), values))
+    yield Template(f"{name}($a, $b, $c)", (units, _TEMPORAL_VALUES, _FIELDS))
 
 
 _COMPONENTS = (
@@ -203,14 +203,14 @@ _COMPONENTS = (
 ).split()
 
 
-def _temporal_fields() -> Iterator[Form]:
+def _temporal_fields() -> Iterator[Template]:
     kinds = ("DATE", "LOCAL_TIME", "ZONED_TIME", "LOCAL_DATETIME", "ZONED_DATETIME", "DURATION")
     values = tuple(value for name in (*kinds, "POINT") for value in BY_TYPE[name])
     for component in _COMPONENTS:
-        yield Form(f"$a.{component}", (values,))
+        yield Template(f"$a.{component}", (values,))
     variants = {spelling for name in _COMPONENTS for spelling in _spellings(name)}
     for name in sorted(variants - set(_COMPONENTS)):
-        yield Form(f"$a.{name}", (_WITH_ALL_FIELDS,), is_always_compared=True)
+        yield Template(f"$a.{name}", (_WITH_ALL_FIELDS,), is_always_compared=True)
 
 
 def _spellings(name: str) -> list[str]:
@@ -263,7 +263,7 @@ _NAMES_IN_ARGUMENTS = {
 _KEY_OR_OPTION = re.compile(r"[A-Za-z]+(?=: )|(?<=')[A-Za-z][\w-]+(?=')")
 
 
-def _spelling_variants() -> Iterator[Form]:
+def _spelling_variants() -> Iterator[Template]:
     """Calls in whose argument one map key or option name is spelled differently."""
     for call, arguments in _NAMES_IN_ARGUMENTS.items():
         values = tuple(
@@ -273,10 +273,10 @@ def _spelling_variants() -> Iterator[Form]:
             for spelling in _spellings(name[0])
         )
         # The parentheses make the text unique: results are stored under it.
-        yield Form(f"({call})", (values,), is_always_compared=True)
+        yield Template(f"({call})", (values,), is_always_compared=True)
 
 
-def _selections() -> Iterator[Form]:
+def _selections() -> Iterator[Template]:
     """Temporal values derived from others, with a field changed."""
     changes = (
         "year: 2023",
@@ -296,7 +296,7 @@ def _selections() -> Iterator[Form]:
         # A time of day gets the zone's current offset, so its zone must not have daylight saving time.
         zone = "Asia/Almaty" if name == "time" else "America/New_York"
         for key in ("date", "time", "datetime"):
-            yield Form(f"{name}({{{key}: $a}})", (_TEMPORAL_VALUES,))
+            yield Template(f"{name}({{{key}: $a}})", (_TEMPORAL_VALUES,))
             for change in (*changes, f"timezone: '{zone}'", "timezone: '+02:00'"):
-                yield Form(f"{name}({{{key}: $a, {change}}})", (_TEMPORAL_VALUES,))
-        yield Form(f"{name}({{date: $a, time: $b}})", (_TEMPORAL_VALUES, _TEMPORAL_VALUES))
+                yield Template(f"{name}({{{key}: $a, {change}}})", (_TEMPORAL_VALUES,))
+        yield Template(f"{name}({{date: $a, time: $b}})", (_TEMPORAL_VALUES, _TEMPORAL_VALUES))
