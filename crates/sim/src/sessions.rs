@@ -101,7 +101,7 @@ pub async fn run_transaction(
     let world = Arc::clone(&running.process.world);
     let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
-        match run_job(&running, JobKind::Step { statement, transaction: held.take() }).await {
+        match run_job(&running, JobKind::Run { statement, transaction: held.take() }).await {
             Ok(Completion::Executed(response)) if response.outcome.is_ok() => {
                 held = HeldTransaction::new(response.transaction, running.writer.clone());
             }

@@ -206,7 +206,7 @@ impl Core {
         });
         match job.kind {
             JobKind::Write { .. } => return self.write(job, actions),
-            JobKind::Step { .. } => self.handle(is_heavy, |core| core.step(job, actions)),
+            JobKind::Run { .. } => self.handle(is_heavy, |core| core.run_statement(job, actions)),
             JobKind::Commit { .. } => self.handle(is_heavy, |core| core.commit(job)),
             JobKind::Resolve { key } => self.resolve(job, key),
         }

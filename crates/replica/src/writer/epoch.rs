@@ -75,7 +75,7 @@ impl Waiter {
         }
         let has_returned_results = match &job.kind {
             JobKind::Write { .. } | JobKind::Resolve { .. } => false,
-            JobKind::Step { .. } => outcome.is_some() && transaction.is_none_or(|t| t.results_returned > 1),
+            JobKind::Run { .. } => outcome.is_some() && transaction.is_none_or(|t| t.results_returned > 1),
             JobKind::Commit { .. } => true,
         };
         if has_returned_results {

@@ -53,8 +53,8 @@ pub(super) struct AttemptState {
 pub enum JobKind {
     /// An auto-commit write.
     Write { statement: Arc<Statement> },
-    /// A statement of an explicit transaction. The first one opens the transaction.
-    Step { statement: Arc<Statement>, transaction: Option<Box<Transaction>> },
+    /// The RUN of a statement in an explicit transaction. The first one opens the transaction.
+    Run { statement: Arc<Statement>, transaction: Option<Box<Transaction>> },
     /// The COMMIT of an explicit transaction.
     Commit {
         transaction: Box<Transaction>,
@@ -163,7 +163,7 @@ impl Job {
 
     pub(super) fn statement(&self) -> Option<&Arc<Statement>> {
         match &self.kind {
-            JobKind::Write { statement } | JobKind::Step { statement, .. } => Some(statement),
+            JobKind::Write { statement } | JobKind::Run { statement, .. } => Some(statement),
             JobKind::Commit { .. } | JobKind::Resolve { .. } => None,
         }
     }
@@ -180,7 +180,7 @@ impl Job {
 
     /// Like [`Job::return_transaction`], if the statement has not changed the draft.
     pub(super) fn set_transaction(&mut self, transaction: Box<Transaction>) {
-        if let JobKind::Step { transaction: slot, .. } = &mut self.kind {
+        if let JobKind::Run { transaction: slot, .. } = &mut self.kind {
             *slot = Some(transaction);
         }
     }
@@ -203,7 +203,7 @@ impl Job {
                 transaction.checkpoints.advance();
                 transaction.finish_rebase(&result.effects);
             }
-            (JobKind::Step { transaction: Some(transaction), .. }, None) => transaction.checkpoints.advance(),
+            (JobKind::Run { transaction: Some(transaction), .. }, None) => transaction.checkpoints.advance(),
             _ => {}
         }
     }
@@ -217,7 +217,7 @@ impl Job {
 impl JobKind {
     fn transaction(&self) -> Option<&Transaction> {
         match self {
-            JobKind::Step { transaction, .. } => transaction.as_deref(),
+            JobKind::Run { transaction, .. } => transaction.as_deref(),
             JobKind::Commit { transaction, .. } => Some(transaction),
             JobKind::Write { .. } | JobKind::Resolve { .. } => None,
         }

@@ -4,7 +4,7 @@
 //!   waits for disk or network.
 //! - `outcomes.rs` responds to the jobs of an entry when its outcome is known.
 //! - `core.rs` is the I/O-free core that turns jobs into entries and responses.
-//! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` merges a draft into the head,
+//! - `statements.rs` runs the statements of explicit transactions, and `commit.rs` merges a draft into the head,
 //!   using the path that `merge.rs` selects.
 //! - `pool.rs` moves statements that take too long for the writer to other threads.
 //! - `job.rs` defines requests and replies.
@@ -37,7 +37,7 @@ mod outcomes;
 mod panicked;
 mod pool;
 mod run;
-mod steps;
+mod statements;
 #[cfg(test)]
 mod tests;
 mod transaction;

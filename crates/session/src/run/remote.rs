@@ -281,7 +281,7 @@ impl ClientSession {
         for recorded in transcript.statements.values() {
             let statement = self.build_statement(&recorded.admitted, self.new_cancel_flag(), open.started_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
-            let response = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
+            let response = match interpret(writer.run(JobKind::Run { statement, transaction }).await) {
                 Ok(Completion::Executed(response)) => *response,
                 Err(AttemptError::NoEffect) => return Err(AttemptError::NoEffect),
                 Err(AttemptError::Failed(failure)) if failure.code == codes::LOCK_CLIENT_STOPPED => {

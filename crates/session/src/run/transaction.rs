@@ -317,7 +317,7 @@ impl ClientSession {
         };
         let is_first = matches!(writing, Writing::NotStarted);
         let statement = Arc::new(self.statement(pending, open.started_ns));
-        let reply = database.writer.run(JobKind::Step { statement, transaction });
+        let reply = database.writer.run(JobKind::Run { statement, transaction });
         match interpret(self.client.interrupt.guard(reply).await?) {
             Ok(Completion::Executed(response)) => Ok(finish_step(open, pending, *response)?),
             Ok(Completion::Duplicate(applied)) => {

@@ -135,7 +135,7 @@ async fn a_resolved_key_cannot_take_effect_later() {
     assert_eq!(resolve(&fixture, 1).await, Ok(false), "the key is unused");
     let late = write(&fixture, keyed_statement(increment(0), forwarded(1), 0)).await.expect("task completes");
     assert!(matches!(late, Reply::Duplicate(applied) if applied.is_abandoned));
-    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
     let forward = Some(forward_key(1));
     let late = fixture.writer.run(JobKind::Commit { transaction, forward }).await;
     assert!(matches!(late, Reply::Rejected(Rejection::Outdated(_))), "late COMMIT");
@@ -150,7 +150,7 @@ async fn a_commit_with_a_lost_response_is_resolved() {
         [(ProposalScript::Accept, true), (ProposalScript::Lose, true), (ProposalScript::Lose, false)]
     {
         let fixture = Arc::new(Fixture::new(1).await);
-        let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+        let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
         fixture.next(&[behavior]);
         let commit = tokio::spawn({
             let (fixture, forward) = (Arc::clone(&fixture), Some(forward_key(1)));
@@ -220,11 +220,11 @@ async fn a_failed_statement_leaves_its_key_free() {
 }
 
 /// Runs the statements of an explicit transaction with an idempotency key, without its COMMIT.
-async fn open(fixture: &Fixture, key: &str, steps: u128) -> Result<Box<Transaction>, Reply> {
+async fn open(fixture: &Fixture, key: &str, count: u128) -> Result<Box<Transaction>, Reply> {
     let mut transaction = None;
-    for digest in 0..steps {
+    for digest in 0..count {
         let statement = keyed_statement(increment_returning(0), client_keys(key), digest);
-        match fixture.writer.run(JobKind::Step { statement, transaction }).await {
+        match fixture.writer.run(JobKind::Run { statement, transaction }).await {
             Reply::Response(response) => transaction = response.transaction,
             other => return Err(other),
         }
@@ -264,7 +264,7 @@ async fn only_one_transaction_per_key_commits() {
     let mut open = Vec::new();
     for _ in 0..2 {
         let statement = keyed_statement(reader, client_keys("k"), 0);
-        let reply = fixture.writer.run(JobKind::Step { statement, transaction: None }).await;
+        let reply = fixture.writer.run(JobKind::Run { statement, transaction: None }).await;
         open.push(expect_response(reply).transaction.expect("open transaction"));
     }
     let second = open.pop().expect("two items");

@@ -86,7 +86,7 @@ async fn a_large_transaction_is_all_or_nothing_whichever_part_fails() {
 /// Writes a large transaction, as one auto-commit write or with BEGIN and COMMIT.
 async fn write_large(fixture: &Fixture, explicit: bool) -> Result<(), Rejection> {
     if explicit {
-        let transaction = fixture.step(None, create_many(20)).await?;
+        let transaction = fixture.exec(None, create_many(20)).await?;
         return fixture.commit(transaction).await;
     }
     match fixture.write(create_many(20)).await {

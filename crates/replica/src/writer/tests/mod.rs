@@ -253,12 +253,12 @@ impl Fixture {
         self.writer.run(JobKind::Write { statement: statement(script) }).await
     }
 
-    async fn step(
+    async fn exec(
         &self,
         transaction: Option<Box<Transaction>>,
         script: impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static,
     ) -> Result<Box<Transaction>, Rejection> {
-        match self.writer.run(JobKind::Step { statement: statement(script), transaction }).await {
+        match self.writer.run(JobKind::Run { statement: statement(script), transaction }).await {
             Reply::Duplicate(_) => panic!("it has no key"),
             Reply::Response(response) => {
                 assert!(response.outcome.is_ok(), "the statement failed: {:?}", response.outcome.err());

@@ -170,7 +170,7 @@ async fn reported_outcomes_are_accurate() {
     for (behavior, eventual, write_outcome, commit_outcome) in TABLE {
         for is_commit in [false, true] {
             let fixture = Arc::new(Fixture::new(1).await);
-            let transaction = if is_commit { fixture.step(None, increment(0)).await.ok() } else { None };
+            let transaction = if is_commit { fixture.exec(None, increment(0)).await.ok() } else { None };
             fixture.next(&[behavior]);
             let kind = match transaction {
                 Some(transaction) => JobKind::Commit { transaction, forward: None },

@@ -99,15 +99,15 @@ async fn an_outcome_known_at_the_timeout_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn open_transactions_abort_with_their_epoch() {
     let fixture = Arc::new(Fixture::new(2).await);
-    let committing = fixture.step(None, increment(0)).await.expect("runs");
-    let open = fixture.step(None, increment(1)).await.expect("runs");
+    let committing = fixture.exec(None, increment(0)).await.expect("runs");
+    let open = fixture.exec(None, increment(1)).await.expect("runs");
     fixture.set_default(ProposalScript::Hold);
     let commit = spawn_job(&fixture, JobKind::Commit { transaction: committing, forward: None });
     fixture.wait_until("it to be proposed", |log| log.held.len() == 1).await;
-    let step =
-        spawn_job(&fixture, JobKind::Step { statement: statement(increment(1)), transaction: Some(open) });
+    let job =
+        spawn_job(&fixture, JobKind::Run { statement: statement(increment(1)), transaction: Some(open) });
     assert_eq!(expect_rejection(commit).await, Rejection::Unknown);
-    assert_eq!(expect_rejection(step).await, Rejection::SnapshotLost);
+    assert_eq!(expect_rejection(job).await, Rejection::SnapshotLost);
     fixture.release();
     assert_recovers(&fixture, (1, 0)).await;
 }

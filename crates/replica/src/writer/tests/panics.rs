@@ -46,15 +46,15 @@ async fn pool_panics_are_handled_like_inline_panics() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_statement_panic_releases_locks() {
     let fixture = Arc::new(Fixture::new(1).await);
-    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
     // This write waits for the lock that the transaction holds.
     let other = tokio::spawn({
         let fixture = Arc::clone(&fixture);
         async move { fixture.write(increment(0)).await }
     });
     tokio::task::yield_now().await;
-    let step = JobKind::Step { statement: statement(panic_midway), transaction: Some(transaction) };
-    let ended = expect_response(fixture.writer.run(step).await);
+    let job = JobKind::Run { statement: statement(panic_midway), transaction: Some(transaction) };
+    let ended = expect_response(fixture.writer.run(job).await);
     assert!(ended.outcome.is_err() && ended.transaction.is_none());
     expect_response(other.await.expect("task completes"));
     assert_eq!(fixture.counter(0), 1, "only the other one");
@@ -75,7 +75,7 @@ async fn the_writer_reopens_after_a_panic_and_reports_an_unknown_outcome() {
     for (behavior, count) in [(ProposalScript::Panic, 0), (ProposalScript::AcceptAndPanic, 1)] {
         let fixture = Fixture::new(2).await;
         let (before, transaction) =
-            (epochs(&fixture), fixture.step(None, increment(1)).await.expect("no conflict"));
+            (epochs(&fixture), fixture.exec(None, increment(1)).await.expect("no conflict"));
         fixture.next(&[behavior]);
         let reply = fixture.write(increment(0)).await;
         assert!(matches!(reply, Reply::Rejected(Rejection::Unknown)), "{behavior:?}");

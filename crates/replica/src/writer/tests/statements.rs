@@ -211,7 +211,7 @@ async fn single_statement_transactions_on_one_counter_are_serialized() {
             let fixture = Arc::clone(&fixture);
             tokio::spawn(async move {
                 for _ in 0..5 {
-                    let transaction = fixture.step(None, increment(0)).await.expect("it waits its turn");
+                    let transaction = fixture.exec(None, increment(0)).await.expect("it waits its turn");
                     // Simulate client latency before COMMIT.
                     tokio::task::yield_now().await;
                     fixture.commit(transaction).await.expect("it holds a lock");
@@ -235,7 +235,7 @@ async fn concurrent_merges_create_one_node_per_key_without_conflicts() {
             tokio::spawn(async move {
                 for round in 0..20 {
                     let key = (client * 7 + round * 13) % 50;
-                    let transaction = fixture.step(None, merge(key)).await.expect("it waits its turn");
+                    let transaction = fixture.exec(None, merge(key)).await.expect("it waits its turn");
                     tokio::task::yield_now().await;
                     fixture.commit(transaction).await.expect("it holds a lock");
                 }
@@ -252,7 +252,7 @@ async fn concurrent_merges_create_one_node_per_key_without_conflicts() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn auto_commit_statements_respect_locks() {
     let fixture = Arc::new(Fixture::new(1).await);
-    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
     let other = tokio::spawn({
         let fixture = Arc::clone(&fixture);
         async move { fixture.write(increment(0)).await }
@@ -269,12 +269,12 @@ async fn auto_commit_statements_respect_locks() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn ids_returned_by_a_transaction_remain_valid() {
     let fixture = Fixture::new(1).await;
-    let transaction = fixture.step(None, create_node(10)).await.expect("no conflict");
+    let transaction = fixture.exec(None, create_node(10)).await.expect("no conflict");
     expect_response(fixture.write(create_node(20)).await);
     let transaction =
-        fixture.step(Some(transaction), create_node(11)).await.expect("nothing it read has changed");
+        fixture.exec(Some(transaction), create_node(11)).await.expect("nothing it read has changed");
     expect_response(fixture.write(create_node(21)).await);
-    let abandoned = fixture.step(None, create_node(30)).await.expect("no conflict");
+    let abandoned = fixture.exec(None, create_node(30)).await.expect("no conflict");
     fixture.commit(transaction).await.expect("no conflict");
     fixture.writer.end(abandoned.id());
     expect_response(fixture.write(create_node(22)).await);
@@ -296,16 +296,16 @@ async fn invalidated_reads_abort_the_transaction() {
     let fixture = Fixture::new(2).await;
     let reader =
         |draft: &mut Draft| apply_effects(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
-    let transaction = fixture.step(None, reader).await.expect("no conflict");
+    let transaction = fixture.exec(None, reader).await.expect("no conflict");
     expect_response(fixture.write(increment(0)).await);
     let rejection =
-        fixture.step(Some(transaction), increment(1)).await.err().expect("stale read of the counter");
+        fixture.exec(Some(transaction), increment(1)).await.err().expect("stale read of the counter");
     assert!(matches!(rejection, Rejection::Outdated(_)), "{rejection:?}");
     assert_eq!(fixture.counter(1), 0, "fully rolled back");
     // Data that the transaction has not read may change.
-    let transaction = fixture.step(None, reader).await.expect("no conflict");
+    let transaction = fixture.exec(None, reader).await.expect("no conflict");
     expect_response(fixture.write(increment(1)).await);
-    let transaction = fixture.step(Some(transaction), increment(1)).await.expect("node 0 is unchanged");
+    let transaction = fixture.exec(Some(transaction), increment(1)).await.expect("node 0 is unchanged");
     fixture.commit(transaction).await.expect("no conflict");
     assert_eq!(fixture.counter(1), 2);
 }
@@ -313,14 +313,14 @@ async fn invalidated_reads_abort_the_transaction() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_deadlock_aborts_one_transaction() {
     let fixture = Arc::new(Fixture::new(2).await);
-    let first = fixture.step(None, increment(0)).await.expect("no conflict");
-    let second = fixture.step(None, increment(1)).await.expect("another node");
+    let first = fixture.exec(None, increment(0)).await.expect("no conflict");
+    let second = fixture.exec(None, increment(1)).await.expect("another node");
     let waiting = tokio::spawn({
         let fixture = Arc::clone(&fixture);
-        async move { fixture.step(Some(first), increment(1)).await }
+        async move { fixture.exec(Some(first), increment(1)).await }
     });
     tokio::time::sleep(Duration::from_millis(20)).await;
-    let rejection = fixture.step(Some(second), increment(0)).await.err().expect("deadlock");
+    let rejection = fixture.exec(Some(second), increment(0)).await.err().expect("deadlock");
     assert_eq!(rejection, Rejection::Deadlock);
     let first = waiting.await.expect("task completes").expect("no longer blocked");
     fixture.commit(first).await.expect("no conflict");
@@ -330,7 +330,7 @@ async fn a_deadlock_aborts_one_transaction() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_transaction_ends_with_its_leadership() {
     let fixture = Fixture::new(1).await;
-    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
     fixture.elect(2, None);
     let rejection = fixture.commit(transaction).await.expect_err("its base may be gone");
     assert_eq!(rejection, Rejection::SnapshotLost);
@@ -390,15 +390,15 @@ async fn a_long_statement_commits_from_the_pool() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_closed_session_releases_its_locks() {
     let fixture = Arc::new(Fixture::new(1).await);
-    let transaction = fixture.step(None, increment(0)).await.expect("no conflict");
+    let transaction = fixture.exec(None, increment(0)).await.expect("no conflict");
     let parked = tokio::spawn({
         let fixture = Arc::clone(&fixture);
-        async move { fixture.step(None, increment(0)).await }
+        async move { fixture.exec(None, increment(0)).await }
     });
     tokio::time::sleep(Duration::from_millis(20)).await;
     parked.abort();
     fixture.writer.end(transaction.id());
-    let next = fixture.step(None, increment(0)).await.expect("the counter is unlocked");
+    let next = fixture.exec(None, increment(0)).await.expect("the counter is unlocked");
     fixture.commit(next).await.expect("no conflict");
     assert_eq!(fixture.counter(0), 1);
 }
@@ -409,7 +409,7 @@ async fn a_long_transaction_locks_only_its_lookups() {
     let fixture = Fixture::new(1).await;
     let mut transaction = None;
     for value in 0..150 {
-        transaction = Some(fixture.step(transaction, merge(value)).await.expect("no lock conflict"));
+        transaction = Some(fixture.exec(transaction, merge(value)).await.expect("no lock conflict"));
     }
     let passes = tokio::time::timeout(Duration::from_secs(1), fixture.write(create_node(1_000))).await;
     assert!(expect_response(passes.expect("it waited for a lock on another value")).outcome.is_ok());
@@ -427,7 +427,7 @@ async fn new_tokens_do_not_invalidate_their_own_transaction() {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("new") };
         apply_effects(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
-    let transaction = fixture.step(None, name_and_create).await.expect("no conflict");
+    let transaction = fixture.exec(None, name_and_create).await.expect("no conflict");
     assert!(
         fixture.replica.published().view.property_key("new").is_some(),
         "tokens are committed immediately"
@@ -437,7 +437,7 @@ async fn new_tokens_do_not_invalidate_their_own_transaction() {
         let name = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 2, name: Arc::from("newer") };
         apply_effects(draft, reads([Read::AllNodes]), vec![name, create(draft.next_node_id(), 1)])
     };
-    let abandoned = fixture.step(None, retried).await.expect("no conflict");
+    let abandoned = fixture.exec(None, retried).await.expect("no conflict");
     fixture.writer.end(abandoned.id());
     expect_response(fixture.write(create_node(2)).await);
     let view = fixture.replica.published().view.clone();
@@ -493,7 +493,7 @@ async fn a_pool_write_commits_its_new_tokens_in_the_same_transaction() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_reopened_writer_does_not_reuse_ids() {
     let fixture = Fixture::new(0).await;
-    let lost = fixture.step(None, create_node(1)).await.expect("no conflict");
+    let lost = fixture.exec(None, create_node(1)).await.expect("no conflict");
     // The rejection makes the writer reopen under the same leader and rerun the write.
     fixture.next(&[ProposalScript::Reject]);
     expect_response(fixture.write(create_node(2)).await);

@@ -45,7 +45,7 @@ impl OpenEpoch {
         }
         let changes = self.held_changes(&mut result.changes, &result.effects, before, after);
         // An auto-commit write commits before every open transaction, so their changes cannot invalidate it.
-        let reads = matches!(job.kind, JobKind::Step { .. }).then_some(&result.reads);
+        let reads = matches!(job.kind, JobKind::Run { .. }).then_some(&result.reads);
         let (for_update, LockRequest { update_locks, earlier_reads, .. }) =
             (result.reads.for_update(), request);
         let request = LockRequest { for_update, changes: Some(&changes), update_locks, reads, earlier_reads };
@@ -94,9 +94,9 @@ impl OpenEpoch {
 
 impl Core {
     /// Runs a statement of an explicit transaction.
-    pub(super) fn step(&mut self, mut job: Job, actions: &mut PendingActions) {
+    pub(super) fn run_statement(&mut self, mut job: Job, actions: &mut PendingActions) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
-        let JobKind::Step { statement, transaction } = &mut job.kind else { return };
+        let JobKind::Run { statement, transaction } = &mut job.kind else { return };
         let statement = Arc::clone(statement);
         // Until it returns its first result, a transaction can restart in any epoch.
         let mut transaction = match transaction.take().filter(|transaction| transaction.results_returned > 0)
@@ -181,7 +181,7 @@ impl Core {
             .cloned()
             .collect();
         let (plan, now) = (statement.plan_hash(), self.host.now());
-        let may_queue = matches!(job.kind, JobKind::Step { .. })
+        let may_queue = matches!(job.kind, JobKind::Run { .. })
             && transaction.pinned_by.is_none()
             && statement.may_lock();
         let update_locks = if may_queue { open.contention.update_locks(plan, &result, now) } else { None };
