@@ -102,9 +102,7 @@ def compare_expressions(
     prepare(ours)
     prepare(theirs)
 
-    def run_query(
-        t: Template, conns: tuple[Runner, Runner]
-    ) -> tuple[Template, Comparison, Comparison]:
+    def run(t: Template, conns: tuple[Runner, Runner]) -> tuple[Template, Comparison, Comparison]:
         samyama, neo4j = conns
         expected = recorded[t.text]
         combinations = matrix.useful_inputs(t, {} if record else expected)
@@ -112,7 +110,7 @@ def compare_expressions(
         return t, results, neo4j.results(t.text, combinations, expected or results)
 
     for template, results, neo4j_results in _run_parallel(
-        run_query, templates, lambda: (Runner(ours), Runner(theirs))
+        run, templates, lambda: (Runner(ours), Runner(theirs))
     ):
         recorded[template.text] = neo4j_results
         mismatches = list(matrix.differences(template, results, neo4j_results, report.known))
