@@ -46,7 +46,7 @@ pub fn snapshot(mut bytes: &[u8]) {
 }
 
 fn key_record() -> KeyRecord {
-    let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 1 };
+    let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, low_watermark: 1 };
     let mut stored_results = Vec::new();
     stored_results::record(
         7,

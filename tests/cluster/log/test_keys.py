@@ -29,16 +29,16 @@ def keyed(
 
 
 def forward(
-    sequence: int, resolved_below: int = 0, incarnation: int = 1, node: int = 2
+    sequence: int, low_watermark: int = 0, incarnation: int = 1, node: int = 2
 ) -> ForwardKey:
-    return ForwardKey(node, incarnation, sequence, resolved_below)
+    return ForwardKey(node, incarnation, sequence, low_watermark)
 
 
 def test_keys_resolved_by_the_forwarding_node_are_evicted() -> None:
     table = KeyTable()
     for sequence in range(1, 6):
         table.record(keyed(forward(sequence)), sequence, sequence)
-    table.record(keyed(forward(7, resolved_below=5)), 7, 7)
+    table.record(keyed(forward(7, low_watermark=5)), 7, 7)
     assert list(table.forwarding[2].entries) == [5, 7]
     table.record(keyed(forward(3)), 8, 8)
     assert list(table.forwarding[2].entries) == [5, 7], "it was resolved"
@@ -69,7 +69,7 @@ def test_the_oldest_keys_are_evicted_first(monkeypatch: pytest.MonkeyPatch) -> N
         )
     assert list(table.clients) == ["k2", "k3", "k4"]
     assert list(table.forwarding[2].entries) == [2, 3, 4]
-    assert table.forwarding[2].resolved_below == 2
+    assert table.forwarding[2].low_watermark == 2
     table.record(keyed(forward(0, node=3)), 6, 6)
     table.record(keyed(forward(0, node=4)), 7, 7)
     assert sorted(table.forwarding) == [3, 4], "node 2 has been silent for longest"

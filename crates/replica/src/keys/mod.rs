@@ -61,7 +61,7 @@ pub struct ForwardKey {
     pub sequence: u64,
     /// All keys of this incarnation below this number are resolved. The forwarding node will not ask for them
     /// again.
-    pub resolved_below: u64,
+    pub low_watermark: u64,
 }
 
 /// The part of a forwarding key that identifies it: node, incarnation, sequence.
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn keys_round_trip_and_corruption_is_detected() {
-        let forward = ForwardKey { node: 1, incarnation: u64::MAX, sequence: 3, resolved_below: 2 };
+        let forward = ForwardKey { node: 1, incarnation: u64::MAX, sequence: 3, low_watermark: 2 };
         assert_eq!(ForwardKey::from_value(&forward.to_value()), Some(forward));
         for keys in [
             TransactionKeys { forward: Some(forward), client: None },

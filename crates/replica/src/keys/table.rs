@@ -46,7 +46,7 @@ struct NodeKeys {
     /// The latest incarnation in the log. Keys from earlier ones are stale.
     incarnation: u64,
     /// Keys below this number are not kept.
-    resolved_below: u64,
+    low_watermark: u64,
     /// The number of the node's last transaction. The table drops the node with the lowest one first.
     number: u64,
     /// The approximate memory used by `transactions`.
@@ -110,8 +110,8 @@ impl KeyTable {
             *forwarding = NodeKeys { incarnation: key.incarnation, ..NodeKeys::default() };
         }
         forwarding.number = applied.number;
-        forwarding.evict_below(key.resolved_below);
-        if key.sequence >= forwarding.resolved_below && !forwarding.transactions.contains_key(&key.sequence) {
+        forwarding.evict_below(key.low_watermark);
+        if key.sequence >= forwarding.low_watermark && !forwarding.transactions.contains_key(&key.sequence) {
             forwarding.bytes += KEY_BYTES + applied.stored_results.len();
             forwarding.transactions.insert(key.sequence, applied);
         }
@@ -164,7 +164,7 @@ impl KeyTable {
         }
         match forwarding.transactions.get(&key.sequence) {
             Some(applied) => ForwardKeyStatus::Applied(applied.clone()),
-            None if key.sequence < forwarding.resolved_below => ForwardKeyStatus::Stale,
+            None if key.sequence < forwarding.low_watermark => ForwardKeyStatus::Stale,
             None => ForwardKeyStatus::New,
         }
     }
@@ -202,10 +202,10 @@ impl KeyTable {
 impl NodeKeys {
     /// Drops the keys below `sequence`.
     fn evict_below(&mut self, sequence: u64) {
-        if sequence <= self.resolved_below {
+        if sequence <= self.low_watermark {
             return;
         }
-        self.resolved_below = sequence;
+        self.low_watermark = sequence;
         let transactions = self.transactions.split_off(&sequence);
         for applied in std::mem::replace(&mut self.transactions, transactions).values() {
             self.bytes -= KEY_BYTES + applied.stored_results.len();
@@ -240,8 +240,8 @@ mod tests {
     use super::*;
     use crate::limits::CLIENT_KEYS_BYTES_MAX;
 
-    fn forward(incarnation: u64, sequence: u64, resolved_below: u64) -> ForwardKey {
-        ForwardKey { node: 2, incarnation, sequence, resolved_below }
+    fn forward(incarnation: u64, sequence: u64, low_watermark: u64) -> ForwardKey {
+        ForwardKey { node: 2, incarnation, sequence, low_watermark }
     }
 
     fn key_record(forward: Option<ForwardKey>, client: Option<&str>, timestamp_ms: u64) -> KeyRecord {

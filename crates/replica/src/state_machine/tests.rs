@@ -194,7 +194,7 @@ fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Byt
 }
 
 fn forward_key(sequence: u64) -> ForwardKey {
-    ForwardKey { node: 1, incarnation: 1, sequence, resolved_below: 0 }
+    ForwardKey { node: 1, incarnation: 1, sequence, low_watermark: 0 }
 }
 
 /// Returns a log with a leader's first entry at index 1, the tokens at index 2, and these entries after them.

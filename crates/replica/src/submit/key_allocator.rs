@@ -67,7 +67,7 @@ impl AllocatedKey {
     /// Returns the key to send, with the current resolved watermark.
     pub fn key(&self) -> ForwardKey {
         let state = self.allocator.state.lock();
-        let resolved_below = match state.unresolved.first() {
+        let low_watermark = match state.unresolved.first() {
             Some(first) if state.incarnation == self.incarnation => *first,
             _ => 0,
         };
@@ -75,7 +75,7 @@ impl AllocatedKey {
             node: self.allocator.node,
             incarnation: self.incarnation,
             sequence: self.sequence,
-            resolved_below,
+            low_watermark,
         }
     }
 }
@@ -124,19 +124,19 @@ mod tests {
         let (first, second, third) = (allocator.allocate(), allocator.allocate(), allocator.allocate());
         assert_eq!([first.key().sequence, second.key().sequence, third.key().sequence], [0, 1, 2]);
         drop(second);
-        assert_eq!(third.key().resolved_below, 0, "the first key is unresolved");
+        assert_eq!(third.key().low_watermark, 0, "the first key is unresolved");
         drop(first);
-        assert_eq!(third.key().resolved_below, 2);
+        assert_eq!(third.key().low_watermark, 2);
         allocator.renew();
         let new = allocator.allocate();
         assert!(new.key().incarnation > 0 && new.key().incarnation >= third.key().incarnation);
         drop(third);
-        assert_eq!(new.key().resolved_below, 0);
+        assert_eq!(new.key().low_watermark, 0);
     }
 
     #[test]
     fn forward_metadata_round_trips() {
-        let key = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 4 };
+        let key = ForwardKey { node: 1, incarnation: 2, sequence: 3, low_watermark: 4 };
         for (is_retry, resolve_only) in [(false, false), (true, false), (false, true)] {
             let forwarding = ForwardMetadata { key, is_retry, resolve_only };
             assert_eq!(ForwardMetadata::from_value(&forwarding.to_value()), Some(forwarding));

@@ -381,7 +381,7 @@ mod tests {
     use crate::writer::job::JobKind;
 
     fn job(id: u64) -> Job {
-        let key = ForwardKey { node: 1, incarnation: 1, sequence: id, resolved_below: 0 };
+        let key = ForwardKey { node: 1, incarnation: 1, sequence: id, low_watermark: 0 };
         Job { id, ..Job::new(JobKind::Resolve { key }).0 }
     }
 

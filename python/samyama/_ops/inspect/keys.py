@@ -37,13 +37,13 @@ FORWARDING_NODES_MAX = 256
 class ForwardKey(msgspec.Struct, frozen=True):
     """The key of a write that a follower forwards to the leader.
 
-    The follower no longer needs its keys with a sequence below ``resolved_below``.
+    The follower no longer needs its keys with a sequence below ``low_watermark``.
     """
 
     node: int
     incarnation: int
     sequence: int
-    resolved_below: int
+    low_watermark: int
 
     def __str__(self) -> str:
         return f"{self.sequence} of node {self.node} since {self.incarnation:016x}"
@@ -93,16 +93,16 @@ class Forwarding:
     """The retained forwarding keys of one node. ``number`` is the number of its last forwarded transaction."""
 
     incarnation: int = 0
-    resolved_below: int = 0
+    low_watermark: int = 0
     number: int = 0
     #: Maps sequences of forwarding keys to their transactions.
     entries: dict[int, KeyEntry] = field(default_factory=dict)
     bytes: int = 0
 
     def evict_below(self, sequence: int) -> None:
-        if sequence <= self.resolved_below:
+        if sequence <= self.low_watermark:
             return
-        self.resolved_below = sequence
+        self.low_watermark = sequence
         for resolved in [key for key in self.entries if key < sequence]:
             self.bytes -= KEY_BYTES + len(self.entries.pop(resolved).results)
 
@@ -155,8 +155,8 @@ class KeyTable:
         if key.incarnation > forwarding.incarnation:
             forwarding = self.forwarding[key.node] = Forwarding(key.incarnation)
         forwarding.number = entry.number
-        forwarding.evict_below(key.resolved_below)
-        if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.entries:
+        forwarding.evict_below(key.low_watermark)
+        if key.sequence >= forwarding.low_watermark and key.sequence not in forwarding.entries:
             forwarding.entries[key.sequence] = entry
             forwarding.bytes += KEY_BYTES + len(entry.results)
         while len(forwarding.entries) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:

@@ -5,7 +5,7 @@ use crate::keys::ForwardKey;
 use crate::stored_results;
 
 fn forward_key(sequence: u64) -> ForwardKey {
-    ForwardKey { node: 2, incarnation: 7, sequence, resolved_below: 0 }
+    ForwardKey { node: 2, incarnation: 7, sequence, low_watermark: 0 }
 }
 
 fn forwarded(sequence: u64) -> TransactionKeys {
@@ -172,8 +172,8 @@ async fn a_commit_with_a_lost_response_is_resolved() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn keys_below_the_watermark_are_rejected() {
     let fixture = Arc::new(Fixture::new(1).await);
-    let key = |incarnation, sequence, resolved_below| TransactionKeys {
-        forward: Some(ForwardKey { node: 2, incarnation, sequence, resolved_below }),
+    let key = |incarnation, sequence, low_watermark| TransactionKeys {
+        forward: Some(ForwardKey { node: 2, incarnation, sequence, low_watermark }),
         client: None,
     };
     expect_response(
