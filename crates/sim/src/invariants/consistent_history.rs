@@ -11,7 +11,7 @@ use samyama_replica::history::changes::{self, ChangedEntity, State};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::{HistorySegment, Position};
 use samyama_replica::history::time_travel::{TimeTravelError, graph_before};
-use samyama_replica::history::{History, run};
+use samyama_replica::history::{History, log_file};
 
 use super::{Event, Invariant};
 
@@ -80,13 +80,13 @@ impl ConsistentHistory {
         let mut bytes = Vec::new();
         let segments =
             history.segments_after(self.archive.transaction_number(), usize::MAX).unwrap_or_default();
-        let segments = run::write(&segments, &mut bytes)
-            .and_then(|()| run::read(&bytes))
+        let segments = log_file::write(&segments, &mut bytes)
+            .and_then(|()| log_file::read(&bytes))
             .map_err(|error| error.to_string())?;
         for record in segments.iter().flat_map(HistorySegment::records) {
             self.compare(&record)?;
             let (Some(_), Some(changes)) = (record.effects, record.changes) else { break };
-            run::apply(&record, &mut self.archive).map_err(|error| error.0)?;
+            log_file::apply(&record, &mut self.archive).map_err(|error| error.0)?;
             self.apply_changes(changes)
                 .map_err(|reason| format!("transaction {}: {reason}", record.position.number))?;
         }

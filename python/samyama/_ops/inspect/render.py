@@ -296,7 +296,7 @@ def state_document(state: SnapshotState) -> dict[str, Any]:
             {
                 "node": node,
                 "incarnation": f"{forwarding.incarnation:016x}",
-                "resolved_below": forwarding.low_watermark,
+                "low_watermark": forwarding.low_watermark,
                 "transaction": forwarding.number,
                 "kept": {
                     str(sequence): _key_entry_document(entry)

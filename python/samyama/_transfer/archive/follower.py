@@ -21,7 +21,7 @@ from samyama.errors import Rejected
 
 __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 
-#: Small runs are merged into one object at this count or total size.
+#: Small log files are merged into one object at this count or total size.
 MERGED_FILES_MAX, MERGED_BYTES_MAX = 256, 4 << 20
 #: A new snapshot is taken once the log files exceed both the last snapshot and this size.
 LOG_BYTES_MIN = 64 << 20
