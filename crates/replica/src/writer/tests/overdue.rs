@@ -150,7 +150,7 @@ async fn in_flight_parts_time_out() {
     );
     fixture.wait_until("the first parts", |log| log.held.len() == crate::limits::PARTS_IN_FLIGHT_MAX).await;
     let queued = spawn_job(&fixture, JobKind::Write { statement: statement(increment(0)) });
-    assert_eq!(expect_rejection(large).await, Rejection::NotLeader);
+    assert_eq!(expect_rejection(large).await, Rejection::ReplicationTimeout);
     assert_eq!(expect_rejection(queued).await, Rejection::NotLeader);
     fixture.release();
     assert_recovers(&fixture, (0, 0)).await;
