@@ -20,9 +20,9 @@ def test_only_the_directories_of_dead_processes_are_deleted(tmp_path: Path) -> N
         assert writer.stdout is not None
         writer.stdout.readline()
         with staged_file(tmp_path / "first"):
-            assert any(tmp_path.glob("*/killed"))
+            assert any(tmp_path.glob("*/*/killed"))
         writer.kill()
-    assert any(tmp_path.glob("*/killed"))
+    assert any(tmp_path.glob("*/*/killed"))
     with staged_file(tmp_path / "second"):
         pass
     assert {path.name for path in tmp_path.iterdir()} == {"first", "second"}

@@ -51,40 +51,33 @@ def make_private_directory(path: Path) -> None:
     path.mkdir(0o700, exist_ok=True)
 
 
-@contextmanager
-def _open_directory(directory: Path | str) -> Iterator[int]:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        yield descriptor
-    finally:
-        os.close(descriptor)
-
-
 def sync_directory(directory: Path) -> None:
     """Make a directory's entries durable."""
-    with _open_directory(directory) as descriptor:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+    try:
         os.fsync(descriptor)
+    finally:
+        os.close(descriptor)
 
 
 @contextmanager
 def scratch_directory(parent: Path) -> Iterator[Path]:
     """Yield a private temporary directory, after deleting any that killed processes left in ``parent``."""
-    # On NFS, a directory lock is only visible on its own host.
-    prefix = f"samyama-staging-{os.uname().nodename}+"
-    for orphan in parent.glob(f"{prefix}*.part"):
-        with suppress(OSError), _open_directory(orphan) as descriptor:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            # An empty one may be about to be locked.
-            if any(orphan.iterdir()):
-                shutil.rmtree(orphan)
+    # The lock is on a file, because NFS does not show directory locks to other hosts.
+    for orphan in parent.glob("samyama-staging-*.part/data"):
+        with suppress(OSError):
+            with orphan.with_name("lock").open("r+b") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            shutil.rmtree(orphan.parent)
     with (
-        tempfile.TemporaryDirectory(".part", prefix, parent) as path,
-        _open_directory(path) as descriptor,
+        tempfile.TemporaryDirectory(".part", "samyama-staging-", parent) as root,
+        create_private(Path(root, "lock")) as own_lock,
     ):
         # A file system without locks also fails the loop above.
         with suppress(OSError):
-            fcntl.flock(descriptor, fcntl.LOCK_EX)
-        yield Path(path)
+            fcntl.flock(own_lock, fcntl.LOCK_EX)
+        (path := Path(root, "data")).mkdir(0o700)
+        yield path
 
 
 @contextmanager

@@ -110,14 +110,18 @@ def read_password(
     return str(click.prompt(f"Password for {user} ({variable})", hide_input=True, err=True))
 
 
-def connect(uri: str | None, timeout_s: float = DEFAULT_RETRY.timeout_s) -> Client:
+def connect(
+    uri: str | None, timeout_s: float = DEFAULT_RETRY.timeout_s, *, scans: bool = False
+) -> Client:
     """Connect for the duration of the running command. A short ``timeout_s`` also limits retries."""
     context, uri = click.get_current_context(), uri or DEFAULT_URI
     with usage_errors():
         Address.parse(uri).check_ca(context.meta["--ca"], "--ca")
     retry = RetryPolicy(min(timeout_s, DEFAULT_RETRY.timeout_s))
     program = f"samyama-{context.find_root().invoked_subcommand}"
-    client = context.with_resource(Client(uri, current_login(), retry=retry, program=program))
+    client = context.with_resource(
+        Client(uri, current_login(), retry=retry, program=program, fails_over_early=not scans)
+    )
     client.server_address()
     return client
 

@@ -33,7 +33,7 @@ from samyama._transfer.cypher_sink import (
     TransactionSink,
 )
 from samyama._transfer.pipeline import Counts
-from samyama._transfer.snapshot_sink import NewDatabase, SnapshotSink, read_only_hint
+from samyama._transfer.snapshot_sink import NewDatabase, SnapshotSink, access_of, read_only_hint
 from samyama._transfer.visibility import is_samyama
 from samyama.errors import ClientError
 
@@ -92,8 +92,9 @@ def _restore_sink(target: str, database: str | None, timeout_s: float) -> Snapsh
         kind = TransactionSink if DEFAULT_RETRY.call(lambda: is_samyama(session)) else BatchSink
         sink = kind(session)
     except NotEmpty as error:
-        hint = read_only_hint(client, database) if database and kind is TransactionSink else ""
-        raise NotEmpty(f"{error}{hint}") from None
+        if not database or kind is not TransactionSink:
+            raise
+        raise NotEmpty(f"{error}{read_only_hint(database, access_of(client, database))}") from None
     except ClientError as error:
         is_missing = error.code == codes.DATABASE_NOT_FOUND
         if database and is_missing and is_samyama(client.session(database=SYSTEM_DATABASE)):

@@ -173,7 +173,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
         if database is None:
             target = Endpoint(TARGET, stack.enter_context(Database(to)))
         else:
-            target = Endpoint(TARGET, connect(to), database)
+            target = Endpoint(TARGET, connect(to, scans=True), database)
         digest, found = compare(source, target, progress)
     if as_json:
         echo(json.dumps(_comparison_json(digest, found)))

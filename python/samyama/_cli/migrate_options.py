@@ -87,6 +87,6 @@ def open_source(uri: str, options: dict[str, Any]) -> Endpoint:
     auth = None if password is None else (user or DEFAULT_USER, password)
     login = Login(auth, options["source_ca"] and str(options["source_ca"]))
     client = click.get_current_context().with_resource(
-        Client(uri, login, program="samyama-migrate")
+        Client(uri, login, program="samyama-migrate", fails_over_early=False)
     )
     return Endpoint(SOURCE, client, options["source_database"])

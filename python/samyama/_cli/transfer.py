@@ -34,9 +34,7 @@ def open_graph(
     """Read a database on a server or in a directory. The server's ``limits.query_timeout_ms`` applies."""
     server: BaseDatabase
     if path is None:
-        server = connect(uri)
-        # The snapshot outlives an election, and a transfer cannot resume on another member.
-        server._pool.fails_over_early = False
+        server = connect(uri, scans=True)
     else:
         check_local()
         server = open_lost_member(path) if rescue else Database(path)

@@ -37,7 +37,7 @@ class BoltBackend:
     """Holds a connection only while a transaction or a result is open, so a session survives a failover."""
 
     def __init__(self, pool: Pool, bookmarks: Bookmarks | None) -> None:
-        self._pool, self._bookmarks, self._epoch = pool, bookmarks, 0
+        self._pool, self._bookmarks, self._sent_bookmark = pool, bookmarks, ""
         #: The options of the current transaction.
         self._options: dict[str, Any] = {}
         self._is_first_statement = self._rerouted = False
@@ -130,10 +130,9 @@ class BoltBackend:
         if self._closed:
             raise RuntimeError("the session is closed")
         self.reset()
-        if self._bookmarks:
-            self._epoch = self._bookmarks.epoch
-            if merged := self._bookmarks.merged:
-                options = options | {"bookmarks": [merged]}
+        self._sent_bookmark = self._bookmarks.merged if self._bookmarks else ""
+        if self._sent_bookmark:
+            options = options | {"bookmarks": [self._sent_bookmark]}
         self._options, self._rerouted = options, False
         while True:
             self._is_first_statement = True
@@ -161,7 +160,7 @@ class BoltBackend:
             raise
         except SamyamaError as error:
             if error.code == codes.INVALID_BOOKMARK and self._bookmarks:
-                self._bookmarks.clear(self._epoch)
+                self._bookmarks.discard(error.message)
             if error.code == codes.NOT_A_LEADER or isinstance(error, Unavailable | OutcomeUnknown):
                 self._pool.demote(connection.server)
             if error.code == codes.NOT_A_LEADER and self._pool.routed:
@@ -170,7 +169,7 @@ class BoltBackend:
 
     def _finish(self, bookmark: str) -> None:
         if self._bookmarks:
-            self._bookmarks.add(bookmark, self._epoch)
+            self._bookmarks.add(bookmark, self._sent_bookmark)
         self._release()
 
     def _release(self) -> None:

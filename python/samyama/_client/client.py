@@ -78,11 +78,12 @@ class Client(BaseDatabase):
         retry: RetryPolicy = DEFAULT_RETRY,
         program: str = "samyama",
         bookmarks: Bookmarks | None = None,
+        fails_over_early: bool = True,
     ) -> None:
         # The tools pass none: some outlive a restore of the cluster, which invalidates bookmarks.
         self._bookmarks = bookmarks
         self.uri, self._address, self._login, self._retry = uri, Address.parse(uri), login, retry
-        self._pool = Pool(self._address, login, f"{program}/{_core.version()}")
+        self._pool = Pool(self._address, login, f"{program}/{_core.version()}", fails_over_early)
 
     def close(self) -> None:
         """Close all connections and roll back open transactions. A write in progress may still commit."""

@@ -30,11 +30,13 @@ _LOGIN_PAUSE_S = 60.0
 class Pool:
     """Opens connections on demand. The lock is never held during network I/O."""
 
-    def __init__(self, address: Address, login: Login, user_agent: str) -> None:
+    def __init__(
+        self, address: Address, login: Login, user_agent: str, fails_over_early: bool
+    ) -> None:
         self._address, self._login, self._user_agent = address, login, user_agent
         self.routed = address.routed
-        #: Whether to abandon a silent server as soon as there is another leader.
-        self.fails_over_early = True
+        #: Whether to abandon a silent server as soon as there is another leader. A scan cannot resume there.
+        self.fails_over_early = fails_over_early
         self._lock = threading.Lock()
         #: Known servers, in the order in which to try them.
         self._servers = list(address.servers)

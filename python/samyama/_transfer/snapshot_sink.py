@@ -30,7 +30,7 @@ from samyama._transfer.pipeline import Progress, Source
 from samyama._transfer.schema import SchemaStatement
 from samyama.errors import OutcomeUnknown, Rejected, SamyamaError
 
-__all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink", "read_only_hint"]
+__all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink", "access_of", "read_only_hint"]
 
 _CREATE = "CREATE DATABASE $name OPTIONS {seed: $seed, uuid: $id}"
 _IDS = "SHOW DATABASES YIELD * WHERE name = $name RETURN databaseID, access"
@@ -105,8 +105,8 @@ class NewDatabase(SnapshotSink):
     def __init__(self, client: Client, name: str, timeout_s: float) -> None:
         self.client, self.name = client, name.lower()
         check_database_name(self.name)
-        if client.execute_query(_IDS, {"name": self.name}, "r", SYSTEM_DATABASE).records:
-            hint = read_only_hint(client, name)
+        if access := access_of(client, name):
+            hint = read_only_hint(name, access)
             raise Rejected(f"database `{name}` already exists; choose a new name{hint}")
         self._seeder = Seeder(client, timeout_s)
         #: Distinguishes this database from one that somebody else creates under the same name.
@@ -159,10 +159,15 @@ class NewDatabase(SnapshotSink):
         )
 
 
-def read_only_hint(client: Client, name: str) -> str:
-    """Return how to finish a load that was killed, if the database may be the result of one."""
+def access_of(client: Client, name: str) -> str | None:
+    """Return ``read-only`` or ``read-write``, or None if there is no such database."""
     rows = client.execute_query(_IDS, {"name": name.lower()}, "r", SYSTEM_DATABASE).records
-    if all(row["access"] != "read-only" for row in rows):
+    return rows[0]["access"] if rows else None
+
+
+def read_only_hint(name: str, access: str | None) -> str:
+    """Return how to finish a load that was killed, if the database may be the result of one."""
+    if access != "read-only":
         return ""
     return (
         "\nIt is read-only. If an interrupted run of this command created it, it is complete once it is online:"

@@ -20,6 +20,7 @@ from tests.cluster.security.tenants import PASSWORD, secure_cluster
 
 import samyama
 from samyama._client import connection
+from samyama._client.login import Login
 from samyama.errors import (
     AuthError,
     ClientError,
@@ -214,6 +215,22 @@ def test_the_client_abandons_a_frozen_server(
                 WRITES["keyed"](db, "frozen")
         finally:
             frozen.resume()
+
+
+def test_a_scan_outlives_an_election(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(connection, "_LIVENESS_TIMEOUT_S", 3_600)
+    client = samyama.Client(cluster.uri, Login.resolve(None, None, None), fails_over_early=False)
+    with client, client.session(default_access_mode="READ") as session:
+        transaction = session.begin_transaction()
+        transaction.run("RETURN 1").consume()
+        frozen = next(node for node in cluster if node.bolt == client.server_address())
+        frozen.pause()
+        # Other clients leave after about 2 s.
+        (resume := threading.Timer(4, frozen.resume)).start()
+        try:
+            assert transaction.run("RETURN 2").value() == [2]
+        finally:
+            resume.join()
 
 
 def test_a_database_without_failover_does_not_delay_the_others(

@@ -7,6 +7,7 @@ from typing import Any
 from tests.long.campaign.model import ADMIN, CONTENT, DEFAULT, Database
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run
 
+from samyama._client.admin import Admin
 from samyama.testing import Node
 
 __all__ = ["check_all", "check_rows"]
@@ -32,6 +33,7 @@ def check_all(run: Run) -> None:
         check_rows(database, rows, "through its leader")
         for node in _wait_until_settled(run, database):
             _check_replica(run, database, node)
+    run.wait("wrong readiness", lambda: _readiness_problem(run))
 
 
 def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
@@ -59,6 +61,18 @@ def _check_system(run: Run) -> None:
         return _convergence_problem(Database("system"), replicas, len(replicas))
 
     run.wait("database does not converge", find_problem)
+
+
+def _readiness_problem(run: Run) -> str | None:
+    """Every node is ready, and a database's probe succeeds exactly on its hosts."""
+    for node in run.cluster:
+        hosted = {replica.name for replica in node.status(database="system").databases}
+        probes = {f"?database={name}": name in hosted for name in run.model.databases}
+        for query, is_ready in ({"": True, "?database=*": True} | probes).items():
+            status, reason = Admin(node.http_url).get(f"/health/ready{query}")
+            if (status == 200) != is_ready:
+                return f"/health/ready{query} on node {node.id}: {status} {reason}"
+    return None
 
 
 def _leftovers(run: Run) -> str | None:

@@ -34,7 +34,7 @@ LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
 NOT_REACHED = "Samyama.ClientNotification.Cluster.MembersNotReached"
 #: Leaders also change without a fault. After a committed batch, that error loses its transient code.
 LEADER_LOST_BETWEEN_BATCHES = re.compile(
-    r"No leader is known.*Batches before this one are committed"
+    r"(No leader is known|was closed on this node).*Batches before this one are committed"
 )
 
 

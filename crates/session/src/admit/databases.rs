@@ -63,13 +63,17 @@ pub fn closed(name: &str) -> Failure {
     )
 }
 
+/// Returns whether a database was stopped, dropped, replaced or moved since a session looked it up.
+pub fn is_closed(node_context: &NodeContext, database: &Database) -> bool {
+    !matches!(node_context.database(&database.name), DatabaseLookup::Open(current) if std::ptr::eq(&*current, database))
+}
+
 /// Corrects the message of a failure that blames the cluster, although the database was closed.
 pub fn explain_if_closed(node_context: &NodeContext, database: &Database, failure: Failure) -> Failure {
-    match node_context.database(&database.name) {
-        DatabaseLookup::Open(current) if current.group == database.group => failure,
-        _ if failure.is_transient() => Failure { message: closed(&database.name).message, ..failure },
-        _ => failure,
+    if failure.is_transient() && is_closed(node_context, database) {
+        return Failure { message: closed(&database.name).message, ..failure };
     }
+    failure
 }
 
 /// A session's handle to a database.

@@ -16,7 +16,7 @@ use samyama_replica::submit::key_allocator::ForwardMetadata;
 
 use super::databases::{Databases, SessionDatabase};
 use crate::database::bookmark::{
-    has_newer_incarnation, is_bookmark, merge_bookmarks, parse_bookmark, write_bookmark,
+    is_bookmark, merge_bookmarks, newer_incarnation, parse_bookmark, write_bookmark,
 };
 use crate::failures::invalid;
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
@@ -128,8 +128,9 @@ pub fn check(
     check_notification_filter(options).map_err(invalid)?;
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;
-    let is_replaced =
-        || options.bookmarks.iter().any(|text| has_newer_incarnation(text, &database.name, database.group));
+    let is_replaced = || {
+        options.bookmarks.iter().any(|text| newer_incarnation(text, &database.name, database.group).is_some())
+    };
     if level != ReadLevel::Stale && is_replaced() {
         let message = format!(
             "Nothing was done: a bookmark refers to a newer incarnation of database `{}` than this node \

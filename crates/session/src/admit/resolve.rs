@@ -17,7 +17,7 @@ use super::databases::{self, remote_record};
 use super::options::{self, TransactionSettings};
 use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
-use crate::database::bookmark::{has_newer_incarnation, obsolete_bookmark};
+use crate::database::bookmark::{newer_incarnation, obsolete_bookmark};
 use crate::failures::{self, from_read_error};
 use crate::node::databases::DatabaseLookup;
 use crate::node::databases::waiting::{self, WaitTarget};
@@ -103,8 +103,8 @@ impl ClientContext {
         let (name, system) = (&database.name, self.node_context.system());
         let is_current = self.interrupt.guard(system.catch_up(CATCH_UP_TIMEOUT)).await?;
         let group = self.node_context.catalog().databases.get(name).map(|record| record.group);
-        let is_ahead = |group| options.bookmarks.iter().any(|text| has_newer_incarnation(text, name, group));
-        if is_current && group.is_some_and(is_ahead) { Err(obsolete_bookmark(name)) } else { Ok(()) }
+        let newer = options.bookmarks.iter().find_map(|text| newer_incarnation(text, name, group?));
+        newer.filter(|_| is_current).map_or(Ok(()), |part| Err(obsolete_bookmark(part)))
     }
 
     /// Returns whether a name is an alias in the local catalog.

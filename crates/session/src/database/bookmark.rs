@@ -34,19 +34,19 @@ pub fn parse_bookmark(database: &str, text: &str) -> Option<LogIndex> {
     text.split(',').filter_map(parse_part).filter(|(name, _)| *name == database).map(|(_, index)| index).max()
 }
 
-/// Returns whether a bookmark refers to a database with this name that is newer than this group.
-pub fn has_newer_incarnation(text: &str, name: &str, group: GroupId) -> bool {
-    let groups = text
-        .split(',')
-        .filter_map(|part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok());
-    groups.map(GroupId).any(|later| later > group && later != NO_GROUP)
+/// Returns the part of a bookmark that refers to a database with this name that is newer than this group.
+pub fn newer_incarnation<'a>(text: &'a str, name: &str, group: GroupId) -> Option<&'a str> {
+    let group_of =
+        |part| parse_part(part)?.0.strip_prefix(name)?.strip_prefix('/')?.parse().ok().map(GroupId);
+    text.split(',').find(|part| group_of(part).is_some_and(|later| later > group && later != NO_GROUP))
 }
 
-/// Returns the failure for a bookmark that is ahead of the leader.
-pub fn obsolete_bookmark(database: &str) -> Failure {
+/// Returns the failure for a bookmark part that is ahead of the leader. `samyama.connect` discards the quoted
+/// part.
+pub fn obsolete_bookmark(part: &str) -> Failure {
     let message = format!(
-        "A bookmark refers to transactions that `{database}` does not have: the cluster was restored or \
-         rebuilt. Retry without the bookmark."
+        "The bookmark `{part}` refers to transactions that the database does not have: the cluster was \
+         restored or rebuilt. Retry without it."
     );
     Failure::new(codes::INVALID_BOOKMARK, gql::INVALID_BOOKMARK, message)
 }

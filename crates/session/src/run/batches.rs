@@ -37,6 +37,7 @@ use super::statement::{Pending, ResultState, Running};
 use super::stream::{Stream, StreamItem};
 use crate::admit::Admitted;
 use crate::admit::client::ClientContext;
+use crate::admit::databases::explain_if_closed;
 use crate::admit::options::from_now;
 use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
@@ -143,7 +144,12 @@ impl ClientSession {
         let running = self.run_parts(pending, published.view.clone(), &mut progress).await;
         running.map_err(|attempt_error| match attempt_error {
             _ if !progress.has_committed => attempt_error,
-            error => after_committed_batches(error.into_failure()).into(),
+            error => {
+                let (node_context, database) =
+                    (&self.client.node_context, &pending.admitted.settings.database);
+                after_committed_batches(explain_if_closed(node_context, database, error.into_failure()))
+                    .into()
+            }
         })
     }
 

@@ -16,10 +16,10 @@ use super::ClientSession;
 use super::result::{self, Rows};
 use super::statement::{Pending, Running};
 use crate::admit::Admitted;
-use crate::admit::databases::closed;
+use crate::admit::databases::{closed, explain_if_closed};
 use crate::admit::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
-use crate::database::bookmark::obsolete_bookmark;
+use crate::database::bookmark::{obsolete_bookmark, write_bookmark};
 use crate::failures::{from_exec_error, from_read_error};
 use crate::security::CATCH_UP_TIMEOUT;
 
@@ -54,11 +54,7 @@ impl ClientSession {
             None => {
                 let request = Box::pin(database.read_index());
                 let read_index = self.client.interrupt.guard(request).await?.map_err(|error| {
-                    if self.client.node_context.is_open(database) {
-                        from_read_error(&error)
-                    } else {
-                        closed(&database.name)
-                    }
+                    explain_if_closed(&self.client.node_context, database, from_read_error(&error))
                 })?;
                 // The staleness counts from when the read index was requested.
                 let age = (settings.level == ReadLevel::Bounded).then_some(Duration::ZERO);
@@ -80,7 +76,7 @@ impl ClientSession {
         if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(requested, timeout))).await? {
             let committed = Box::pin(database.read_index_within(CATCH_UP_TIMEOUT));
             if self.client.interrupt.guard(committed).await?.is_ok_and(|index| index < settings.bookmark) {
-                return Err(obsolete_bookmark(&database.name));
+                return Err(obsolete_bookmark(&write_bookmark(&database.bookmark_prefix, settings.bookmark)));
             }
             return Err(Failure::new(
                 codes::BOOKMARK_TIMEOUT,

@@ -13,6 +13,7 @@ use super::forwarded::Forwarded;
 use super::leader::{LeaderLocator, WriteTarget};
 use super::statement::{Pending, ResultState, Running};
 use super::timeline::with_timeline;
+use crate::admit::databases::explain_if_closed;
 use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
 
@@ -58,7 +59,9 @@ impl ClientSession {
         .await;
         decision.map_err(|submit_error| match submit_error {
             SubmitError::Failed(failure) => failure,
-            SubmitError::NoEffect => failures::no_leader(),
+            SubmitError::NoEffect => {
+                explain_if_closed(&self.client.node_context, locator.database, failures::no_leader())
+            }
             SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
             SubmitError::Unknown => failures::unknown(),
         })

@@ -9,10 +9,11 @@ from tests.long.campaign.generators import draw_batch, new_batch
 from tests.long.campaign.model import ADMIN, Database
 from tests.long.campaign.operations.tables import server_for
 from tests.long.campaign.registry import operation
-from tests.long.campaign.run import Finding, Run
+from tests.long.campaign.run import Finding, Run, Skip
 
 import samyama
-from samyama.errors import TransientError
+from samyama._base import codes
+from samyama.errors import ClientError, TransientError
 
 
 @contextmanager
@@ -60,3 +61,27 @@ def read_own_writes_with_the_client(run: Run) -> None:
         [[found]] = client.execute_query(query, write.parameters, "r", "system").records
         if found != batch.nodes:
             raise Finding("stale read", f"read {found} of the {batch.nodes} nodes just written")
+
+
+@operation(0.3)
+def read_with_an_obsolete_bookmark(run: Run) -> None:
+    """A bookmark from before a restore is rejected once, and the client keeps its other bookmarks."""
+    if "reads.timeout_ms" in run.settings:
+        raise Skip
+    database = run.pick(run.model.started())
+    with _connect(run, database) as client:
+        bookmarks = client._bookmarks
+        assert bookmarks is not None
+        client.execute_query("RETURN 1", None, "r", database.name)
+        current = bookmarks.merged.rpartition(":")[0]
+        obsolete = run.pick([f"{current}:{1 << 40}", f"samyama:{database.name}/{1 << 30}:1"])
+        bookmarks.add(f"{obsolete},samyama:other/1:7", sent="")
+        run.trace(f"reading {database.name} with {bookmarks.merged}")
+        try:
+            client.execute_query("RETURN 1", None, "r", database.name)
+        except ClientError as error:
+            if error.code != codes.INVALID_BOOKMARK:
+                raise
+        if obsolete in bookmarks.merged or "samyama:other/1:7" not in bookmarks.merged:
+            raise Finding("wrong bookmarks", f"{bookmarks.merged} after sending {obsolete}")
+        client.execute_query("RETURN 1", None, "r", database.name)

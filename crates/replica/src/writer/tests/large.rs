@@ -84,7 +84,7 @@ async fn a_large_transaction_is_all_or_nothing_whichever_part_fails() {
 }
 
 /// Writes a large transaction, as one auto-commit write or with BEGIN and COMMIT.
-async fn write_large(fixture: &Fixture, explicit: bool) -> Result<(), Rejection> {
+pub(super) async fn write_large(fixture: &Fixture, explicit: bool) -> Result<(), Rejection> {
     if explicit {
         let transaction = fixture.exec(None, create_many(20)).await?;
         return fixture.commit(transaction).await;
@@ -183,20 +183,6 @@ async fn uncommitted_bytes_are_bounded() {
     }
     assert_eq!(fixture.replica.published().view.node_count(), 21);
     fixture.check_replica();
-}
-
-#[tokio::test(start_paused = true)]
-async fn a_commit_timeout_rejects_a_partly_proposed_transaction() {
-    for explicit in [false, true] {
-        let fixture = Fixture::new(1).await;
-        fixture.set_default(ProposalScript::Hold);
-        assert_eq!(write_large(&fixture, explicit).await, Err(Rejection::ReplicationTimeout));
-        fixture.set_default(ProposalScript::Accept);
-        fixture.release();
-        expect_response(fixture.write(increment(0)).await);
-        assert_eq!(fixture.replica.published().view.node_count(), 1);
-        fixture.check_replica();
-    }
 }
 
 #[tokio::test]

@@ -131,29 +131,20 @@ async fn a_rejection_does_not_wait_for_earlier_proposals() {
 /// so this one never does.
 #[tokio::test(start_paused = true)]
 async fn in_flight_parts_time_out() {
-    let fixture = Arc::new(Fixture::new(2).await);
-    fixture.set_default(ProposalScript::Hold);
-    let text = Value::from("x".repeat(20 * crate::limits::PART_BYTES_MAX));
-    let large = spawn_job(
-        &fixture,
-        JobKind::Write {
-            statement: statement(move |draft: &mut Draft| {
-                let id = draft.next_node_id();
-                let properties = vec![(KEY, text.clone())];
-                apply_effects(
-                    draft,
-                    ReadSet::default(),
-                    vec![Effect::CreateNode { id, labels: vec![LABEL], properties }],
-                )
-            }),
-        },
-    );
-    fixture.wait_until("the first parts", |log| log.held.len() == crate::limits::PARTS_IN_FLIGHT_MAX).await;
-    let queued = spawn_job(&fixture, JobKind::Write { statement: statement(increment(0)) });
-    assert_eq!(expect_rejection(large).await, Rejection::ReplicationTimeout);
-    assert_eq!(expect_rejection(queued).await, Rejection::NotLeader);
-    fixture.release();
-    assert_recovers(&fixture, (0, 0)).await;
+    for explicit in [false, true] {
+        let fixture = Arc::new(Fixture::new(2).await);
+        fixture.set_default(ProposalScript::Hold);
+        let queued = async {
+            fixture
+                .wait_until("the first parts", |log| log.held.len() == crate::limits::PARTS_IN_FLIGHT_MAX)
+                .await;
+            expect_rejection(spawn_job(&fixture, JobKind::Write { statement: statement(increment(0)) })).await
+        };
+        let outcomes = tokio::join!(super::large::write_large(&fixture, explicit), queued);
+        assert_eq!(outcomes, (Err(Rejection::ReplicationTimeout), Rejection::NotLeader));
+        fixture.release();
+        assert_recovers(&fixture, (0, 0)).await;
+    }
 }
 
 /// Process pauses do not count, because the writer could not have received an outcome.

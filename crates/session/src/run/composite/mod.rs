@@ -22,10 +22,9 @@ use self::transaction::SubtxClient;
 use super::statement::{Pending, ResultState};
 use super::transaction::Mode;
 use super::{ClientSession, result};
-use crate::admit::databases::closed;
+use crate::admit::databases::{closed, is_closed};
 use crate::admit::options::TransactionSettings;
 use crate::failures::{from_exec_error, invalid};
-use crate::node::databases::DatabaseLookup;
 use crate::node::resources::SessionClient;
 
 pub use self::copies::copy_row;
@@ -82,10 +81,8 @@ impl ClientSession {
             // The list of graphs is in `system`, and may have been changed through another member.
             Box::pin(self.client.catch_up_with_system(None)).await?;
         }
-        let (name, uuid) = (&settings.database.name, &settings.database.uuid);
-        if !matches!(self.client.node_context.database(name), DatabaseLookup::Open(now) if now.uuid == *uuid)
-        {
-            return Err(closed(name));
+        if is_closed(&self.client.node_context, &settings.database) {
+            return Err(closed(&settings.database.name));
         }
         let mut resources = Resources::clone(&settings.database.resources);
         resources.constituents = Some(Arc::<CompositeTransaction>::clone(&transaction));
