@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import shutil
@@ -23,6 +24,7 @@ __all__ = [
     "make_private_directory",
     "node_id_of",
     "scratch_directory",
+    "scratch_file",
     "sync_directory",
 ]
 
@@ -61,15 +63,37 @@ def sync_directory(directory: Path) -> None:
 
 
 @contextmanager
-def scratch_directory(parent: Path) -> Iterator[Path]:
-    """Yield a private temporary directory, after deleting any that killed processes left in ``parent``."""
+def _naming_full_disk(parent: Path | None) -> Iterator[None]:
+    """A failed write names no file, so a full TMPDIR would be mistaken for the target or the server."""
+    try:
+        yield
+    except OSError as error:
+        if os.strerror(errno.ENOSPC) in str(error) and not error.filename:
+            where = parent or f"{tempfile.gettempdir()}; set TMPDIR to change that"
+            note = f"Temporary files are written to {where}."
+            if note not in getattr(error, "__notes__", ()):
+                error.add_note(note)
+        raise
+
+
+@contextmanager
+def scratch_file() -> Iterator[BinaryIO]:
+    """Yield an anonymous file in TMPDIR."""
+    with _naming_full_disk(None), tempfile.TemporaryFile() as file:
+        yield file
+
+
+@contextmanager
+def scratch_directory(parent: Path | None = None) -> Iterator[Path]:
+    """Yield a private temporary directory, after deleting any that killed processes left in ``parent`` or TMPDIR."""
     # The lock is on a file, because NFS does not show directory locks to other hosts.
-    for orphan in parent.glob("samyama-staging-*.part/data"):
+    for orphan in Path(parent or tempfile.gettempdir()).glob("samyama-staging-*.part/data"):
         with suppress(OSError):
             with orphan.with_name("lock").open("r+b") as lock:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             shutil.rmtree(orphan.parent)
     with (
+        _naming_full_disk(parent),
         tempfile.TemporaryDirectory(".part", "samyama-staging-", parent) as root,
         create_private(Path(root, "lock")) as own_lock,
     ):
@@ -131,7 +155,7 @@ def check_not_foreign(directory: Path) -> None:
     # The engine itself validates a directory that it has used before.
     if any(any(directory.glob(pattern)) for pattern in ("IDENTITY", "REPLICAS", "log/*.wal")):
         return
-    for folder in ("log", "snapshots", "groups"):
+    for folder in ("log", "snapshots", "history", "groups"):
         if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:
             raise OSError(
                 f"{directory} is not a database, but contains {folder}/{min(names)}: specify a new or empty directory"

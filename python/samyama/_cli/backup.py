@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import tempfile
 from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
+from samyama._base.directory import scratch_directory
 from samyama._cli import logical_backup
 from samyama._cli.connection import (
     check_local,
@@ -256,8 +256,8 @@ def restore(
         raise click.UsageError("--as requires --database")
     with ExitStack() as stack:
         if is_archive:
-            directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="samyama-restore-"))
-            saved = _replay_archive(location, Path(directory), until, database)
+            directory = stack.enter_context(scratch_directory())
+            saved = _replay_archive(location, directory, until, database)
         elif source.is_dir():
             saved = _directory(source)
         else:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import logging
-import signal
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -112,7 +111,6 @@ def command(
     if sys.stdout is None:
         raise click.UsageError("standard output is closed")
     logging.getLogger("samyama").addHandler(EchoHandler())
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt, BrokenPipeError):
         sink: KafkaSink | LinesSink = LinesSink(sys.stdout.buffer, position_file)
         with usage_errors():

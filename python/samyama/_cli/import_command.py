@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import tempfile
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -13,13 +12,14 @@ from typing import Any
 import click
 from click.core import ParameterSource
 
+from samyama._base.directory import scratch_file
 from samyama._cli.connection import (
     login_options,
 )
 from samyama._cli.failures import on_failure
 from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
-from samyama._cli.transfer import interruptible, require_pyarrow, snapshot_sink
+from samyama._cli.transfer import require_pyarrow, snapshot_sink
 from samyama._transfer.importer.rejects import Rejects
 
 __all__ = ["command"]
@@ -133,11 +133,10 @@ def command(
     rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
     dialect = Dialect(**csv)
     with (
-        interruptible(),
         on_failure("Nothing was imported."),
         status_line("reading the headers") as progress,
         closing(rejects),
-        tempfile.TemporaryFile() as spool,
+        scratch_file() as spool,
     ):
         sink = snapshot_sink(to, database, timeout_s)
         started, started_cpu = time.monotonic(), time.process_time()

@@ -22,7 +22,7 @@ from samyama._cli.connection import (
 )
 from samyama._cli.output import describe_size, echo
 from samyama._cli.progress import status_line
-from samyama._cli.transfer import interruptible, open_graph, snapshot_sink, writing_to
+from samyama._cli.transfer import open_graph, snapshot_sink, writing_to
 from samyama._client.retry import DEFAULT_RETRY
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header, JsonLinesSink
 from samyama._transfer.cypher_sink import (
@@ -76,7 +76,7 @@ def check_file(file: Path) -> None:
 
 def restore_file(file: Path, target: str, database: str | None, timeout_s: float) -> None:
     """Restore a logical backup. Raises: CorruptBackup."""
-    with interruptible(), status_line("verifying the backup") as progress:
+    with status_line("verifying the backup") as progress:
         sink = _restore_sink(target, database, timeout_s)
         sink.write(source := BackupSource(file, progress), progress)
     echo(f"{target}: {_describe(source.counts)}")

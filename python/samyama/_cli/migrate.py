@@ -23,7 +23,7 @@ from samyama._cli.migrate_options import (
 )
 from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
-from samyama._cli.transfer import check_target, interruptible, snapshot_sink
+from samyama._cli.transfer import check_target, snapshot_sink
 from samyama._client.database import Database
 from samyama._transfer.migrate.check import check_files, check_source, compare
 from samyama._transfer.migrate.comparison import Checksum, Digest
@@ -88,7 +88,7 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     if source is not None:
-        with interruptible(), status_line("reading the schema") as progress:
+        with status_line("reading the schema") as progress:
             recent, found = check_source(source, config, progress, reads_graph=not skip_graph)
         queries, findings = queries + recent, findings + found
     if as_json:
@@ -124,7 +124,7 @@ def copy_command(
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
     """
     source, config = open_source(uri, options), read_config(options)
-    with interruptible(), on_failure("Nothing was migrated."):
+    with on_failure("Nothing was migrated."):
         sink = snapshot_sink(to, database, timeout_s)
         migration = Migration(source, sink, config)
         plan = migration.plan
@@ -169,7 +169,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     if database is None and not Path(to, "IDENTITY").is_file():
         raise click.UsageError(f"{to} is not a data directory")
     source = open_source(uri, options)
-    with interruptible(), status_line("comparing") as progress, ExitStack() as stack:
+    with status_line("comparing") as progress, ExitStack() as stack:
         if database is None:
             target = Endpoint(TARGET, stack.enter_context(Database(to)))
         else:

@@ -3,7 +3,10 @@
 from __future__ import annotations
 
 import importlib
+import signal
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 import click
@@ -76,6 +79,21 @@ class _Root(click.Group):
             sys.exit(report(context.invoked_subcommand, error))
 
 
+@contextmanager
+def _interruptible() -> Iterator[None]:
+    """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs. Under ``nohup``, SIGHUP stays ignored."""
+    handlers = {
+        number: signal.signal(number, signal.default_int_handler)
+        for number in (signal.SIGTERM, signal.SIGHUP)
+        if signal.getsignal(number) is not signal.SIG_IGN
+    }
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)
+
+
 def _load(name: str) -> click.Command:
     module, _, attribute = _COMMANDS[name].partition(":")
     command: click.Command = getattr(
@@ -89,6 +107,9 @@ def _load(name: str) -> click.Command:
 @click.pass_context
 def main(context: click.Context) -> None:
     """Samyama: a highly available graph database, compatible with Neo4j drivers."""
+    # In the shell, Ctrl-C only cancels a statement. The server and the demo have their own shutdown.
+    if context.invoked_subcommand not in _SECTIONS["Run and query"]:
+        context.with_resource(_interruptible())
     if (
         context.invoked_subcommand in ("server", "bench", "import", "migrate", "demo")
         and not _core.is_optimized()

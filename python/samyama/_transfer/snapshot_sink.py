@@ -5,7 +5,6 @@ The graph and its schema are complete before the database appears, so there is n
 
 from __future__ import annotations
 
-import tempfile
 import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
@@ -18,6 +17,7 @@ from samyama._base.directory import (
     check_new_path,
     create_private,
     scratch_directory,
+    scratch_file,
     staged_directory,
 )
 from samyama._client.base import BaseDatabase
@@ -54,7 +54,7 @@ class SnapshotSink(ABC):
     client: Client | None = None
 
     def write(self, source: Source, progress: Progress) -> None:
-        with tempfile.TemporaryFile() as spool:
+        with scratch_file() as spool:
             self.load(source.encode(spool, progress), source.schema, progress)
 
     @abstractmethod
@@ -123,7 +123,7 @@ class NewDatabase(SnapshotSink):
         progress: Progress,
         hooks: Hooks | None = None,
     ) -> None:
-        with scratch_directory(Path(tempfile.gettempdir())) as directory:
+        with scratch_directory() as directory:
             if schema or hooks:
                 with _build(directory, seed, schema, progress) as staged:
                     if hooks:

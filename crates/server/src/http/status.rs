@@ -191,7 +191,12 @@ pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option
     };
     let checks: Vec<_> = records.into_iter().map(check_database).collect();
     let mut reasons = join_all(checks).await.into_iter().flatten();
-    let (first, others) = (reasons.next()?, reasons.count());
+    let Some(first) = reasons.next() else {
+        // The restart is over. A database that was stopped or had no quorum must not make the node unready later.
+        handlers.recovering.get().inspect(|recovering| recovering.lock().clear());
+        return None;
+    };
+    let others = reasons.count();
     Some(if others == 0 { first } else { format!("{first}; and {others} more") })
 }
 

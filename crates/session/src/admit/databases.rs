@@ -70,10 +70,14 @@ pub fn is_closed(node_context: &NodeContext, database: &Database) -> bool {
 
 /// Corrects the message of a failure that blames the cluster, although the database was closed.
 pub fn explain_if_closed(node_context: &NodeContext, database: &Database, failure: Failure) -> Failure {
-    if failure.is_transient() && is_closed(node_context, database) {
-        return Failure { message: closed(&database.name).message, ..failure };
+    // Other failures with that code say more about what was committed.
+    let is_unknown = failure.message == failures::unknown().message;
+    if !(is_unknown || failure.is_transient()) || !is_closed(node_context, database) {
+        return failure;
     }
-    failure
+    let outcome =
+        if is_unknown { " The outcome is unknown: the transaction may have been committed." } else { "" };
+    Failure { message: closed(&database.name).message + outcome, ..failure }
 }
 
 /// A session's handle to a database.

@@ -23,6 +23,8 @@ use crate::database::bookmark::{obsolete_bookmark, write_bookmark};
 use crate::failures::{from_exec_error, from_read_error};
 use crate::security::CATCH_UP_TIMEOUT;
 
+const BOOKMARK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
 impl ClientSession {
     /// Returns the view that a transaction reads, and its read position.
     /// [`TransactionSettings::known_read_index`] explains `since`.
@@ -73,17 +75,7 @@ impl ClientSession {
         }
         // A read that waits must not keep the old graph in memory.
         drop(published);
-        if !self.client.interrupt.guard(Box::pin(database.wait_for_bookmark(requested, timeout))).await? {
-            let committed = Box::pin(database.read_index_within(CATCH_UP_TIMEOUT));
-            if self.client.interrupt.guard(committed).await?.is_ok_and(|index| index < settings.bookmark) {
-                return Err(obsolete_bookmark(&write_bookmark(&database.bookmark_prefix, settings.bookmark)));
-            }
-            return Err(Failure::new(
-                codes::BOOKMARK_TIMEOUT,
-                gql::BOOKMARK_TIMEOUT,
-                format!("This node has not applied log index {requested} within {timeout:?}."),
-            ));
-        }
+        self.client.interrupt.guard(Box::pin(wait_for_index(settings, requested, timeout))).await??;
         with_position(database.published())
     }
 
@@ -175,4 +167,27 @@ impl ClientSession {
             Some(rows.map(|rows| (rows, ReadPosition { staleness, ..published.position() })))
         })
     }
+}
+
+/// Waits until `requested` is applied. If that takes long, checks that the leader has the bookmark at all.
+async fn wait_for_index(
+    settings: &TransactionSettings,
+    requested: LogIndex,
+    timeout: Duration,
+) -> Result<(), Failure> {
+    let (database, started) = (&settings.database, Instant::now());
+    let remaining = || timeout.saturating_sub(started.elapsed());
+    while !database.wait_for_bookmark(requested, remaining().min(BOOKMARK_CHECK_INTERVAL)).await {
+        if database.published().is_closed {
+            return Err(closed(&database.name));
+        }
+        if database.read_index_within(CATCH_UP_TIMEOUT).await.is_ok_and(|index| index < settings.bookmark) {
+            return Err(obsolete_bookmark(&write_bookmark(&database.bookmark_prefix, settings.bookmark)));
+        }
+        if remaining().is_zero() && database.published().index < requested {
+            let message = format!("This node has not applied log index {requested} within {timeout:?}.");
+            return Err(Failure::new(codes::BOOKMARK_TIMEOUT, gql::BOOKMARK_TIMEOUT, message));
+        }
+    }
+    Ok(())
 }

@@ -57,14 +57,13 @@ impl ClientSession {
             attempt_error,
         ))
         .await;
-        decision.map_err(|submit_error| match submit_error {
+        let decision = decision.map_err(|submit_error| match submit_error {
             SubmitError::Failed(failure) => failure,
-            SubmitError::NoEffect => {
-                explain_if_closed(&self.client.node_context, locator.database, failures::no_leader())
-            }
+            SubmitError::NoEffect => failures::no_leader(),
             SubmitError::Unknown if pending.seen.count > 0 => failures::rows_lost(pending.seen.count),
             SubmitError::Unknown => failures::unknown(),
-        })
+        });
+        decision.map_err(|failure| explain_if_closed(&self.client.node_context, locator.database, failure))
     }
 
     /// Attempts the write once on the current leader.

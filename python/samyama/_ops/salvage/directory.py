@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import fcntl
 import secrets
-import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -14,7 +13,12 @@ from pathlib import Path
 import msgspec
 
 from samyama import _core
-from samyama._base.directory import create_private, make_private_directory, sync_directory
+from samyama._base.directory import (
+    create_private,
+    make_private_directory,
+    scratch_directory,
+    sync_directory,
+)
 from samyama._client.database import Database
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._ops.inspect import (
@@ -251,9 +255,9 @@ def _repair(
 
 def _initial_entries() -> list[Entry]:
     """Return the log of a new ``system``, which has the built-in roles, no users, and ``neo4j`` as group 1."""
-    with tempfile.TemporaryDirectory() as directory:
+    with scratch_directory() as directory:
         Database(directory).close()
-        return read_log(Path(directory, "log")).groups[SYSTEM].entries
+        return read_log(directory / "log").groups[SYSTEM].entries
 
 
 def _graph(group: _RecoveredGroup, source: Path) -> Graph:
@@ -316,8 +320,8 @@ def _build(
     logs = {}
     saved = {group: recovered for group, recovered in groups.items() if recovered.last is not None}
     target.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
-        directory = Path(parent, "data")
+    with scratch_directory(target.parent) as parent:
+        directory = parent / "data"
         make_private_directory(directory)
         for group, recovered in saved.items():
             logs[group] = (

@@ -9,17 +9,16 @@ from __future__ import annotations
 
 import bisect
 import logging
-import tempfile
 import threading
 import time
 from collections import defaultdict
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
-from pathlib import Path
 from typing import TypeVar
 
 from samyama._base import codes
+from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
@@ -309,10 +308,10 @@ class Archiver:
         self, database: Database, stopped_us: int | None, end: tuple[int, int] | None
     ) -> SnapshotFile:
         """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
-        with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
+        with scratch_directory() as directory:
             download = Download(
                 *database,
-                Path(directory, "graph"),
+                directory / "graph",
                 self._timeout_s,
                 lambda _: None,
                 end and end[0],

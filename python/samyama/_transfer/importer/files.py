@@ -6,7 +6,6 @@ import codecs
 import csv
 import io
 import shutil
-import tempfile
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, nullcontext
@@ -19,6 +18,7 @@ import pyarrow as pa
 import pyarrow.csv
 import pyarrow.parquet
 
+from samyama._base.directory import scratch_directory
 from samyama._transfer.errors import BadInput
 from samyama._transfer.importer.quotes import check_quotes
 
@@ -207,7 +207,7 @@ def read_csv(
 
 @contextmanager
 def _copy_with_newline(path: Path) -> Iterator[Path]:
-    with tempfile.NamedTemporaryFile() as copy:
+    with scratch_directory() as directory, (directory / "copy").open("wb") as copy:
         with pa.input_stream(path) as stream:
             shutil.copyfileobj(stream, copy)
         copy.write(b"\n")

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
 from dataclasses import dataclass, field
 
+from samyama._base.directory import scratch_file
 from samyama._client.base import BaseDatabase
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
@@ -53,7 +53,7 @@ class Migration:
         if has_problems(self.plan.findings):
             raise CannotMigrate("fix the problems above first")
         self._step_started, outcome = time.monotonic(), self._outcome
-        with tempfile.TemporaryFile() as spool:
+        with scratch_file() as spool:
             seed = self._source.encode(spool, progress)
             outcome.nodes, outcome.relationships = seed.nodes, seed.relationships
             self._require_unchanged()

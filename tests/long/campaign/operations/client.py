@@ -9,7 +9,7 @@ from tests.long.campaign.generators import draw_batch, new_batch
 from tests.long.campaign.model import ADMIN, Database
 from tests.long.campaign.operations.tables import server_for
 from tests.long.campaign.registry import operation
-from tests.long.campaign.run import Finding, Run, Skip
+from tests.long.campaign.run import Finding, Run
 
 import samyama
 from samyama._base import codes
@@ -66,8 +66,6 @@ def read_own_writes_with_the_client(run: Run) -> None:
 @operation(0.3)
 def read_with_an_obsolete_bookmark(run: Run) -> None:
     """A bookmark from before a restore is rejected once, and the client keeps its other bookmarks."""
-    if "reads.timeout_ms" in run.settings:
-        raise Skip
     database = run.pick(run.model.started())
     with _connect(run, database) as client:
         bookmarks = client._bookmarks

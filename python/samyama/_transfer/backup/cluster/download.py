@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import os
-import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._base.directory import create_private
+from samyama._base.directory import create_private, scratch_directory
 from samyama._client.admin import Member, ReplicaStream
 from samyama._client.retry import RetryPolicy
 from samyama._core import LoadedGraph
@@ -116,7 +115,7 @@ class Download:
 
 def download_catalog(members: list[Member], timeout_s: float) -> Catalog:
     """Return the current catalog of a cluster. Raises: as :meth:`Download.run`."""
-    with tempfile.TemporaryDirectory() as directory:
+    with scratch_directory() as directory:
         path = Path(directory, SYSTEM_DATABASE)
         Download(SYSTEM_DATABASE, 0, path, timeout_s, lambda _: None).run(members)
         return Catalog.read(path)
