@@ -345,7 +345,7 @@ ERROR_CODES = (
     ErrorCode(
         "DatabaseError.ChangeDataCapture.ScanFailure",
         "52N29",
-        "Changes after the identifier are not retained: they are too old or too large, or the feed was off.",
+        "Changes after the identifier are not retained: they are too old, or the feed was off.",
         "Take a new initial snapshot. Raise `history.bytes_max` and `history.retention_ms`.",
     ),
     ErrorCode(

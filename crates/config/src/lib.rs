@@ -154,6 +154,7 @@ pub struct Storage {
 #[serde(deny_unknown_fields)]
 pub struct HistorySection {
     pub bytes_max: u64,
+    pub unarchived_bytes_max: u64,
     pub retention_ms: u64,
 }
 

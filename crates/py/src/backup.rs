@@ -9,9 +9,10 @@ use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_graph::{Draft, Value, View};
 use samyama_replica::catalog;
-use samyama_replica::history::log_file;
 use samyama_replica::history::record::{COUNTER_NAMES, Record};
+use samyama_replica::history::retention::HistoryLimits;
 use samyama_replica::history::segment::{HistorySegment, Position};
+use samyama_replica::history::{Io, log_file};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 
@@ -42,10 +43,10 @@ impl LoadedGraph {
     fn replay(py: Python<'_>, path: PathBuf, earlier: Option<u64>) -> PyResult<(Self, Option<u128>)> {
         let replay = || -> io::Result<_> {
             let replica = ReplicaState::new();
-            replica.history.lock().set_bytes_max(earlier.map_or(0, |_| usize::MAX));
+            replica.history.configure(HistoryLimits::of_size(earlier.map_or(0, |_| u64::MAX)));
             let mut machine = Machine::new(Arc::clone(&replica), false);
             samyama_raft::replicas::replay(&mut BufReader::new(File::open(path)?), &mut machine)?;
-            let position = earlier.and_then(|number| replica.history.lock().position(number));
+            let position = earlier.and_then(|number| replica.history.position(number, Io::Allowed).ok()?);
             Ok((Self(machine.view().clone()), position.map(|position| position.fingerprint)))
         };
         Ok(detached(py, replay)??)
@@ -115,7 +116,7 @@ impl HistoryLog {
     /// Raises `OSError` if the bytes are corrupt.
     #[new]
     fn new(py: Python<'_>, bytes: &[u8]) -> PyResult<Self> {
-        let segments = detached(py, || log_file::read(bytes))??;
+        let segments = detached(py, || log_file::read(bytes.to_vec().into()))??;
         if segments.is_empty() {
             Err(io::Error::other("it has no transactions").into())
         } else {
@@ -132,15 +133,6 @@ impl HistoryLog {
     #[getter]
     fn last(&self) -> (u64, u64, u128) {
         position(self.0[self.0.len() - 1].last)
-    }
-
-    /// The transactions whose effects were too large for the history.
-    #[getter]
-    fn without_effects(&self) -> Vec<u64> {
-        self.records()
-            .filter(|record| record.effects.is_none())
-            .map(|record| record.position.number)
-            .collect()
     }
 
     /// Returns the position after each transaction.

@@ -31,7 +31,7 @@ use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
-const VERSION: u16 = 6;
+const VERSION: u16 = 7;
 const REJECTED_MARKER: &str = "REFUSED";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -404,7 +404,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let reason = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(reason.contains("has format version 1, but this program reads 6"), "{reason}");
+        assert!(reason.contains("has format version 1, but this program reads 7"), "{reason}");
         assert!(reason.contains("samyama backup"), "{reason}");
     }
 }

@@ -113,6 +113,10 @@ impl GroupDisks for GroupDirectories {
         Ok(Arc::new(InstrumentedDisk::new(open_disk(&group_disk.0, "snapshots")?, metrics)))
     }
 
+    fn open_history(&self, group: GroupId) -> io::Result<Option<Arc<dyn Disk>>> {
+        Ok(Some(Arc::new(open_disk(&self.data, &format!("groups/{group}/history"))?)))
+    }
+
     fn remove(&self, group: GroupId) -> io::Result<()> {
         let remove =
             |groups: Directory| groups.remove_all(Path::new(&group.to_string())).and_then(|()| groups.sync());
@@ -248,6 +252,8 @@ impl ProcessState {
         );
         environment.startup = Arc::clone(&self.metrics.startup);
         environment.promises = Arc::clone(&self.promises);
+        let history = self.directory.as_ref().map(|data| open_disk(data, "history")).transpose()?;
+        environment.history = history.map(|disk| Arc::new(disk) as _);
         environment.records = self.records.clone();
         let member =
             Member::<Tokio>::open(self.config.clone(), GroupId::SYSTEM, machine, environment.clone()).await?;

@@ -3,9 +3,11 @@
 
 use std::any::Any;
 use std::io;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::disk::{Disk, DiskFile};
 use crate::{Leadership, LogIndex};
 
 /// A committed entry. `payload` is empty for entries that carry no proposal: a leader's first entry, and
@@ -41,6 +43,21 @@ pub type FreesSpace = fn(&Bytes) -> bool;
 /// encoded, not that the disk failed.
 pub trait SnapshotSource: Send + Sync {
     fn write(&self, out: &mut dyn io::Write) -> io::Result<()>;
+}
+
+/// Immutable files with the history before a snapshot. The leader sends those that a member lacks before the
+/// snapshot itself. All functions but `list` may block.
+pub trait HistoryFiles: Send + Sync {
+    fn list(&self) -> Vec<String>;
+
+    /// Returns None if the file was deleted since it was listed.
+    fn open(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>>;
+
+    /// Stores a chunk and returns the offset of the next one: `total` if the file is durable or not needed.
+    fn receive(&self, name: &str, offset: u64, total: u64, data: &[u8]) -> io::Result<u64>;
+
+    /// Releases the directory, so that it can be removed or reopened.
+    fn close(&self);
 }
 
 /// Returns the fingerprint of the state after one of the newest entries, or None if it is not known. Any thread may call it.
@@ -87,6 +104,11 @@ pub trait StateMachine: Send + 'static {
     /// Returns the current state for a snapshot. It must only clone handles, because it runs on the apply
     /// task.
     fn snapshot_source(&self) -> Box<dyn SnapshotSource>;
+
+    /// Opens the history, if the machine keeps one. Called between loading the snapshot and replaying the log.
+    fn open_history(&mut self, _disk: Arc<dyn Disk>) -> io::Result<Option<Arc<dyn HistoryFiles>>> {
+        Ok(None)
+    }
 
     /// Returns the function that reads and verifies a snapshot. That function runs outside the apply task and
     /// must not touch the current state.

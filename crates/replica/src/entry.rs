@@ -11,7 +11,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_che
 use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
-use crate::history::record::{Description, Record, put_optional_length};
+use crate::history::record::{Description, Record};
 use crate::history::segment::Position;
 use crate::keys::KeyRecord;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
@@ -400,27 +400,22 @@ pub struct EntryRecords {
 }
 
 impl EntryRecords {
-    /// Copies the transactions from the bodies of all parts. Effects that are longer than `effects_bytes_max`
-    /// are omitted.
-    pub fn from_parts(
-        header: &EntryHeader,
-        bodies: &[Bytes],
-        effects_bytes_max: usize,
-    ) -> Result<Self, EntryError> {
-        let mut body = JoinedBodies { current: &[], others: bodies.iter() };
-        let mut records = Self { bytes: Vec::new(), last: Position::default(), last_uncaptured: None };
+    /// Copies the transactions from the bodies of all parts, and frees each body as soon as it is copied.
+    pub fn from_parts(header: &EntryHeader, bodies: Vec<Bytes>) -> Result<Self, EntryError> {
+        let bytes = Vec::with_capacity(bodies.iter().map(Bytes::len).sum());
+        let mut body = JoinedBodies { current: Bytes::new(), others: bodies.into_iter() };
+        let mut records = Self { bytes, last: Position::default(), last_uncaptured: None };
         let (out, mut frame) = (&mut records.bytes, Vec::with_capacity(TRANSACTION_HEADER_BYTES));
         for number in header.first..=header.last() {
             frame.clear();
             body.take(TRANSACTION_HEADER_BYTES, Some(&mut frame))?;
             let [_, effects, keys, description] = parse_frame_header(&frame)?;
             body.take(keys, None)?;
-            let is_retained = effects <= effects_bytes_max;
-            put_optional_length(is_retained.then_some(effects), out);
-            body.take(effects, is_retained.then_some(out))?;
+            out.put_uint(effects as u64);
+            body.take(effects, Some(out))?;
             out.put_uint(description as u64);
             body.take(description, Some(out))?;
-            let record = Record::parse(number, None, &out[out.len() - description..])?;
+            let record = Record::parse(number, &[], &out[out.len() - description..])?;
             records.last = record.position;
             if record.changes.is_none() {
                 records.last_uncaptured = Some(number);
@@ -430,21 +425,22 @@ impl EntryRecords {
     }
 }
 
-struct JoinedBodies<'a> {
-    current: &'a [u8],
-    others: std::slice::Iter<'a, Bytes>,
+struct JoinedBodies {
+    current: Bytes,
+    others: std::vec::IntoIter<Bytes>,
 }
 
-impl JoinedBodies<'_> {
+impl JoinedBodies {
     /// Appends the next bytes to `out`, or skips them.
     fn take(&mut self, mut count: usize, mut out: Option<&mut Vec<u8>>) -> Result<(), EntryError> {
         while count > 0 {
             if self.current.is_empty() {
                 self.current = self.others.next().ok_or_else(|| corrupt("a transaction is truncated"))?;
             }
-            let chunk = self.current.take_slice(count.min(self.current.len()))?;
-            out.iter_mut().for_each(|out| out.extend_from_slice(chunk));
-            count -= chunk.len();
+            let length = count.min(self.current.len());
+            out.iter_mut().for_each(|out| out.extend_from_slice(&self.current[..length]));
+            bytes::Buf::advance(&mut self.current, length);
+            count -= length;
         }
         Ok(())
     }

@@ -9,10 +9,12 @@ use samyama_raft::Leadership;
 
 use crate::engine::WriteResult;
 use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, EntryRecords, WriterEpoch};
-use crate::history::History;
 use crate::history::changes::{self, CaptureMode};
 use crate::history::record::{Description, Origin};
+use crate::history::retention::HistoryLimits;
 use crate::history::segment::{HistorySegment, Position};
+use crate::history::{History, HistoryCheckpoint, Io};
+use crate::host::Tokio;
 use crate::keys::{ForwardKey, KeyRecord, KeyTable, TransactionKeys};
 use crate::state_machine::snapshot::{self, Content, SnapshotState};
 use crate::stored_results;
@@ -28,14 +30,18 @@ pub fn entry(bytes: &[u8]) {
         }
     });
     drop(fed.and_then(|()| reader.finish()));
-    let Ok(records) = EntryRecords::from_parts(&entry.header, &[entry.body], usize::MAX) else { return };
-    let mut history = History::starting_at(Position {
-        number: entry.header.first.saturating_sub(1),
-        ..Position::default()
-    });
-    history.set_bytes_max(usize::MAX);
-    history.append(records.bytes, records.last, None);
-    for record in history.segment_with(entry.header.first).iter().flat_map(HistorySegment::records) {
+    let Ok(records) = EntryRecords::from_parts(&entry.header, vec![entry.body]) else { return };
+    let history = History::new(Arc::new(Tokio));
+    history.configure(HistoryLimits::of_size(u64::MAX));
+    let last = Position { number: entry.header.first.saturating_sub(1), ..Position::default() };
+    history.install(HistoryCheckpoint { last, ..Default::default() });
+    history.append(records);
+    for record in history
+        .segment_with(entry.header.first, Io::Forbidden)
+        .iter()
+        .flatten()
+        .flat_map(HistorySegment::records)
+    {
         drop((record.origin(), changes::take(&mut record.changes.unwrap_or_default())));
     }
 }
@@ -72,8 +78,7 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
     draft.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
     effects.iter().for_each(|effect| drop(draft.apply(effect)));
     let (origin, mode) = (&Origin::default(), CaptureMode::Full);
-    let description =
-        Description { draft: &draft, commit_us: 1, origin, mode, changes_bytes_max: usize::MAX };
+    let description = Description::new(&draft, 1, origin, mode, &mut |_| true);
     builder.push(effects, Some(&key_record()), &description).ok()?;
     builder.finish().1.first().map(|payload| payload.to_vec())
 }
@@ -82,8 +87,8 @@ pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
 pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
     let (mut keys, mut bytes) = (KeyTable::default(), Vec::new());
     keys.record(key_record(), 1, 1);
-    let (history, state) =
-        (History::starting_at(Position::initial(&view)), SnapshotState { view, ..SnapshotState::default() });
+    let history = HistoryCheckpoint { last: Position::initial(&view), ..Default::default() };
+    let state = SnapshotState { view, ..SnapshotState::default() };
     snapshot::write(&Content { state, keys, history }, &mut bytes).ok()?;
     Some(bytes)
 }

@@ -1,5 +1,6 @@
 //! Fixed limits that are not configurable.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// A statement that exceeds this time on the writer is rolled back and rerun on the pool.
@@ -137,6 +138,27 @@ pub const UNRESERVED_ROWS_BYTES: usize = 8 * 1024;
 
 /// The history tail is sealed into a segment at this size. Until then each reader copies it.
 pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;
+
+/// The range of the size at which the history's buffer is written to a file.
+pub const HISTORY_FILE_BYTES: RangeInclusive<usize> = 64 << 10..=4 << 20;
+
+/// The apply loop waits for the disk once the records for this many files are waiting.
+pub const HISTORY_BACKLOG_FILES_MAX: usize = 8;
+
+/// Flushed records stay in memory up to this size, for readers that follow the newest transactions.
+pub const HISTORY_CACHE_BYTES_MAX: usize = 256 << 10;
+
+/// How long the last segment read from a file stays cached. Consumers page through a large transaction.
+pub const HISTORY_LOADED_TTL: Duration = Duration::from_secs(3);
+
+/// How many unarchived files a closed history keeps open.
+pub const HISTORY_PINNED_FILES_MAX: usize = 64;
+
+/// The delay after a failed write to the history's directory.
+pub const HISTORY_RETRY_DELAY: Duration = Duration::from_secs(5);
+
+/// The maximum size of a transaction's undo log and changes together.
+pub const DESCRIPTION_BYTES_MAX: usize = 2 * TRANSACTION_BYTES_MAX;
 
 /// How often to poll for index build completion.
 pub const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(10);

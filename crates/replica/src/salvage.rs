@@ -18,13 +18,9 @@ use crate::history::record::{Description, Origin};
 pub fn encode_transaction(view: &View, id: LogId, effects: &[Effect]) -> io::Result<Bytes> {
     let mut draft = Draft::new(view);
     effects.iter().try_for_each(|effect| draft.apply_uncommitted(effect)).map_err(io::Error::other)?;
-    let description = Description {
-        draft: &draft,
-        commit_us: microseconds(now_ns()),
-        origin: &Origin::default(),
-        mode: CaptureMode::Off,
-        changes_bytes_max: 0,
-    };
+    let origin = Origin::default();
+    let description =
+        Description::new(&draft, microseconds(now_ns()), &origin, CaptureMode::Off, &mut |_| true);
     let epoch = WriterEpoch { leader: id.leader, opened_at: id.index.saturating_sub(1) };
     let mut builder = EntryBuilder::new(epoch, view.transaction_number() + 1);
     match builder.push(effects, None, &description).map(|()| builder.finish().1).as_deref() {

@@ -17,6 +17,7 @@ use samyama_raft::{
     NodeAddress, NodeConfig, ProposeError, parse_cluster_id,
 };
 use samyama_replica::history::changes::CaptureMode;
+use samyama_replica::history::retention::HistoryLimits;
 use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::ReplicaState;
@@ -265,8 +266,7 @@ impl Cluster {
             overrun_probability: self.setup.overrun_probability,
         });
         let replica = ReplicaState::with_host(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
-        // A snapshot with its history must not take too many chunks.
-        replica.history.lock().set_bytes_max((64 * self.setup.snapshot_chunk_bytes).min(16 << 20));
+        replica.history.configure(HistoryLimits::of_size(self.setup.history_bytes_max()));
         replica.set_capture_mode_source(|| CaptureMode::Full);
         let machine = Machine::new(Arc::clone(&replica), self.setup.verify);
         let loss_one_in = match self.setup.defect {
@@ -295,6 +295,7 @@ impl Cluster {
             let extra = self.setup.extra_groups;
             (other, background::open(process, &self.checksums, &config, environment, extra).await?)
         };
+        let environment = environment.with_history(Some(process.drive.directory("history", Some(process))));
         background.iter().for_each(|other| groups.add(other));
         let member =
             Member::<Simulated>::open(config, self.setup.group, Box::new(observed), environment.clone())

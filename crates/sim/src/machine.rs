@@ -4,7 +4,10 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use samyama_raft::{Applied, CommittedEntry, LogIndex, SnapshotSource, StagedState, StateMachine};
+use samyama_raft::disk::Disk;
+use samyama_raft::{
+    Applied, CommittedEntry, HistoryFiles, LogIndex, SnapshotSource, StagedState, StateMachine,
+};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 
@@ -57,7 +60,7 @@ impl ObservedMachine {
             format!("apply {node}: {number} transactions at {index}, {fingerprint:032x} {keys:08x}")
         });
         self.oracle.observe(&Event::State { node, index, fingerprint, number, keys });
-        let (view, history) = (&published.view, &*self.replica.history.lock());
+        let (view, history) = (&published.view, &*self.replica.history);
         self.oracle.observe(&Event::History { node, view, history, is_installed });
     }
 
@@ -116,6 +119,10 @@ impl StateMachine for ObservedMachine {
     /// Some small batches go to another thread too, because the simulation has few large ones.
     fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
         self.inner.is_quick(entries) && entries.iter().all(|entry| entry.index % COMPARE_INTERVAL != 5)
+    }
+
+    fn open_history(&mut self, disk: Arc<dyn Disk>) -> io::Result<Option<Arc<dyn HistoryFiles>>> {
+        self.inner.open_history(disk)
     }
 
     fn check_snapshot(&self) -> samyama_raft::Decode {

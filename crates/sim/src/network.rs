@@ -357,7 +357,7 @@ fn describe_request(request: &Bytes) -> String {
             committed.map_or(-1, |id| id.index as i64),
             entries.len()
         ),
-        Ok(Request::SnapshotChunk(chunk)) => {
+        Ok(Request::SnapshotChunk(chunk) | Request::HistoryChunk(chunk)) => {
             format!("snapshot {} {}+{} of {}", chunk.name, chunk.offset, chunk.data.len(), chunk.total)
         }
         Ok(other) => format!("{other:?}"),

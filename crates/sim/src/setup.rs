@@ -94,6 +94,11 @@ pub struct Setup {
 }
 
 impl Setup {
+    /// The history is unlimited, unless sending it would take too many chunks.
+    pub fn history_bytes_max(&self) -> u64 {
+        if self.snapshot_chunk_bytes >= 256 << 10 { u64::MAX } else { 64 * self.snapshot_chunk_bytes as u64 }
+    }
+
     /// Generates a setup from the seed.
     pub fn random(world: &World, defect: Option<Defect>) -> Setup {
         let nodes = [1, 3, 3, 3, 3, 3, 3, 5, 5, 5][world.random_range(0, 9) as usize];

@@ -25,10 +25,13 @@ from samyama._transfer.archive.layout import time_of
 
 __all__ = ["command"]
 
+_PAGE_TRANSACTIONS = 2_000
+_RANGE = "CALL samyama.history.range() YIELD earliest, latest"
 _QUERY = """CALL samyama.history.transactions($after)
     YIELD txId, commitTime, executingUser, authenticatedUser, txMetadata, nodesCreated, nodesDeleted,
         relationshipsCreated, relationshipsDeleted, propertiesSet, labelsChanged, schemaChanges
-    WHERE txId < coalesce($before, txId + 1) AND nodesDeleted + relationshipsDeleted >= $deleted
+    WITH * LIMIT $count
+    WITH * WHERE txId <= $after + $count AND nodesDeleted + relationshipsDeleted >= $deleted
         AND commitTime >= coalesce($since, commitTime) AND coalesce(commitTime < $until, true)
         AND executingUser = coalesce($user, executingUser)
     RETURN * ORDER BY txId DESC LIMIT $limit"""
@@ -110,8 +113,15 @@ def _from_cluster(
         name: None if bound.time_us is None else time_of(bound.time_us)
         for name, bound in (("since", since), ("until", until))
     }
-    parameters = filters | times | {"after": (since.number or 1) - 1, "before": until.number}
-    return transaction.run(_QUERY, parameters).data()
+    [[first, last]] = transaction.run(_RANGE).values()
+    first, last = max(first, (since.number or 1) - 1), min(last, (until.number or last + 1) - 1)
+    rows: list[dict[str, Any]] = []
+    # The history can have gigabytes, so it is read backward in pages.
+    while last > first and len(rows) < filters["limit"]:
+        count = min(last - first, _PAGE_TRANSACTIONS)
+        last -= count
+        rows += transaction.run(_QUERY, filters | times | {"after": last, "count": count}).data()
+    return rows[: filters["limit"]]
 
 
 def _print_table(rows: list[dict[str, Any]]) -> None:

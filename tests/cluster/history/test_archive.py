@@ -43,7 +43,9 @@ pytestmark = pytest.mark.cluster
 def cluster() -> Iterator[Cluster]:
     with (
         pytest.MonkeyPatch.context() as patch,
-        secure_cluster(1, None, history={"bytes_max": 200_000}) as started,
+        secure_cluster(
+            1, None, history={"bytes_max": 200_000, "unarchived_bytes_max": 400_000}
+        ) as started,
     ):
         patch.setenv(PASSWORD_VARIABLE, PASSWORD)
         yield started
@@ -155,12 +157,16 @@ def test_every_transaction_can_be_restored_and_corruption_is_reported(source: So
     assert source.files("graph")[0].name in run("backup", "verify", source.store, code=1)
 
 
-def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) -> None:
+def test_a_transaction_of_any_size_fits_and_a_gap_leads_to_a_new_snapshot(source: Source) -> None:
     source.archive()
     before = source.write()
     large = source.write("UNWIND range(1, 20000) AS i CREATE ()")
     source.archive()
-    lost = [source.write("UNWIND range(1, 500) AS i CREATE ({i: i})") for _ in range(12)]
+    assert len(source.files("graph")) == 1
+    lost: list[int] = []
+    earliest = "CALL samyama.history.range() YIELD earliest"
+    while administer(source.node, earliest, db=source.name).rows[0][0] < large + 2:
+        lost.append(source.write("UNWIND range(1, 2000) AS i CREATE ({i: i})"))
     source.archive()
     for number in (before, large, lost[-1]):
         assert source.fingerprint(Target(number + 1)) == source.fingerprints[number]

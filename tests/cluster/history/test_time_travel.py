@@ -166,8 +166,7 @@ def test_the_history_is_bounded_and_an_open_reader_keeps_its_snapshot() -> None:
         assert caught.value.code == "Neo.ClientError.Transaction.HistoryNotRetained"
         db.execute("MATCH (a:A) SET a.text = $text", text="x" * 30_000)
         db.execute("MATCH (a:A) DELETE a")
-        with pytest.raises(samyama.SamyamaError, match="too large for the history"):
-            read_as_of(db, latest(db)[0] - 1, "RETURN 1")
+        assert read_as_of(db, latest(db)[0] - 1, "MATCH (a:A) RETURN size(a.text)") == [[30_000]]
 
 
 def test_an_idle_database_evicts_expired_history() -> None:

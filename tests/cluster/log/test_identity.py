@@ -285,7 +285,7 @@ def test_a_directory_of_an_earlier_format_is_rejected_untouched(tmp_path: Path) 
             return {path: path.read_bytes() if path.is_file() else None for path in data.rglob("*")}
 
         before = content()
-        advice = r"format version 2.* this program reads 6.*take a backup.*restore"
+        advice = r"format version 2.* this program reads 7.*take a backup.*restore"
         assert re.search(advice, startup_error(node))
         with pytest.raises(OSError, match=advice):
             samyama.open(data)

@@ -329,6 +329,15 @@ CASES = [
         True,
         [Series("samyama_archive_lag_ms", {"job": "samyama"}, [(0, 0), (5, 0)])],
     ),
+    *(
+        AlertCase(
+            "SamyamaArchiveBacklog",
+            size > 50,
+            series("samyama_archive_backlog_bytes", constant(size))
+            + series("samyama_archive_backlog_bytes_max", constant(100)),
+        )
+        for size in (40, 60)
+    ),
     AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", constant(0))),
     AlertCase(
         "SamyamaVersionMismatch",

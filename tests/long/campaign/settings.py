@@ -35,6 +35,7 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     # The ids of a run pass these powers of two.
     "storage.entity_id_min": [(1 << 32) - 50, (1 << 40) - 50, (1 << 51) - 50],
     "history.bytes_max": FULL_RANGE,
+    "history.unarchived_bytes_max": FULL_RANGE,
     "history.retention_ms": FULL_RANGE,
     "procedures.edition": ["community"],
     "procedures.workers_max": FULL_RANGE,

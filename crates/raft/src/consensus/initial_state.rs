@@ -5,16 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::Arc;
 
 use openraft::Membership;
 
 use super::convert::encode_membership;
 use super::snapshot_header::SnapshotHeader;
 use super::snapshots::SnapshotStore;
+use crate::disk::Disk;
 use crate::log::{Log, LogId};
 use crate::runtime::{Runtime, offloaded};
 use crate::types::MemberRecord;
-use crate::{GroupId, Leadership, NodeConfig, StateMachine};
+use crate::{GroupId, HistoryFiles, Leadership, NodeConfig, StateMachine};
 
 /// Returns the machine in the state of the newest snapshot, if there is one.
 ///
@@ -49,6 +51,15 @@ pub(crate) async fn initial_state<T: Runtime>(
         header.last.map_or(Ok(()), |last| remove_conflicting_entries(log, last))?;
     }
     Ok(machine)
+}
+
+/// Calls [`StateMachine::open_history`] on another thread.
+pub(crate) async fn open_history<T: Runtime>(
+    mut machine: Box<dyn StateMachine>,
+    disk: Option<Arc<dyn Disk>>,
+) -> io::Result<(Box<dyn StateMachine>, Option<Arc<dyn HistoryFiles>>)> {
+    let Some(disk) = disk else { return Ok((machine, None)) };
+    offloaded::<T, _>(move || machine.open_history(disk).map(|files| (machine, files))).await?
 }
 
 /// Checks that a snapshot up to `covered` contains every entry that the log has purged.

@@ -8,6 +8,7 @@
 pub(crate) mod apply;
 pub(crate) mod config;
 pub(crate) mod convert;
+mod history_transfer;
 pub(crate) mod initial_state;
 pub(crate) mod network;
 mod replicate;

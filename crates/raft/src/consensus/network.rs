@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
@@ -26,6 +27,7 @@ use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
 use super::snapshots::{RECEIVED_CORRUPT, SnapshotData};
 use super::types::*;
+use crate::disk::DiskFile;
 use crate::election::timer::ElectionTimer;
 use crate::entry_trace::EntryTraces;
 use crate::lease::Leases;
@@ -33,7 +35,7 @@ use crate::messages::{Request, Response, SnapshotChunk};
 use crate::network::{CallError, Channel, GroupRequest, Transport};
 use crate::runtime::offloaded;
 use crate::types::MemberRecord;
-use crate::{GroupId, MemberId};
+use crate::{GroupId, HistoryFiles, MemberId};
 
 /// The bytes sent and the total size of each outgoing snapshot, by peer.
 pub(crate) type SnapshotProgress = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
@@ -45,6 +47,7 @@ pub(crate) struct Network<T> {
     pub(crate) group: GroupId,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) snapshot_chunk_bytes: usize,
+    pub(crate) history: Option<Arc<dyn HistoryFiles>>,
     pub(crate) traces: Arc<EntryTraces>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) timer: Arc<ElectionTimer>,
@@ -96,7 +99,12 @@ impl<T: Runtime> RaftNetworkFactory<Cfg<T>> for Network<T> {
 }
 
 impl<T: Runtime> Peer<T> {
-    async fn call(&self, channel: Channel, request: Request, ttl: Duration) -> Result<Response, CallError> {
+    pub(super) async fn call(
+        &self,
+        channel: Channel,
+        request: Request,
+        ttl: Duration,
+    ) -> Result<Response, CallError> {
         let Network { transport, group, .. } = &self.network;
         let request = GroupRequest { group: *group, bytes: request.encode() };
         let reply = transport.call(self.to, channel, request, ttl).await?;
@@ -160,28 +168,40 @@ impl<T: Runtime> Peer<T> {
         outcome
     }
 
+    pub(super) async fn read_chunk(
+        &self,
+        content: &Arc<dyn DiskFile>,
+        offset: u64,
+        total: u64,
+    ) -> Result<Bytes, CallError> {
+        let (content, len) = (Arc::clone(content), self.network.snapshot_chunk_bytes);
+        let read = offloaded::<T, _>(move || {
+            let mut data = vec![0; len.min((total - offset) as usize)];
+            content.read_exact_at(&mut data, offset).map(|()| data.into())
+        });
+        read.await.flatten().map_err(broken)
+    }
+
     async fn send_chunks(
         &self,
         sender: crate::log::Vote,
         snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
         ttl: Duration,
     ) -> Result<crate::log::Vote, CallError> {
-        let broken = |error: io::Error| CallError::Broken(error.to_string());
         let Some(file) = snapshot.snapshot.file else {
             return Err(CallError::Broken("this node runs in memory and has no snapshot to send".into()));
         };
         let total = file.content.len().map_err(broken)?;
+        self.network.sending.lock().insert(self.to, (0, total));
+        if let Some(files) = &self.network.history {
+            self.send_history(files, sender, ttl).await?;
+        }
         let mut offset = 0;
         loop {
             self.network.sending.lock().insert(self.to, (offset, total));
-            let (content, len) = (Arc::clone(&file.content), self.network.snapshot_chunk_bytes);
-            let read = offloaded::<T, _>(move || {
-                let mut data = vec![0; len.min((total - offset) as usize)];
-                content.read_exact_at(&mut data, offset).map(|()| data)
-            });
-            let data = read.await.and_then(|data| data).map_err(broken)?;
+            let data = self.read_chunk(&file.content, offset, total).await?;
             let name = file.name.clone();
-            let chunk = SnapshotChunk { vote: sender, name, offset, total, data: data.into() };
+            let chunk = SnapshotChunk { vote: sender, name, offset, total, data };
             let len = chunk.data.len() as u64;
             match self.call(Channel::Snapshot, Request::SnapshotChunk(chunk), ttl).await? {
                 // At the end of the snapshot, the next chunk is empty: it asks whether the snapshot is
@@ -347,4 +367,8 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
 /// Wraps an error for which openraft has no type.
 pub(crate) fn any_error(message: impl std::fmt::Display) -> AnyError {
     AnyError::error(message.to_string())
+}
+
+pub(super) fn broken(error: io::Error) -> CallError {
+    CallError::Broken(error.to_string())
 }

@@ -15,6 +15,7 @@ use tokio::sync::{Mutex, oneshot};
 
 use super::apply::header_to_meta;
 use super::convert::*;
+use super::history_transfer;
 use super::network::any_error;
 use super::snapshots::{PartialSnapshot, SnapshotData, SnapshotStore};
 use super::types::*;
@@ -22,7 +23,7 @@ use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
 use crate::messages::{Request, Response, SnapshotChunk};
 use crate::runtime::offloaded;
-use crate::{Decode, FreesSpace};
+use crate::{Decode, FreesSpace, HistoryFiles};
 
 /// How long the leader waits between polls of a snapshot installation. It is far below the time limit of a
 /// request, because a large snapshot takes minutes to install.
@@ -46,6 +47,7 @@ pub(crate) struct Server<T: Runtime> {
     log: Log,
     leases: Arc<Leases>,
     pub(crate) snapshots: Option<SnapshotStore>,
+    pub(crate) history: Option<Arc<dyn HistoryFiles>>,
     /// Verifies a snapshot that was received.
     check: Decode,
     pub(crate) frees_space: FreesSpace,
@@ -60,6 +62,7 @@ impl<T: Runtime> Server<T> {
         log: Log,
         leases: Arc<Leases>,
         snapshots: Option<SnapshotStore>,
+        history: Option<Arc<dyn HistoryFiles>>,
         check: Decode,
         frees_space: FreesSpace,
     ) -> Self {
@@ -68,6 +71,7 @@ impl<T: Runtime> Server<T> {
             log,
             leases,
             snapshots,
+            history,
             check,
             frees_space,
             incoming: Mutex::default(),
@@ -119,6 +123,9 @@ impl<T: Runtime> Server<T> {
             Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
             Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
+            Request::HistoryChunk(chunk) => history_transfer::receive::<T>(self.history.clone(), chunk)
+                .await
+                .map_err(|error| error.to_string()),
             Request::DiskSpace => {
                 Ok(Response::DiskSpace { has_space: self.log.disk_full_reason().is_none() })
             }

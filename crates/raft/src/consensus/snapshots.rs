@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::snapshot_header::{SnapshotHeader, read_header, write_header};
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, FileWriter};
 use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
 
@@ -117,11 +117,11 @@ impl SnapshotStore {
         let name = Self::name(header);
         let temporary = format!("{name}.tmp");
         let file = self.create(&temporary)?;
-        let mut out = SnapshotOutput { file: Arc::clone(&file), offset: 0, buffer: Vec::new(), unsynced: 0 };
+        let mut out = FileWriter::new(Arc::clone(&file));
         let written = write_header(header, &self.cluster, &mut out)
             .and_then(|()| content(&mut out))
             .and_then(|()| out.finish())
-            .and_then(|()| self.publish(&temporary, &name));
+            .and_then(|_| self.publish(&temporary, &name));
         match written {
             Ok(()) => Ok(SnapshotFile { name, content: file, store: self.clone() }),
             Err(error) => {
@@ -220,7 +220,7 @@ impl SnapshotStore {
     /// Any I/O error.
     pub(crate) fn copy(&self, file: &SnapshotFile) -> io::Result<PartialSnapshot> {
         let (mut receiving, len) = (self.receive(&file.name)?, file.content.len()?);
-        let mut chunk = vec![0; SnapshotOutput::CHUNK_BYTES];
+        let mut chunk = vec![0; FileWriter::CHUNK_BYTES];
         while receiving.received < len {
             let count = chunk.len().min((len - receiving.received) as usize);
             file.content.read_exact_at(&mut chunk[..count], receiving.received)?;
@@ -315,7 +315,7 @@ impl PartialSnapshot {
         self.content.write_all_at(chunk, offset)?;
         self.received += chunk.len() as u64;
         self.unsynced += chunk.len();
-        if self.unsynced >= SnapshotOutput::SYNC_BYTES {
+        if self.unsynced >= FileWriter::SYNC_BYTES {
             self.content.sync_data()?;
             self.unsynced = 0;
         }
@@ -369,53 +369,6 @@ impl PartialSnapshot {
     }
 }
 
-/// Writes a file sequentially in large chunks. It syncs regularly, because a large write-back would delay the
-/// log's flushes.
-struct SnapshotOutput {
-    file: Arc<dyn DiskFile>,
-    offset: u64,
-    buffer: Vec<u8>,
-    unsynced: usize,
-}
-
-impl SnapshotOutput {
-    const CHUNK_BYTES: usize = 1 << 20;
-    const SYNC_BYTES: usize = 2 << 20;
-
-    fn put(&mut self) -> io::Result<()> {
-        self.file.write_all_at(&self.buffer, self.offset)?;
-        self.offset += self.buffer.len() as u64;
-        self.unsynced += self.buffer.len();
-        self.buffer.clear();
-        if self.unsynced >= Self::SYNC_BYTES {
-            self.file.sync_data()?;
-            self.unsynced = 0;
-        }
-        Ok(())
-    }
-
-    fn finish(&mut self) -> io::Result<()> {
-        self.put()?;
-        self.file.sync_data()
-    }
-}
-
-impl Write for SnapshotOutput {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // A large record is not copied as a whole.
-        let bytes = &bytes[..bytes.len().min(Self::CHUNK_BYTES)];
-        self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() >= Self::CHUNK_BYTES {
-            self.put()?;
-        }
-        Ok(bytes.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.put()
-    }
-}
-
 /// Reads a file sequentially in large chunks, and tracks the offset.
 struct SnapshotInput {
     file: Arc<dyn DiskFile>,
@@ -435,7 +388,7 @@ impl SnapshotInput {
 impl Read for SnapshotInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if self.used == self.chunk.len() {
-            self.chunk.resize((SnapshotOutput::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
+            self.chunk.resize((FileWriter::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
             self.file.read_exact_at(&mut self.chunk, self.offset)?;
             self.used = 0;
         }

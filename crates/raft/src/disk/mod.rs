@@ -5,11 +5,13 @@ pub(crate) mod instrumented;
 #[cfg(test)]
 pub(crate) mod memory_fs;
 pub(crate) mod real;
+mod writer;
 
 use std::io;
 use std::sync::Arc;
 
 pub use real::{OutOfFiles, RealDisk};
+pub use writer::FileWriter;
 
 /// A directory. File names are plain, without separators.
 pub trait Disk: Send + Sync + 'static {

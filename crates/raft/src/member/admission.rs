@@ -64,7 +64,7 @@ fn check_sender(
         (_, Request::Members { .. }) => true,
         (
             SenderStatus::Unknown | SenderStatus::MaybeMember,
-            Request::Append { .. } | Request::SnapshotChunk(_),
+            Request::Append { .. } | Request::SnapshotChunk(_) | Request::HistoryChunk(_),
         ) => true,
         (
             SenderStatus::MaybeMember,
@@ -94,7 +94,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         }
         Request::Vote { vote, last, .. } | Request::PreVote { vote, last, .. } => (vote, *last),
         Request::Transfer { from, last, .. } => (from, *last),
-        Request::SnapshotChunk(chunk) => (&chunk.vote, None),
+        Request::SnapshotChunk(chunk) | Request::HistoryChunk(chunk) => (&chunk.vote, None),
         Request::ReadIndex
         | Request::DiskSpace
         | Request::UpdateAddress { .. }

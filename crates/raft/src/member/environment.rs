@@ -30,6 +30,7 @@ pub struct MemberEnvironment {
     pub(crate) log: NodeLog,
     /// None for an in-memory database.
     pub(crate) snapshots: Option<Arc<dyn Disk>>,
+    pub(crate) history: Option<Arc<dyn Disk>>,
     pub(crate) cluster_membership: Arc<ClusterMembership>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) snapshot_chunk_bytes: usize,
@@ -57,6 +58,7 @@ impl MemberEnvironment {
         MemberEnvironment {
             log,
             snapshots,
+            history: None,
             cluster_membership,
             transport,
             snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
@@ -115,6 +117,12 @@ impl MemberEnvironment {
     /// When the disks belong to another node, or are corrupt.
     pub fn log_owner(disks: &Disks, config: &NodeConfig) -> io::Result<[u8; 24]> {
         Ok(Identity::load_or_create(disks, config, 1)?.owner())
+    }
+
+    /// Sets the directory for the state machine's history.
+    #[must_use]
+    pub fn with_history(self, history: Option<Arc<dyn Disk>>) -> Self {
+        Self { history, ..self }
     }
 
     /// Sets the size of the chunks in which snapshots are sent.

@@ -52,7 +52,7 @@ use self::failure_detector::watch_leaders;
 use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
 use self::state::{MemberState, QueuedProposal, Watched, metrics};
 use crate::consensus::apply::Machine;
-use crate::consensus::initial_state::initial_state;
+use crate::consensus::initial_state::{initial_state, open_history};
 use crate::consensus::network::Network;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
@@ -65,7 +65,7 @@ use crate::limits::{LOG_CLOSE_TIMEOUT, PROPOSALS_QUEUED_MAX};
 use crate::log::Log;
 use crate::messages::{Request, Response};
 use crate::network::GroupHandler;
-use crate::runtime::Runtime;
+use crate::runtime::{Runtime, offloaded};
 use crate::startup::StartupStep;
 use crate::types::MemberRecord;
 use crate::{
@@ -121,6 +121,7 @@ impl<T: Runtime> Member<T> {
         startup.begin(StartupStep::ReadSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
         machine.set_recovering(true);
         let machine = initial_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
+        let (machine, history) = open_history::<T>(machine, environment.history).await?;
         let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
         // The watcher allows elections when the log has passed the tombstone.
         settings.enable_elect = environment.removed_by.is_none();
@@ -156,6 +157,7 @@ impl<T: Runtime> Member<T> {
             group,
             transport: Arc::clone(&environment.transport),
             snapshot_chunk_bytes: environment.snapshot_chunk_bytes,
+            history: history.clone(),
             traces: Arc::clone(&traces),
             leases: Arc::clone(&leases),
             timer: Arc::clone(&timer),
@@ -196,6 +198,7 @@ impl<T: Runtime> Member<T> {
                 log.clone(),
                 Arc::clone(&leases),
                 snapshots,
+                history,
                 check,
                 frees_space,
             )),
@@ -535,6 +538,9 @@ impl<T: Runtime> Member<T> {
         // A handle may outlive the member, and must not claim that it has every write.
         self.inner.watched.can_read_locally.store(false, Ordering::Release);
         self.inner.machine.close::<T>().await;
+        if let Some(history) = self.inner.server.history.clone() {
+            drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, offloaded::<T, _>(move || history.close())).await);
+        }
         close_log::<T>(&self.inner.log).await;
     }
 }

@@ -70,6 +70,8 @@ pub enum Request {
         last: Option<LogId>,
     } = 4,
     SnapshotChunk(SnapshotChunk) = 5,
+    /// A chunk of a history file. The response is that of a snapshot chunk.
+    HistoryChunk(SnapshotChunk) = 18,
     /// A follower asks for a linearizable read index.
     ReadIndex = 6,
     /// Asks whether the disk of the node has space. A leader with a full disk looks for a successor this way.

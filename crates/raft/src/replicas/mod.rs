@@ -117,10 +117,15 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     fn free(&self, group: GroupId);
 }
 
-/// Creates and removes the directory with the snapshots of each group. Both functions may block.
+/// Creates and removes the directory with the snapshots of each group. All functions may block.
 pub trait GroupDisks: Send + Sync + 'static {
     /// Opens the directory of a group. If it is new, its name is durable when this returns.
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>>;
+
+    /// Like [`GroupDisks::open`] for the directory of its history, if the state machine keeps one.
+    fn open_history(&self, _group: GroupId) -> io::Result<Option<Arc<dyn Disk>>> {
+        Ok(None)
+    }
 
     /// Removes the directory of a group durably, if there is one.
     fn remove(&self, group: GroupId) -> io::Result<()>;

@@ -231,7 +231,8 @@ impl<T: Runtime> Reconciler<T> {
     async fn open(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
         let node = Arc::clone(&self.node);
         let disks = Arc::clone(&node.disks);
-        let snapshots = self.node.run_disk_io(move || disks.open(group)).await?;
+        let (snapshots, history) =
+            self.node.run_disk_io(move || Ok((disks.open(group)?, disks.open_history(group)?))).await?;
         let machine = node.host.create(group);
         let mut config = node.system.inner.config.clone();
         let is_listed = desired.initial_members.contains_key(&config.node_id);
@@ -242,7 +243,8 @@ impl<T: Runtime> Reconciler<T> {
         let local = config.members.remove_entry(&config.node_id);
         config.members = local.into_iter().collect();
         config.joins = None;
-        let mut environment = node.environment.for_group(Some(snapshots), is_initial_member);
+        let mut environment =
+            node.environment.for_group(Some(snapshots), is_initial_member).with_history(history);
         environment.initial_members =
             (is_initial_member && is_listed).then(|| desired.initial_members.clone());
         environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);

@@ -85,9 +85,14 @@ pub fn skip<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], FormatError> {
     bytes.take_bytes()
 }
 
-/// Encodes the changes of the transaction that produced `graph`. Returns None if they exceed `bytes_max` or
-/// the undo log does not match.
-pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usize) -> Option<Vec<u8>> {
+/// Encodes the changes of the transaction that produced `graph`. Returns None if `admit` rejects their size so
+/// far, or the undo log does not match.
+pub fn encode(
+    graph: &Graph,
+    undo_log: &[u8],
+    mode: CaptureMode,
+    admit: &mut dyn FnMut(usize) -> bool,
+) -> Option<Vec<u8>> {
     let mut touches = Vec::new();
     for inverse in decoded(undo_log) {
         let (offset, inverse) = inverse.ok()?;
@@ -102,13 +107,13 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
     let mut encoded = Vec::new();
     let mut add = |id| {
         // A small update of a large entity has reserved no memory for unpacking or encoding that entity.
-        if mode == CaptureMode::Full && packed_bytes_min(graph, id) > bytes_max {
+        if mode == CaptureMode::Full && !admit(bytes + unpacking_bytes(graph, id)) {
             let is_unchanged = transaction.change(id, CaptureMode::Diff).ok()?.is_none();
             return is_unchanged.then_some(());
         }
         let Some(change) = transaction.change(id, mode).ok()? else { return Some(()) };
         let properties = change.before.iter().chain(&change.after).flat_map(|state| &state.properties);
-        if bytes + properties.map(|(_, value)| encoded_bytes_min(value)).sum::<usize>() > bytes_max {
+        if !admit(bytes + properties.map(|(_, value)| encoded_bytes_min(value)).sum::<usize>()) {
             return None;
         }
         let is_node = matches!(change.entity, ChangedEntity::Node(_));
@@ -121,18 +126,19 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         encoded.put_borsh(&change);
         out.put_bytes(&encoded);
         bytes += encoded.len();
-        (bytes <= bytes_max).then_some(())
+        admit(bytes).then_some(())
     };
     let ids = touches.chunk_by(|a, b| a.0 == b.0).map(|touches| touches[0].0);
     find_in_place(ids, |id| add(id).is_none().then_some(())).is_none().then(|| by_rank.concat())
 }
 
-fn packed_bytes_min(graph: &Graph, id: Id) -> usize {
+/// Unpacked lists are several times as large as their encoding, and exist as both the old and the new state.
+fn unpacking_bytes(graph: &Graph, id: Id) -> usize {
     let entity = match id {
         Id::Node(id) => Value::Node(id),
         Id::Relationship(id) => Value::Relationship(id),
     };
-    graph.unpacked_bytes(&entity) / size_of::<Value>() * size_of::<f32>()
+    graph.unpacked_bytes(&entity)
 }
 
 fn encoded_bytes_min(value: &Value) -> usize {

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 
+use bytes::{Buf, Bytes};
 use samyama_bytes::{FormatError, malformed, read_block, write_block};
 use samyama_graph::Draft;
 
@@ -10,25 +11,27 @@ use super::record::{Record, decoded};
 use super::segment::HistorySegment;
 
 const MAGIC: [u8; 8] = *b"SAMYHIST";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 pub fn write(segments: &[HistorySegment], out: &mut dyn Write) -> io::Result<()> {
     write_block(&(MAGIC, VERSION, segments.len() as u64), out)?;
-    segments.iter().try_for_each(|segment| write_block(segment, out))
+    segments.iter().try_for_each(|segment| segment.write(out))
 }
 
 /// Reads one or more log files.
 ///
 /// # Errors
 /// The input is corrupt, truncated or has a gap.
-pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
+pub fn read(mut bytes: Bytes) -> io::Result<Vec<HistorySegment>> {
     let mut segments = Vec::<HistorySegment>::new();
     loop {
-        let (MAGIC, VERSION, count) = read_block::<([u8; 8], u8, u64)>(&mut bytes, "its header", 64)? else {
+        let (MAGIC, VERSION, count) =
+            read_block::<([u8; 8], u8, u64)>(&mut (&mut bytes).reader(), "its header", 64)?
+        else {
             return Err(FormatError("not a transaction archive in a supported format".into()).into());
         };
         for _ in 0..count {
-            let segment = HistorySegment::read(&mut bytes)?;
+            let segment = HistorySegment::take(&mut bytes)?;
             if segments.last().is_some_and(|before| before.last != segment.base) {
                 return Err(FormatError("its transactions have a gap".into()).into());
             }
@@ -43,17 +46,13 @@ pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
 /// Applies the next transaction, and checks the fingerprint.
 ///
 /// # Errors
-/// The record is not the graph's next transaction, or its effects were omitted. The draft may be left
-/// partially modified.
+/// The record is not the graph's next transaction. The draft may be left partially modified.
 pub fn apply(record: &Record<'_>, draft: &mut Draft) -> Result<(), FormatError> {
     let number = record.position.number;
-    let Some(effects) = record.effects else {
-        return malformed(format!("transaction {number} was too large for the history"));
-    };
     if number != draft.transaction_number() + 1 {
         return malformed(format!("transaction {number} follows {}", draft.transaction_number()));
     }
-    for effect in decoded(effects) {
+    for effect in decoded(record.effects) {
         draft.apply(&effect?.1).map_err(|error| FormatError(format!("transaction {number}: {error}")))?;
     }
     draft.finish_transaction(number);

@@ -131,44 +131,61 @@ fn count(effects: &[Effect]) -> [u64; COUNTER_NAMES.len()] {
 /// The leader's input for a history record.
 pub(crate) struct Description<'a> {
     /// The graph after the transaction, with its undo log.
-    pub draft: &'a Draft,
-    pub commit_us: u64,
-    pub origin: &'a Origin,
-    pub mode: CaptureMode,
-    /// Larger change lists are omitted.
-    pub changes_bytes_max: usize,
+    draft: &'a Draft,
+    commit_us: u64,
+    origin: &'a Origin,
+    mode: CaptureMode,
+    undo_log: Option<&'a [u8]>,
+    changes: Option<Vec<u8>>,
 }
 
-impl Description<'_> {
+impl<'a> Description<'a> {
+    /// Includes the undo log and the changes as far as `admit` accepts their total size.
+    pub(crate) fn new(
+        draft: &'a Draft,
+        commit_us: u64,
+        origin: &'a Origin,
+        mode: CaptureMode,
+        admit: &mut dyn FnMut(usize) -> bool,
+    ) -> Self {
+        let undo_log = draft.undo_log().filter(|undo_log| admit(undo_log.len()));
+        let changes = undo_log.filter(|_| mode != CaptureMode::Off).and_then(|undo_log| {
+            changes::encode(draft, undo_log, mode, &mut |bytes| admit(undo_log.len() + bytes))
+        });
+        Self { draft, commit_us, origin, mode, undo_log, changes }
+    }
+
+    /// Returns whether committing it would leave a gap in the change feed.
+    pub(crate) fn lacks_changes(&self) -> bool {
+        self.mode != CaptureMode::Off && self.changes.is_none()
+    }
+
     /// Appends the bytes that [`Record::parse`] reads.
     pub(crate) fn write(&self, effects: &[Effect], out: &mut Vec<u8>) {
-        let Self { draft, commit_us, origin, mode, changes_bytes_max } = *self;
+        let Self { draft, commit_us, origin, mode, undo_log, ref changes } = *self;
+        // One allocation, because growing a large buffer in steps copies it.
+        let large_bytes = undo_log.map_or(0, <[u8]>::len) + changes.as_ref().map_or(0, Vec::len);
+        out.reserve(large_bytes + large_bytes / 64);
         out.put_uint(commit_us);
         out.put_slice(&draft.fingerprint().to_le_bytes());
         out.push(mode as u8);
         count(effects).into_iter().for_each(|count| out.put_uint(count));
-        put_optional(draft.undo_log(), out);
-        let undo_log = draft.undo_log().filter(|_| mode != CaptureMode::Off);
-        let changes = undo_log.and_then(|undo_log| changes::encode(draft, undo_log, mode, changes_bytes_max));
+        put_optional(undo_log, out);
         put_optional(changes.as_deref(), out);
         origin.write(mode != CaptureMode::Off, out);
     }
 }
 
 fn put_optional(bytes: Option<&[u8]>, out: &mut Vec<u8>) {
-    put_optional_length(bytes.map(<[u8]>::len), out);
+    out.put_uint(bytes.map_or(0, |bytes| bytes.len() as u64 + 1));
     out.put_slice(bytes.unwrap_or_default());
 }
 
-pub(crate) fn put_optional_length(length: Option<usize>, out: &mut Vec<u8>) {
-    out.put_uint(length.map_or(0, |length| length as u64 + 1));
-}
-
-pub(super) fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatError> {
+fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatError> {
     bytes.take_uint_as::<usize>()?.checked_sub(1).map(|length| bytes.take_slice(length)).transpose()
 }
 
-/// A transaction in the history. Each of its three large parts is None if it was too large to retain.
+/// A transaction in the history.
 #[derive(Clone, Copy)]
 pub struct Record<'a> {
     /// The state after it.
@@ -176,20 +193,16 @@ pub struct Record<'a> {
     pub mode: CaptureMode,
     /// How many of its effects are of each kind in [`COUNTER_NAMES`].
     pub counts: [u64; COUNTER_NAMES.len()],
-    pub effects: Option<&'a [u8]>,
-    /// See [`Draft::undo_log`].
+    pub effects: &'a [u8],
+    /// See [`Draft::undo_log`]. None if the leader lacked the memory for it.
     pub undo_log: Option<&'a [u8]>,
-    /// The input to [`changes::take`]. Also None if capture is off.
+    /// The input to [`changes::take`]. None if capture is off.
     pub changes: Option<&'a [u8]>,
     origin: &'a [u8],
 }
 
 impl<'a> Record<'a> {
-    pub(crate) fn parse(
-        number: u64,
-        effects: Option<&'a [u8]>,
-        mut bytes: &'a [u8],
-    ) -> Result<Self, FormatError> {
+    pub(crate) fn parse(number: u64, effects: &'a [u8], mut bytes: &'a [u8]) -> Result<Self, FormatError> {
         let position = Position {
             number,
             commit_us: bytes.take_uint()?,

@@ -1,16 +1,18 @@
 //! Consecutive records of the history in one buffer (`docs/format/history.md`).
 
-use std::io::{self, Read};
+use std::io::{self, Write};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
-use samyama_bytes::{FormatError, ReadBytes, read_block};
+use samyama_bytes::{FormatError, ReadBytes, to_borsh};
 use samyama_graph::Graph;
 
-use super::record::{Record, take_optional};
+use super::record::Record;
 
-/// One transaction has three parts of at most 256 MiB.
-const SEGMENT_BYTES_MAX: usize = 1 << 30;
+/// The length and checksum of a block.
+const BLOCK_HEADER_BYTES: usize = 8;
+/// Two positions and the length of the records.
+const SEGMENT_HEADER_BYTES: usize = 68;
 
 /// The state of a database after a transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -34,7 +36,7 @@ impl Position {
 }
 
 /// The records of the transactions after `base`, up to `last`. All of them can be read.
-#[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Debug)]
 pub struct HistorySegment {
     pub base: Position,
     pub last: Position,
@@ -42,8 +44,8 @@ pub struct HistorySegment {
 }
 
 /// Reads the record of transaction `number`, and moves `bytes` past it.
-pub(super) fn take_record<'a>(bytes: &mut &'a [u8], number: u64) -> Result<Record<'a>, FormatError> {
-    let effects = take_optional(bytes)?;
+fn take_record<'a>(bytes: &mut &'a [u8], number: u64) -> Result<Record<'a>, FormatError> {
+    let effects = bytes.take_bytes()?;
     Record::parse(number, effects, bytes.take_bytes()?)
 }
 
@@ -69,9 +71,41 @@ impl HistorySegment {
         Self { base, last: self.last, bytes: self.bytes.slice_ref(rest) }
     }
 
-    /// Reads a block, and checks that its records span from its base to its last position.
-    pub(super) fn read(input: &mut dyn Read) -> io::Result<Self> {
-        let segment: Self = read_block(input, "a history segment", SEGMENT_BYTES_MAX)?;
+    /// Returns the records after a transaction.
+    #[must_use]
+    pub fn after(&self, number: u64) -> Self {
+        self.skip_while(|record| record.position.number <= number)
+    }
+
+    /// Returns a part of one of its records without copying it.
+    pub fn share(&self, part: &[u8]) -> Bytes {
+        self.bytes.slice_ref(part)
+    }
+
+    pub(super) fn block_bytes(&self) -> u64 {
+        (BLOCK_HEADER_BYTES + SEGMENT_HEADER_BYTES + self.bytes.len()) as u64
+    }
+
+    /// Writes a block. `write_block` would copy the records, which can take hundreds of megabytes.
+    pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        let header = to_borsh(&(self.base, self.last, self.bytes.len() as u32));
+        let crc = crc32c::crc32c_append(crc32c::crc32c(&header), &self.bytes);
+        out.write_all(&to_borsh(&((header.len() + self.bytes.len()) as u32, crc)))?;
+        out.write_all(&header)?;
+        out.write_all(&self.bytes)
+    }
+
+    /// Takes a block without copying it, and checks that its records span from its base to its last position.
+    pub(super) fn take(input: &mut Bytes) -> io::Result<Self> {
+        let mut rest = &input[..];
+        let (length, crc) = (rest.take_u32()?, rest.take_u32()?);
+        let mut content = rest.take_slice(length as usize)?;
+        if crc32c::crc32c(content) != crc {
+            return Err(FormatError("a history segment has the wrong checksum".into()).into());
+        }
+        let (base, last, length): (_, _, u32) = content.take_borsh()?;
+        let segment = Self { base, last, bytes: input.slice_ref(content.take_slice(length as usize)?) };
+        *input = input.slice_ref(rest);
         let is_complete = segment.base.number < segment.last.number
             && segment.last.number < i64::MAX.cast_unsigned()
             && Some(segment.skip_while(|_| true))

@@ -1,11 +1,11 @@
 //! Reconstructs an earlier graph by applying undo logs to a later one. Unchanged data is shared, so the cost
 //! is proportional to the changes rather than the graph size.
 
-use samyama_bytes::FormatError;
+use samyama_bytes::{FormatError, malformed};
 use samyama_graph::{Draft, Effect, Graph, View, decode_effect};
 
 use super::record::decoded;
-use super::segment::HistorySegment;
+use super::segment::{HistorySegment, Position};
 
 #[derive(Debug)]
 pub enum TimeTravelError<E> {
@@ -13,7 +13,7 @@ pub enum TimeTravelError<E> {
     TooLarge(u64),
     /// The history does not match the graph, which is a bug.
     Inconsistent(String),
-    /// The caller cancelled.
+    /// One of the caller's functions failed.
     Stopped(E),
 }
 
@@ -23,24 +23,22 @@ impl<E> From<FormatError> for TimeTravelError<E> {
     }
 }
 
-/// Returns the graph at the base of `segments`, which must reach at least to the last transaction of `later`.
-/// Its fingerprint is checked. `step` is called before each effect is applied.
-pub fn graph_before<E>(
+/// Returns the graph after transaction `target`, and checks its fingerprint. `segment_with` returns the segment
+/// containing a transaction. `step` is called before each effect is applied.
+pub fn graph_after<E>(
+    target: u64,
     later: &View,
-    segments: &[HistorySegment],
+    mut segment_with: impl FnMut(u64) -> Result<HistorySegment, E>,
     mut step: impl FnMut(&Graph, &Effect) -> Result<(), E>,
 ) -> Result<View, TimeTravelError<E>> {
-    let (mut draft, last) = (Draft::new(later), later.transaction_number());
-    let needed = segments.iter().filter(|segment| segment.base.number < last);
-    for segment in needed.rev() {
+    let mut draft = Draft::new(later);
+    while draft.transaction_number() > target {
+        let last = draft.transaction_number();
+        let segment = segment_with(last).map_err(TimeTravelError::Stopped)?.after(target);
         let records: Vec<_> = segment.records().take_while(|record| record.position.number <= last).collect();
         for record in records.iter().rev() {
             let number = record.position.number;
-            if !record.position.matches_graph(&draft) {
-                return Err(TimeTravelError::Inconsistent(format!(
-                    "fingerprint mismatch at transaction {number}"
-                )));
-            }
+            check(record.position, &draft)?;
             let undo_log = record.undo_log.ok_or(TimeTravelError::TooLarge(number))?;
             let offsets: Vec<_> =
                 decoded(undo_log).map(|effect| effect.map(|(offset, _)| offset)).collect::<Result<_, _>>()?;
@@ -53,12 +51,15 @@ pub fn graph_before<E>(
             }
             draft.finish_undo();
         }
+        check(segment.base, &draft)?;
     }
-    match segments.first() {
-        Some(first) if !first.base.matches_graph(&draft) => Err(TimeTravelError::Inconsistent(format!(
-            "fingerprint mismatch at transaction {}",
-            first.base.number
-        ))),
-        _ => Ok(draft.freeze()),
+    Ok(draft.freeze())
+}
+
+fn check(position: Position, graph: &Graph) -> Result<(), FormatError> {
+    if position.matches_graph(graph) {
+        Ok(())
+    } else {
+        malformed(format!("fingerprint mismatch at transaction {}", position.number))
     }
 }

@@ -164,8 +164,8 @@ pub struct ReplicaState {
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.
     pub keys: Mutex<KeyTable>,
-    /// Updated before each view is published. Its size limit is 0 until configured.
-    pub history: Arc<Mutex<History>>,
+    /// Updated before each view is published.
+    pub history: Arc<History>,
     capture_mode: OnceLock<Box<dyn Fn() -> CaptureMode + Send + Sync>>,
     /// The views of in-flight entries, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
@@ -188,6 +188,7 @@ impl ReplicaState {
     /// Creates the shared state. Waiters use the clock and tasks of `host`.
     pub fn with_host(host: Arc<dyn Host>) -> Arc<Self> {
         Arc::new(Self {
+            history: History::new(Arc::clone(&host)),
             host,
             vector_files: OnceLock::new(),
             published: ArcSwap::from_pointee(Published {
@@ -200,7 +201,6 @@ impl ReplicaState {
             upcoming: Mutex::default(),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
-            history: Arc::default(),
             capture_mode: OnceLock::new(),
             prepared: Mutex::default(),
             fingerprints: Mutex::default(),
@@ -287,6 +287,7 @@ impl ReplicaState {
         self.clear_prepared();
         self.replace_published(|_| Published { view: View::default(), index, leader, is_closed: true });
         self.changed.send_replace(index);
+        self.history.close();
     }
 
     /// Waits until [`ReplicaState::close`] has been called.

@@ -25,16 +25,17 @@ use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
+use samyama_raft::disk::Disk;
 use samyama_raft::{
-    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, LogIndex, SnapshotSource, StagedState,
-    StateMachine,
+    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, HistoryFiles, LogIndex, SnapshotSource,
+    StagedState, StateMachine,
 };
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
 use crate::catalog::SharedCatalog;
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, EntryRecords, payload_checksum};
-use crate::history::History;
 use crate::history::segment::Position;
+use crate::history::{History, HistoryCheckpoint};
 use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
 
@@ -99,7 +100,9 @@ impl Machine {
     #[must_use]
     pub fn with_seed(mut self, seed: Option<View>) -> Self {
         if let Some(view) = seed {
-            self.replica.history.lock().replace(History::starting_at(Position::initial(&view)));
+            self.replica
+                .history
+                .install(HistoryCheckpoint { last: Position::initial(&view), ..Default::default() });
             (self.state.view, self.is_seeded) = (view.with_deferred_builds(), true);
             self.publish();
         }
@@ -135,9 +138,7 @@ impl Machine {
                 keys.record(key_record, index, number);
             }
         }
-        for EntryRecords { bytes, last, last_uncaptured } in self.records.drain(..) {
-            self.replica.history.lock().append(bytes, last, last_uncaptured);
-        }
+        self.records.drain(..).for_each(|records| self.replica.history.append(records));
         if !self.is_recovering {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
             self.catalog.iter().for_each(|catalog| catalog.update(view));
@@ -199,14 +200,13 @@ impl Machine {
             self.key_record
                 .extend(key_record.into_iter().map(|(key_record, number)| (key_record, index, number)));
         }
-        self.record(index, &header, std::slice::from_ref(&entry.body));
+        self.record(index, &header, vec![entry.body.clone()]);
         self.adopt_prepared(work, index, &header, prepared);
     }
 
-    fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: &[Bytes]) {
-        let bytes_max = self.replica.history.lock().part_bytes_max();
+    fn record(&mut self, index: LogIndex, header: &EntryHeader, bodies: Vec<Bytes>) {
         // The history has its own limit and does not count toward memory pinned by old views.
-        let records = untracked(|| EntryRecords::from_parts(header, bodies, bytes_max));
+        let records = untracked(|| EntryRecords::from_parts(header, bodies));
         self.records.push(records.unwrap_or_else(|error| unreadable(index, &error)));
     }
 
@@ -307,7 +307,7 @@ impl Machine {
         }
         self.key_record
             .extend(key_record.into_iter().map(|(key_record, number)| (key_record, index, number)));
-        self.record(index, &parts.header, &parts.bodies);
+        self.record(index, &parts.header, parts.bodies);
         self.adopt_prepared(work, index, &parts.header, prepared);
     }
 }
@@ -396,6 +396,7 @@ impl ApplyWork {
 
 impl StateMachine for Machine {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
+        self.replica.history.throttle();
         let view =
             if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
         let mut work = ApplyWork::View(view.with_ready_indexes());
@@ -434,6 +435,7 @@ impl StateMachine for Machine {
         // Any entry may discard the parts of a large one, and the catalog is derived from a whole graph.
         (self.catalog.is_none() || entries.iter().all(|entry| entry.payload.is_empty()))
             && self.state.parts.is_none()
+            && !self.replica.history.is_backlogged()
             && self.state.view.populations().next().is_none()
             && entry_kinds::is_quick(entries, &self.state.view, &self.replica, !self.verify)
     }
@@ -456,8 +458,16 @@ impl StateMachine for Machine {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        let (keys, history) = (self.replica.keys.lock().clone(), self.replica.history.lock().clone());
-        Box::new(ContentSource(Content { state: self.state.clone(), keys, history }))
+        let (keys, history) = (self.replica.keys.lock().clone(), Arc::clone(&self.replica.history));
+        Box::new(ContentSource(
+            Content { state: self.state.clone(), keys, history: history.checkpoint() },
+            history,
+        ))
+    }
+
+    fn open_history(&mut self, disk: Arc<dyn Disk>) -> io::Result<Option<Arc<dyn HistoryFiles>>> {
+        self.replica.history.open_directory(disk)?;
+        Ok(Some(Arc::clone(&self.replica.history) as _))
     }
 
     fn decode_snapshot(&self) -> Decode {
@@ -471,7 +481,6 @@ impl StateMachine for Machine {
     fn release(&mut self) {
         self.drop_parts();
         self.replica.clear_prepared();
-        self.replica.history.lock().shrink_to(0);
         self.state.view = self.state.view.schema_only();
         self.publish();
     }
@@ -490,17 +499,18 @@ impl StateMachine for Machine {
         self.replica.record_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.partial = None;
         *self.replica.keys.lock() = keys;
-        // Free the old history outside the lock.
-        let _replaced = self.replica.history.lock().replace(history);
+        self.replica.history.install(history);
         self.replica.clear_prepared();
         self.publish();
     }
 }
 
-struct ContentSource(Content);
+struct ContentSource(Content, Arc<History>);
 
 impl SnapshotSource for ContentSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        // After the snapshot, replay can no longer rebuild these records.
+        self.1.flush()?;
         snapshot::write(&self.0, out)
     }
 }

@@ -9,13 +9,13 @@ use samyama_graph::View;
 use samyama_raft::LogIndex;
 
 use crate::entry::EntryHeader;
-use crate::history::History;
+use crate::history::HistoryCheckpoint;
 use crate::keys::KeyTable;
 use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
 use crate::state::Outcomes;
 
 const MAGIC: &[u8; 4] = b"SMYC";
-const VERSION: u8 = 4;
+const VERSION: u8 = 5;
 /// A part of an entry, with its length, is the largest block before the keys.
 const BLOCK_BYTES_MAX: usize = PART_BYTES_MAX + 4;
 
@@ -40,7 +40,7 @@ pub struct PartialEntry {
 pub struct Content {
     pub state: SnapshotState,
     pub keys: KeyTable,
-    pub history: History,
+    pub history: HistoryCheckpoint,
 }
 
 pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
@@ -50,25 +50,21 @@ pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
     write_block(&(state.applied, &state.outcomes, partial), out)?;
     state.parts.iter().flat_map(|parts| &parts.bodies).try_for_each(|body| write_block(body, out))?;
     keys.write(out)?;
-    history.write(out)?;
+    write_block(history, out)?;
     samyama_graph::write_snapshot(&state.view, out)
 }
 
 /// Reads the output of [`write`] and verifies its CRCs.
 pub fn read(input: &mut dyn Read) -> io::Result<Content> {
-    read_with(input, usize::MAX, samyama_graph::read_snapshot)
+    read_with(input, samyama_graph::read_snapshot)
 }
 
 /// Verifies a snapshot's CRCs without building the graph.
 pub fn check(input: &mut dyn Read) -> io::Result<()> {
-    read_with(input, 0, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
+    read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
 }
 
-fn read_with(
-    input: &mut dyn Read,
-    history_bytes_max: usize,
-    read_graph: fn(&mut dyn Read) -> io::Result<View>,
-) -> io::Result<Content> {
+fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
     let mut prefix = [0; 5];
     input.read_exact(&mut prefix)?;
     if &prefix[..4] != MAGIC {
@@ -84,7 +80,7 @@ fn read_with(
     }
     let parts = partial.map(|(header, count)| read_parts(header, count, input)).transpose()?;
     let keys = KeyTable::read(input)?;
-    let history = History::read(input, history_bytes_max)?;
+    let history = read_block(input, "the history checkpoint", BLOCK_BYTES_MAX)?;
     let view = read_graph(input)?;
     let state = SnapshotState { view, applied, outcomes, parts };
     Ok(Content { state, keys, history })

@@ -29,11 +29,7 @@ fn label() -> Vec<Effect> {
 fn push(builder: &mut EntryBuilder, effects: &[Effect], key_record: Option<&KeyRecord>) -> Result<(), usize> {
     let (draft, origin) =
         (&Draft::default(), &Origin { user: Some("u".repeat(40).into()), ..Origin::default() });
-    builder.push(
-        effects,
-        key_record,
-        &Description { draft, commit_us: 1, origin, mode: CaptureMode::Off, changes_bytes_max: 0 },
-    )
+    builder.push(effects, key_record, &Description::new(draft, 1, origin, CaptureMode::Off, &mut |_| true))
 }
 
 fn entry(epoch: WriterEpoch, first: u64, transactions: &[Vec<Effect>]) -> Bytes {

@@ -116,6 +116,7 @@ impl Core {
 
     /// Adds a job to the queue, or rejects it if the queue is full.
     pub fn push(&mut self, mut job: Job) {
+        self.open.iter_mut().for_each(|open| open.head.update_undo_limit());
         if self.queue.len() >= WRITER_QUEUE_MAX {
             return self.abort_job(job, Rejection::Overloaded);
         }

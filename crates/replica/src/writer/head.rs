@@ -15,6 +15,7 @@ use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 
 use super::history::Effects;
 use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, payload_checksum};
+use crate::history::memory::{RecordMemory, RecordReservation};
 use crate::history::record::{Description, Origin};
 use crate::keys::KeyRecord;
 use crate::limits::LIGHT_CHANGES_MAX;
@@ -25,8 +26,11 @@ pub struct Head {
     replica: Arc<ReplicaState>,
     /// The commit time of the last transaction, in microseconds since the epoch.
     last_commit_us: u64,
-    /// See [`History::part_bytes_max`](crate::history::History::part_bytes_max).
-    part_bytes_max: usize,
+    /// None if the history is disabled.
+    record_memory: Option<RecordMemory>,
+    undo_bytes_max: usize,
+    /// For the description of the last transaction, until its entry is sealed.
+    reservation: RecordReservation,
     /// It keeps an undo log, and so do its clones.
     draft: Draft,
     /// The graph as of the last sealed entry.
@@ -46,6 +50,11 @@ pub struct Head {
 pub enum HeadError {
     #[error("it takes {0} bytes of the log")]
     TooLarge(usize),
+    #[error(
+        "change data capture needs more memory for its old and new values than limits.memory_bytes_max and \
+         limits.query_memory_bytes_max allow"
+    )]
+    ChangesTooLarge,
     #[error("{0}")]
     Apply(ApplyError),
 }
@@ -55,22 +64,32 @@ pub struct Savepoint(pub(super) Option<Draft>);
 
 impl Head {
     pub fn new(epoch: WriterEpoch, view: &View, replica: Arc<ReplicaState>) -> Self {
-        let history = replica.history.lock();
-        let (last_commit_us, part_bytes_max) = (history.last().commit_us, history.part_bytes_max());
-        drop(history);
+        let (last_commit_us, record_memory) =
+            (replica.history.last().commit_us, replica.history.record_memory());
+        let undo_bytes_max = record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         let mut draft = Draft::new(view);
-        draft.enable_undo_log(part_bytes_max, samyama_graph::encode_effect);
+        draft.enable_undo_log(undo_bytes_max, samyama_graph::encode_effect);
         Self {
             epoch,
             replica,
             last_commit_us,
-            part_bytes_max,
+            record_memory,
+            undo_bytes_max,
+            reservation: RecordReservation::default(),
             sealed: view.clone(),
             batch: Vec::new(),
             builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
             reserved: (draft.next_node_id(), draft.next_relationship_id()),
             avoids_rebuild: false,
             draft,
+        }
+    }
+
+    /// Adapts the limit of later undo logs to the available memory. Must be called between transactions.
+    pub fn update_undo_limit(&mut self) {
+        let limit = self.record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
+        if std::mem::replace(&mut self.undo_bytes_max, limit) != limit {
+            self.draft.enable_undo_log(limit, samyama_graph::encode_effect);
         }
     }
 
@@ -139,7 +158,7 @@ impl Head {
             }
             draft.finish_transaction(number);
         }
-        draft.enable_undo_log(self.part_bytes_max, samyama_graph::encode_effect);
+        draft.enable_undo_log(self.undo_bytes_max, samyama_graph::encode_effect);
         draft
     }
 
@@ -155,12 +174,21 @@ impl Head {
         let number = self.number() + 1;
         // The clock may have gone backward or lag the previous leader's.
         let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
-        let (mode, changes_bytes_max) = (self.replica.capture_mode(), self.part_bytes_max);
-        let description = Description { draft: &self.draft, commit_us, origin, mode, changes_bytes_max };
-        if let Err(bytes) = self.builder.push(&effects, key_record, &description) {
+        let mut reservation = RecordReservation::default();
+        let mut admit =
+            |bytes| self.record_memory.as_ref().is_some_and(|memory| memory.admit(bytes, &mut reservation));
+        let description =
+            Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit);
+        let pushed = if self.record_memory.is_some() && description.lacks_changes() {
+            Err(HeadError::ChangesTooLarge)
+        } else {
+            self.builder.push(&effects, key_record, &description).map_err(HeadError::TooLarge)
+        };
+        if let Err(error) = pushed {
             self.rollback(savepoint);
-            return Err(HeadError::TooLarge(bytes));
+            return Err(error);
         }
+        self.reservation = reservation;
         self.last_commit_us = commit_us;
         self.draft.finish_transaction(number);
         self.batch.push(effects);
@@ -221,6 +249,7 @@ impl Head {
         let next = EntryBuilder::new(self.epoch, self.number() + 1);
         let builder = std::mem::replace(&mut self.builder, next);
         let (header, payloads) = builder.finish();
+        self.reservation = RecordReservation::default();
         assert!(
             header.last() == self.number(),
             "the entry ends at {}, the head at {}",

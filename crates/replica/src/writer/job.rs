@@ -287,7 +287,9 @@ pub enum Rejection {
 impl Rejection {
     pub(super) fn from_head(error: &HeadError) -> Self {
         match error {
-            HeadError::TooLarge(_) => Rejection::TooLarge { message: error.to_string() },
+            HeadError::TooLarge(_) | HeadError::ChangesTooLarge => {
+                Rejection::TooLarge { message: error.to_string() }
+            }
             HeadError::Apply(error) => Rejection::Outdated(describe_apply_error(error)),
         }
     }

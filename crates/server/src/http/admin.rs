@@ -48,7 +48,7 @@ pub async fn respond(
             }
             Err(rejection) => rejection,
         },
-        Some(PostRoute::History) => match archive::history(handlers, permission, parameter) {
+        Some(PostRoute::History) => match archive::history(handlers, permission, parameter).await {
             Ok(download) => {
                 return download
                     .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));

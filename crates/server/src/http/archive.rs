@@ -92,10 +92,11 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
         );
     };
     for database in handlers.node_context.databases() {
-        archived.get(&*database.bookmark_prefix).inspect(|number| database.archived.record(**number));
+        archived
+            .get(&*database.bookmark_prefix)
+            .inspect(|number| database.archived.record(&database.replica.history, **number));
     }
     let describe = |ArchiveSource { name, history, complete_us, .. }| {
-        let history = history.lock();
         let (base, last) = (history.base().number, history.last());
         let check = last.fingerprint as u32;
         (
@@ -109,8 +110,7 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
 }
 
 /// Sends the transactions after a number.
-#[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
-pub fn history(
+pub async fn history(
     handlers: &Handlers,
     permission: Permission,
     parameter: &str,
@@ -120,16 +120,14 @@ pub fn history(
     let (database_id, after) = requested.ok_or_else(|| {
         error_response(StatusCode::BAD_REQUEST, "the path must end with a transaction number", None)
     })?;
-    let segments = archive_sources(handlers)
-        .get(database_id)
-        .and_then(|source| source.history.lock().segments_after(after, LOG_FILE_BYTES_TARGET));
+    let (source, slot) = (archive_sources(handlers).remove(database_id), backup::slot(handlers)?);
+    let read =
+        move || source.map_or(Ok(None), |source| source.history.segments_after(after, LOG_FILE_BYTES_TARGET));
+    let segments =
+        tokio::task::spawn_blocking(read).await.map_err(|error| backup::unavailable(&error.to_string()))?;
+    let segments = segments.map_err(|error| backup::unavailable(&error.message))?;
     let segments = segments.ok_or_else(|| {
         error_response(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
-    Ok(backup::send(
-        move |out| log_file::write(&segments, out),
-        backup::slot(handlers)?,
-        permission,
-        database_id,
-    ))
+    Ok(backup::send(move |out| log_file::write(&segments, out), slot, permission, database_id))
 }

@@ -19,6 +19,7 @@ use samyama_base::clock::{microseconds, now_ns};
 use samyama_base::panics;
 use samyama_graph::View;
 use samyama_raft::replicas::StoppedCopy;
+use samyama_replica::history::Io;
 use samyama_session::database::{Database, bookmark_prefix};
 use samyama_session::node::NodeContext;
 use samyama_session::security::CATCH_UP_TIMEOUT;
@@ -137,7 +138,8 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     if published.is_closed || published.index < published.readable_index(index) {
         return Err(unavailable("its replica is being closed, or is catching up"));
     }
-    let position = database.replica.history.lock().position(published.view.transaction_number());
+    let position =
+        database.replica.history.position(published.view.transaction_number(), Io::Forbidden).ok().flatten();
     // If the history has evicted the transaction, the current time is the only known upper bound on its
     // commit time.
     Ok(DatabaseCopy::Running(
@@ -146,7 +148,7 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     ))
 }
 
-fn unavailable(reason: &str) -> ErrorResponse {
+pub(super) fn unavailable(reason: &str) -> ErrorResponse {
     error_response(StatusCode::SERVICE_UNAVAILABLE, reason, None)
 }
 

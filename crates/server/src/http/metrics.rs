@@ -8,6 +8,7 @@ use std::time::UNIX_EPOCH;
 use samyama_base::histogram::Histogram;
 use samyama_base::{log_queue, os_usage, panics};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
+use samyama_replica::history::Io;
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
 use samyama_session::memory::MemoryManager;
@@ -192,9 +193,12 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.per_db("writer_entries_in_flight", |db| read(&db.database.commits.entries_in_flight));
     page.per_db("writer_bytes_in_flight", |db| read(&db.database.commits.bytes_in_flight));
     page.per_db_histogram("commit_seconds", |db| &db.database.commits.seconds);
-    page.per_db("history_bytes", |db| db.database.replica.history.lock().bytes() as u64);
+    page.per_db("history_bytes", |db| db.database.replica.history.usage().disk_bytes);
+    page.per_db("history_memory_bytes", |db| db.database.replica.history.usage().memory_bytes);
+    page.per_db("archive_backlog_bytes", |db| db.database.replica.history.usage().unarchived_bytes);
+    page.per_db("archive_backlog_bytes_max", |db| db.database.replica.history.usage().unarchived_bytes_max);
     page.per_db_labelled("archive_lag_ms", |db| {
-        db.database.archived.lag(&db.database.replica).map(|(_, ms)| (None, ms))
+        db.database.archived.lag_ms(&db.database.replica.history, Io::Forbidden).map(|ms| (None, ms))
     });
     page.per_db_labelled("keys_retained", |db| {
         let (members, clients) = db.database.replica.keys.lock().counts();

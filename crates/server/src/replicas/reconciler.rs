@@ -59,9 +59,9 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
 }
 
 /// Returns the empty state of a replica, with the limit of its history.
-pub fn replica(config: &Config, memory: &MemoryManager) -> Arc<ReplicaState> {
+pub fn replica(config: &Config, memory: &Arc<MemoryManager>) -> Arc<ReplicaState> {
     let replica = ReplicaState::new();
-    replica.history.lock().set_bytes_max(retention::bytes_max(config, memory));
+    replica.history.configure(retention::limits(config, memory));
     replica
 }
 

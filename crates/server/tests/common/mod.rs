@@ -16,7 +16,7 @@ pub const SETTINGS: &str = r#"{
                 "allow_unauthenticated_peers": false},
     "raft": {"election_timeout_ms_min": 150, "election_timeout_ms_max": 300, "heartbeat_interval_ms": 50,
              "snapshot_log_bytes": 67108864, "snapshot_log_entries": 1000000, "snapshot_log_percent": 25},
-    "history": {"bytes_max": 1048576, "retention_ms": 3600000},
+    "history": {"bytes_max": 1048576, "unarchived_bytes_max": 0, "retention_ms": 3600000},
     "storage": {"log": "files", "fsync": true, "segment_bytes": 67108864, "entity_id_min": 0},
     "reads": {"level": "linearizable", "timeout_ms": 5000, "leases_allowed": true},
     "limits": {"connections_max": 10, "message_bytes_max": 1048576, "memory_bytes_max": 0, "query_memory_bytes_max": 1048576, "spill_bytes_max": 0,

@@ -1,10 +1,15 @@
-//! Evicts expired history and keeps all histories within their shared memory budget.
+//! Evicts expired history, and divides the node's memory and disk space among the histories.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::clock::{microseconds, now_ns};
+use samyama_base::os_usage::file_system;
+use samyama_base::panics;
 use samyama_config::Config;
+use samyama_replica::history::Io;
+use samyama_replica::history::memory::{NodeMemory, RecordMemory};
+use samyama_replica::history::retention::{DiskShare, HistoryLimits, HistoryUsage};
 
 use crate::limits::{HISTORY_DIVISOR, HISTORY_DIVISOR_WHEN_FULL};
 use crate::memory::MemoryManager;
@@ -13,38 +18,125 @@ use crate::node::NodeContext;
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Memory counts as full when the headroom for graph growth is below this percentage of the limit.
 const FULL_BELOW_PERCENT: u64 = 2;
+/// The histories may keep this much even on a full disk.
+const DISK_BYTES_MIN: u64 = 64 << 20;
+/// The limit for the history of an in-memory database.
+const MEMORY_BYTES_MAX: u64 = 256 << 20;
+/// An undo log may have a quarter of its query's memory, or this much.
+const UNDO_BYTES: usize = 64 << 20;
 
-/// Returns the limit of one history.
-pub fn bytes_max(config: &Config, memory: &MemoryManager) -> usize {
-    config.history.bytes_max.min(memory.bytes_max / HISTORY_DIVISOR) as usize
+impl NodeMemory for MemoryManager {
+    fn take(&self, bytes: usize) -> bool {
+        MemoryManager::take(self, bytes)
+    }
+
+    fn release(&self, bytes: usize) {
+        MemoryManager::release(self, bytes);
+    }
+
+    fn available_bytes(&self) -> usize {
+        self.headroom().try_into().unwrap_or(0)
+    }
+}
+
+/// Returns the limits of one history.
+pub fn limits(config: &Config, memory: &Arc<MemoryManager>) -> HistoryLimits {
+    HistoryLimits {
+        bytes_max: config.history.bytes_max,
+        unarchived_bytes_max: config.history.unarchived_bytes_max,
+        memory_bytes_max: MEMORY_BYTES_MAX.min(memory.bytes_max / HISTORY_DIVISOR),
+        records: RecordMemory {
+            node: Some(Arc::clone(memory) as _),
+            unreserved_bytes: UNDO_BYTES.min((memory.bytes_max / HISTORY_DIVISOR_WHEN_FULL) as usize),
+            undo_bytes_max: UNDO_BYTES.max(config.limits.query_memory_bytes_max / 4),
+        },
+    }
 }
 
 /// Runs until the node stops.
 pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration) {
-    let memory = &node_context.memory;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let oldest_us = microseconds(now_ns() - retention.as_nanos().cast_signed());
-        let mut histories: Vec<_> = node_context
-            .closed_histories
-            .archive_sources()
-            .into_iter()
-            .map(|source| source.history)
-            .collect();
-        for database in node_context.databases() {
-            database.replica.history.lock().drop_before(oldest_us);
-            database.historical_graphs.drop_unused();
-            histories.push(Arc::clone(&database.replica.history));
+        let node_context = Arc::clone(&node_context);
+        let round = panics::with_current_handler(move || enforce(&node_context, retention));
+        drop(tokio::task::spawn_blocking(round).await);
+    }
+}
+
+fn enforce(node_context: &NodeContext, retention: Duration) {
+    let mut histories = node_context.closed_histories.evict_expired();
+    let has_archiver = node_context.system().replica.history.archived().is_some();
+    for database in node_context.databases() {
+        // A replica that is created while the archiver is down gets no report.
+        if has_archiver && database.replica.history.archived().is_none() {
+            database.replica.history.set_archived(0);
         }
-        let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();
-        let mut budget =
-            (memory.bytes_max / if is_full { HISTORY_DIVISOR_WHEN_FULL } else { HISTORY_DIVISOR }) as usize;
-        // Divide the budget by max-min fairness, shortest history first.
-        histories.sort_by_cached_key(|history| history.lock().bytes());
-        for (done, history) in histories.iter().enumerate() {
-            let mut history = history.lock();
-            history.shrink_to(budget / (histories.len() - done));
-            budget -= history.bytes();
+        database.historical_graphs.drop_unused();
+        // This caches what a metrics request could not read.
+        database.archived.lag_ms(&database.replica.history, Io::Allowed);
+        histories.push(Arc::clone(&database.replica.history));
+    }
+    let usage: Vec<_> = histories.iter().map(|history| history.usage()).collect();
+    let memory = &node_context.memory;
+    let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();
+    let budget = memory.bytes_max / if is_full { HISTORY_DIVISOR_WHEN_FULL } else { HISTORY_DIVISOR };
+    let memory_share = fair_share(budget, usage.iter().map(|usage| usage.memory_bytes));
+    let space = node_context.settings.data_directory.as_deref().and_then(file_system);
+    let free_bytes = space.map_or(u64::MAX, |space| space.free_bytes);
+    let oldest_us = microseconds(now_ns() - retention.as_nanos().cast_signed());
+    for (history, disk_share) in histories.iter().zip(disk_shares(free_bytes, &usage)) {
+        history.enforce_retention(oldest_us, memory_share, disk_share);
+    }
+}
+
+/// The histories leave as much space free as they use, for the log and snapshots. Unarchived files come first.
+fn disk_shares(free_bytes: u64, usage: &[HistoryUsage]) -> Vec<DiskShare> {
+    let budget = DISK_BYTES_MIN.max(free_bytes.midpoint(usage.iter().map(|usage| usage.disk_bytes).sum()));
+    let unarchived = usage.iter().map(|usage| usage.unarchived_bytes);
+    let (rest, unarchived_max) =
+        (budget.saturating_sub(unarchived.clone().sum()), fair_share(budget, unarchived.clone()));
+    let archived_max = fair_share(rest, usage.iter().map(|usage| usage.disk_bytes - usage.unarchived_bytes));
+    unarchived
+        .map(|bytes| DiskShare {
+            bytes: bytes.min(unarchived_max) + archived_max,
+            unarchived_bytes: unarchived_max,
+        })
+        .collect()
+}
+
+/// Returns the max-min fair limit for each demand. If all of them fit, it is what the largest may grow to.
+fn fair_share(mut budget: u64, demands: impl Iterator<Item = u64>) -> u64 {
+    let mut demands: Vec<_> = demands.collect();
+    demands.sort_unstable();
+    for (demand, remaining) in demands.iter().zip((2..=demands.len() as u64).rev()) {
+        if *demand >= budget / remaining {
+            return budget / remaining;
         }
+        budget -= demand;
+    }
+    budget
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn archived_files_give_way_to_free_space_before_unarchived_ones() {
+        let usage = [(10, 0), (30, 20), (2, 2)].map(|(all, unarchived): (u64, u64)| HistoryUsage {
+            memory_bytes: 0,
+            disk_bytes: all << 30,
+            unarchived_bytes: unarchived << 30,
+            unarchived_bytes_max: 0,
+        });
+        let shares_gib = |free: u64| -> Vec<_> {
+            disk_shares(free << 30, &usage)
+                .iter()
+                .map(|share| (share.bytes >> 30, share.unarchived_bytes >> 30))
+                .collect()
+        };
+        assert_eq!(shares_gib(58), [(18, 48), (38, 48), (20, 48)]);
+        assert_eq!(shares_gib(10), [(2, 24), (22, 24), (4, 24)]);
+        assert_eq!(shares_gib(0), [(0, 19), (19, 19), (2, 19)]);
     }
 }

@@ -10,8 +10,8 @@ use samyama_base::clock::{microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::{ExecError, Reservation, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
-use samyama_replica::history::History;
-use samyama_replica::history::time_travel::{TimeTravelError, graph_before};
+use samyama_replica::history::time_travel::{TimeTravelError, graph_after};
+use samyama_replica::history::{History, Io};
 
 use super::request::PointInTime;
 use super::time_value;
@@ -33,7 +33,7 @@ pub fn is_applied(database: &Database, point_in_time: PointInTime) -> bool {
     match point_in_time {
         PointInTime::Transaction(number) => number <= last,
         PointInTime::Time(time_us) => {
-            database.replica.history.lock().position(last).is_some_and(|last| time_us <= last.commit_us)
+            matches!(database.replica.history.position(last, Io::Forbidden), Ok(Some(last)) if time_us <= last.commit_us)
         }
     }
 }
@@ -43,6 +43,7 @@ pub fn resolve_transaction(
     session: &SessionState,
     point_in_time: PointInTime,
     current: &Graph,
+    io: Io,
 ) -> Result<u64, ExecError> {
     let (SessionState { node_context, database, .. }, last) = (session, current.transaction_number());
     match point_in_time {
@@ -59,13 +60,13 @@ pub fn resolve_transaction(
                 .databases
                 .get(&database.name)
                 .map_or(0, |record| record.created_ms * 1_000);
-            let history = database.replica.history.lock();
-            match history.position_at(time_us) {
+            let history = &database.replica.history;
+            match history.position_at(time_us, io)? {
                 Some(position) if position.commit_us == 0 && time_us < created_us => {
                     Err(invalid(format!("The database was created later, at {}.", format_time(created_us))))
                 }
                 Some(position) => Ok(position.number.min(last)),
-                None => Err(history_expired(&history)),
+                None => Err(history_expired(history)),
             }
         }
     }
@@ -115,10 +116,12 @@ fn build(
     later: &View,
     limits: &WaitLimits,
 ) -> Result<HistoricalGraph, ExecError> {
-    let Database { replica, .. } = &*session.database;
-    let history = replica.history.lock().clone();
-    let segments = history.segments_after(number, usize::MAX).ok_or_else(|| history_expired(&history))?;
-    drop(history);
+    let history = &session.database.replica.history;
+    if number < history.base().number {
+        return Err(history_expired(history));
+    }
+    let segment_with =
+        |number| history.segment_with(number, Io::Allowed)?.ok_or_else(|| history_expired(history));
     let mut meter = Meter {
         memory: session.memory.as_ref(),
         baseline: balance_bytes(),
@@ -127,9 +130,9 @@ fn build(
         reservation: None,
     };
     let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
-    let view = graph_before(later, &segments, step).map_err(|error| match error {
+    let view = graph_after(number, later, segment_with, step).map_err(|error| match error {
         TimeTravelError::TooLarge(large) => not_retained(format!(
-            "Transaction {large} was too large for the history to retain its old values (history.bytes_max, \
+            "Transaction {large} was too large for the history to retain its old values (limits.query_memory_bytes_max, \
              limits.memory_bytes_max), so no earlier state can be read."
         )),
         TimeTravelError::Inconsistent(reason) => {

@@ -1,5 +1,6 @@
 //! The histories that this node exposes to `samyama archive`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -19,7 +20,7 @@ pub struct ArchiveSource {
     /// `NAME/GROUP`.
     pub name: Arc<str>,
     pub group: GroupId,
-    pub history: Arc<Mutex<History>>,
+    pub history: Arc<History>,
     /// The history has every write that was acknowledged before this time. Only a leader can provide it.
     pub complete_us: Option<u64>,
 }
@@ -42,15 +43,25 @@ pub struct ClosedHistories(Mutex<Vec<(ArchiveSource, Instant)>>);
 
 impl ClosedHistories {
     pub(super) fn insert(&self, database: &Database) {
-        let mut closed = self.0.lock();
-        closed.retain(|(source, _)| source.group != database.group);
-        closed.push((ArchiveSource::new(database), Instant::now()));
+        self.0.lock().push((ArchiveSource::new(database), Instant::now()));
     }
 
-    /// Evicts expired histories and returns the rest.
+    /// Returns the histories in the order in which they were closed.
     pub fn archive_sources(&self) -> Vec<ArchiveSource> {
+        self.0.lock().iter().map(|(source, _)| source.clone()).collect()
+    }
+
+    /// Frees the expired and superseded histories, and returns the rest. Blocks.
+    pub(crate) fn evict_expired(&self) -> Vec<Arc<History>> {
         let mut closed = self.0.lock();
-        closed.retain(|(_, since)| since.elapsed() < CLOSED_HISTORY_TTL);
-        closed.iter().map(|(source, _)| source.clone()).collect()
+        let newest: BTreeMap<_, _> = closed.iter().map(|(source, since)| (source.group, *since)).collect();
+        let expired: Vec<_> = closed
+            .extract_if(.., |(source, since)| {
+                *since < newest[&source.group] || since.elapsed() > CLOSED_HISTORY_TTL
+            })
+            .collect();
+        drop(closed);
+        expired.iter().for_each(|(source, _)| source.history.release());
+        self.archive_sources().into_iter().map(|source| source.history).collect()
     }
 }

@@ -252,7 +252,9 @@ impl NodeContext {
     /// Removes a database that is about to be closed.
     pub fn remove(&self, database: &Arc<Database>) {
         // An archiver reports on `system` even before it has seen this database.
-        if !database.is_composite() && self.system().archived.has_reported() {
+        let is_archived =
+            [database, self.system()].iter().any(|any| any.replica.history.archived().is_some());
+        if !database.is_composite() && is_archived {
             self.closed_histories.insert(database);
         }
         self.databases.remove(database);

@@ -12,7 +12,7 @@ use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::HistorySegment;
 
-use super::history::{BATCH_ROWS, corrupt, last_number, require_history_access};
+use super::history::{BATCH_ROWS, corrupt, io_of, last_number, require_history_access};
 use super::number;
 use crate::database::Database;
 use crate::history::cursor::{Cursor, Source, invalid_identifier};
@@ -56,25 +56,26 @@ fn source(session: &SessionState) -> Result<Source, ExecError> {
 
 fn scan_failure(history: &History) -> ExecError {
     let message = format!(
-        "The changes up to transaction {} are not retained: they are too old or too large \
-         (history.retention_ms, history.bytes_max, limits.memory_bytes_max), or the feed was off. Take a \
+        "The changes up to transaction {} are not retained: they are too old \
+         (history.retention_ms, history.bytes_max), or the feed was off. Take a \
          new initial snapshot, or continue from db.cdc.earliest() without them.",
         history.feed_base()
     );
     ExecError::database_error(codes::CDC_SCAN_FAILURE, gql::CDC_SCAN_FAILED, message)
 }
 
-fn earliest(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
+fn earliest(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let source = source(session)?;
-    let history = session.database.replica.history.lock();
-    let position = history.position(history.feed_base()).ok_or_else(|| scan_failure(&history))?;
+    let history = &session.database.replica.history;
+    // Retention may have passed that position meanwhile.
+    let position = history.position(history.feed_base(), io_of(context))?.unwrap_or_else(|| history.base());
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
 fn current(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let (source, last) = (source(session)?, last_number(session, context)?);
-    let history = session.database.replica.history.lock();
-    let position = history.position(last).ok_or_else(|| scan_failure(&history))?;
+    let history = &session.database.replica.history;
+    let position = history.position(last, io_of(context))?.ok_or_else(|| scan_failure(history))?;
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
@@ -92,18 +93,17 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
         return rows(Vec::new());
     }
     let (from, database) = (Cursor::parse(from)?, &session.database);
-    let history = database.replica.history.lock();
+    let history = &database.replica.history;
     if from.source != source {
         return Err(invalid_identifier("belongs to another database, or to this one before it was restored"));
     }
     if from.next_number() <= history.feed_base() {
-        return Err(scan_failure(&history));
+        return Err(scan_failure(history));
     }
     // A member that has not applied that transaction yet has nothing to report.
-    if history.position(from.number).is_some_and(|position| !from.matches(position)) {
+    if history.position(from.number, io_of(context))?.is_some_and(|position| !from.matches(position)) {
         return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
-    drop(history);
     let servers =
         database.raft.status().members.into_iter().map(|member| (member.id, member.address.bolt.into()));
     let (servers, seen) = (servers.collect(), if from.next_number() == from.number { from.seen } else { 0 });
@@ -147,11 +147,11 @@ impl RowCursor for Feed {
             let segment = match self.segment.take().filter(|segment| segment.last.number >= self.next) {
                 Some(segment) => segment,
                 None => {
-                    let history = self.database.replica.history.lock();
-                    history.segment_with(self.next).ok_or_else(|| scan_failure(&history))?
+                    let history = &self.database.replica.history;
+                    history.segment_with(self.next, io_of(context))?.ok_or_else(|| scan_failure(history))?
                 }
             };
-            let segment = segment.skip_while(|record| record.position.number < self.next);
+            let segment = segment.after(self.next - 1);
             for record in segment.records() {
                 if self.next > self.last || !self.read(&record, &mut found, context)? {
                     break;
@@ -174,7 +174,7 @@ impl Feed {
         context: &mut dyn ProcedureContext,
     ) -> Result<bool, ExecError> {
         let database = Arc::clone(&self.database);
-        let all = record.changes.ok_or_else(|| scan_failure(&database.replica.history.lock()))?;
+        let all = record.changes.ok_or_else(|| scan_failure(&database.replica.history))?;
         let origin = record.origin().map_err(corrupt)?;
         let server =
             self.servers.iter().find(|(id, _)| *id == origin.connection.node && origin.connection.is_bolt);

@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use samyama_bytes::FormatError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
@@ -10,7 +11,9 @@ use samyama_graph::{Action, Requirement, Value, View, write_snapshot};
 use samyama_procedures::native::{OpenResult, rows};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
+use samyama_replica::history::Io;
 use samyama_replica::history::changes::{self, CaptureMode};
+use samyama_replica::history::memory::RecordReservation;
 use samyama_replica::history::record::Record;
 
 use super::number;
@@ -59,6 +62,10 @@ pub(super) fn corrupt(error: FormatError) -> ExecError {
     ExecError::internal(format!("the history cannot be read: {error}"))
 }
 
+pub(super) fn io_of(context: &dyn ProcedureContext) -> Io {
+    if context.wait_limits().may_wait { Io::Allowed } else { Io::Forbidden }
+}
+
 /// The history is not filtered by privileges, and names other users, so its reader must be trusted with all of it.
 pub(super) fn require_history_access(context: &dyn ProcedureContext) -> Result<(), ExecError> {
     let (security, name) = (context.caller().security, &context.declaration().name);
@@ -81,14 +88,15 @@ pub(super) fn last_number(session: &SessionState, context: &dyn ProcedureContext
         return Err(ExecError::semantic_error("InvalidDatabase", message));
     }
     let seen = context.graph_for(Read::Names).transaction_number();
-    let committed = database.replica.history.lock().last().number;
+    let committed = database.replica.history.last().number;
     Ok(transaction.pin_history_end(seen, seen.min(committed)))
 }
 
 fn range(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
     let last = last_number(session, context)?;
-    let history = session.database.replica.history.lock();
-    let (base, last_us) = (history.base(), history.position(last).map_or(0, |position| position.commit_us));
+    let history = &session.database.replica.history;
+    let (base, last_us) =
+        (history.base(), history.position(last, io_of(context))?.map_or(0, |position| position.commit_us));
     rows(vec![vec![number(base.number), time_value(base.commit_us), number(last), time_value(last_us)]])
 }
 
@@ -109,7 +117,7 @@ fn transactions(
 ) -> OpenResult {
     let last = last_number(session, context)?;
     require_history_access(context)?;
-    let base = session.database.replica.history.lock().base();
+    let base = session.database.replica.history.base();
     Ok(Box::new(Transactions {
         database: Arc::clone(&session.database),
         after: transaction_number(arguments)?.max(base.number),
@@ -124,13 +132,13 @@ struct Transactions {
 }
 
 impl RowCursor for Transactions {
-    fn next(&mut self, _: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
+    fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
         if self.after >= self.last {
             return Ok(None);
         }
-        let history = self.database.replica.history.lock();
-        let segment = history.segment_with(self.after + 1).ok_or_else(|| history_expired(&history))?;
-        drop(history);
+        let history = &self.database.replica.history;
+        let segment =
+            history.segment_with(self.after + 1, io_of(context))?.ok_or_else(|| history_expired(history))?;
         let row = |record: Record<'_>| {
             let prefix = [number(record.position.number), time_value(record.position.commit_us)];
             Ok([
@@ -166,16 +174,16 @@ fn transaction_changes(
         return Err(ExecError::budget_exceeded());
     }
     let history = &session.database.replica.history;
-    let segment = history.lock().segment_with(requested);
-    let segment = segment
-        .ok_or_else(|| history_expired(&history.lock()))?
-        .skip_while(|record| record.position.number < requested);
+    let segment = history
+        .segment_with(requested, Io::Allowed)?
+        .ok_or_else(|| history_expired(history))?
+        .after(requested - 1);
     let too_large = || {
         not_retained(format!("Transaction {requested} was too large for the history to retain its changes."))
     };
     let record = segment.records().next().ok_or_else(too_large)?;
     let bytes = match (record.changes, record.undo_log) {
-        (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
+        (Some(changes), _) if record.mode == CaptureMode::Full => segment.share(changes),
         (_, Some(undo_log)) => {
             let current = session.database.published().view.clone();
             require_loaded(&current)?;
@@ -183,9 +191,13 @@ fn transaction_changes(
             let after = time_travel::graph_at(session, target, &current, &limits)?;
             // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
             context.ensure_memory(12 * undo_log.len())?;
-            let bytes_max =
-                history.lock().part_bytes_max().min(session.node_context.settings.query_memory_bytes_max / 4);
-            changes::encode(&after.view, undo_log, CaptureMode::Full, bytes_max).ok_or_else(too_large)?
+            let (memory, mut reservation) =
+                (history.record_memory().unwrap_or_default(), RecordReservation::default());
+            let bytes_max = session.node_context.settings.query_memory_bytes_max / 4;
+            let mut admit = |bytes| bytes <= bytes_max && memory.admit(bytes, &mut reservation);
+            changes::encode(&after.view, undo_log, CaptureMode::Full, &mut admit)
+                .ok_or_else(too_large)?
+                .into()
         }
         _ => return Err(too_large()),
     };
@@ -193,7 +205,7 @@ fn transaction_changes(
 }
 
 struct Changes {
-    bytes: Vec<u8>,
+    bytes: Bytes,
     offset: usize,
     seq: u64,
 }
@@ -247,7 +259,7 @@ fn seed_from(
     let (transaction, memory) = (transaction.clone(), memory.clone());
     let source =
         SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
-    let requested = time_travel::resolve_transaction(&source, point_in_time, &published.view)?;
+    let requested = time_travel::resolve_transaction(&source, point_in_time, &published.view, Io::Allowed)?;
     let graph = time_travel::graph_at(&source, requested, &published.view, &context.wait_limits())?;
     let seed = deep_copy(&graph.view, &source)
         .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;

@@ -14,6 +14,7 @@ use samyama_procedures::native::{OpenResult, rows};
 use samyama_raft::{MembershipState, Reason};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
+use samyama_replica::history::Io;
 
 use super::privileges::CallerPrivileges;
 use super::{number, to_cursor};
@@ -223,7 +224,8 @@ fn archive(database: &Arc<Database>) -> Vec<Row> {
     let name = ("database", Value::from(&database.name));
     let row =
         |(archived, lag_ms)| vec![name, ("archivedTxId", number(archived)), ("lagMillis", number(lag_ms))];
-    database.archived.lag(&database.replica).map(row).into_iter().collect()
+    let history = &database.replica.history;
+    history.archived().zip(database.archived.lag_ms(history, Io::Forbidden)).map(row).into_iter().collect()
 }
 
 fn elections(database: &Arc<Database>) -> Vec<Row> {

@@ -9,6 +9,7 @@ use samyama_base::panics;
 use samyama_exec::{ExecError, WaitLimits};
 use samyama_graph::View;
 use samyama_replica::engine::contained::panic_error;
+use samyama_replica::history::Io;
 use samyama_replica::state::{Published, ReadPosition};
 
 use super::{ClientSession, with_deadline};
@@ -56,8 +57,8 @@ impl ClientSession {
     ) -> Result<Arc<HistoricalGraph>, ExecError> {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
         let session = Arc::clone(&database.session);
-        let number = time_travel::resolve_transaction(&session, point_in_time, &current)?;
-        if let Some(found) = database.historical_graphs.find(number) {
+        let number = time_travel::resolve_transaction(&session, point_in_time, &current, Io::Forbidden);
+        if let Some(found) = number.ok().and_then(|number| database.historical_graphs.find(number)) {
             return Ok(found);
         }
         let threads = &self.client.node_context.shares.read_threads;
@@ -67,7 +68,11 @@ impl ClientSession {
             let _slot = slot;
             resources.scheduler.iter().for_each(|scheduler| scheduler.begin_run());
             // Unwind-safe because only a draft is modified.
-            let built = panics::contained(|| time_travel::graph_at(&session, number, &current, &limits));
+            let built = panics::contained(|| {
+                let number =
+                    time_travel::resolve_transaction(&session, point_in_time, &current, Io::Allowed)?;
+                time_travel::graph_at(&session, number, &current, &limits)
+            });
             resources.scheduler.iter().for_each(|scheduler| scheduler.end_run());
             built.unwrap_or_else(|id| Err(panic_error(id)))
         };

@@ -4,13 +4,12 @@
 //! switch between members. Both must match the nodes at that transaction, and so must a time-travel read.
 
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 
 use samyama_graph::{Draft, Graph, NodeId, RelationshipId, View};
 use samyama_replica::history::changes::{self, ChangedEntity, State};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::{HistorySegment, Position};
-use samyama_replica::history::time_travel::{TimeTravelError, graph_before};
+use samyama_replica::history::time_travel::graph_after;
 use samyama_replica::history::{History, log_file};
 
 use super::{Event, Invariant};
@@ -49,6 +48,12 @@ impl ConsistentHistory {
         if !history.last().matches_graph(view) {
             return Err(format!("its graph is at transaction {last}, its history at {:?}", history.last()));
         }
+        if history.usage().unarchived_bytes_max == u64::MAX && history.base().number > 0 {
+            return Err(format!(
+                "its unlimited history has lost the transactions up to {:?}",
+                history.base()
+            ));
+        }
         self.catch_up(view, history)?;
         if !is_installed && !self.events.is_multiple_of(COMPARE_INTERVAL) {
             return Ok(());
@@ -61,16 +66,23 @@ impl ConsistentHistory {
         } else {
             COMPARE_INTERVAL
         }));
-        let segments = history.segments_after(from, usize::MAX).ok_or("its history has a gap")?;
+        // Reads can hit injected disk errors.
+        let Ok(segments) = history.segments_after(from, usize::MAX) else { return Ok(()) };
+        let segments = segments.ok_or("its history has a gap")?;
         segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
-        match graph_before(view, &segments, |_, _| Ok::<_, Infallible>(())) {
+        let segment_with = |number| {
+            segments
+                .get(segments.partition_point(|segment| segment.last.number < number))
+                .cloned()
+                .ok_or("its history has a gap")
+        };
+        match graph_after(from, view, segment_with, |_, _| Ok(())) {
             Ok(historical)
                 if self.known.get(&from).is_none_or(|(position, _)| position.matches_graph(&historical)) =>
             {
                 Ok(())
             }
             Ok(_) => Err(format!("the historical graph differs at transaction {from}")),
-            Err(TimeTravelError::TooLarge(_)) => Ok(()),
             Err(error) => Err(format!("{error:?}")),
         }
     }
@@ -78,14 +90,17 @@ impl ConsistentHistory {
     /// Applies new transactions. After a gap, the archive and the copy are reinitialized from the graph.
     fn catch_up(&mut self, view: &View, history: &History) -> Result<(), String> {
         let mut bytes = Vec::new();
-        let segments =
-            history.segments_after(self.archive.transaction_number(), usize::MAX).unwrap_or_default();
+        let segments = history
+            .segments_after(self.archive.transaction_number(), usize::MAX)
+            .ok()
+            .flatten()
+            .unwrap_or_default();
         let segments = log_file::write(&segments, &mut bytes)
-            .and_then(|()| log_file::read(&bytes))
+            .and_then(|()| log_file::read(bytes.into()))
             .map_err(|error| error.to_string())?;
         for record in segments.iter().flat_map(HistorySegment::records) {
             self.compare(&record)?;
-            let (Some(_), Some(changes)) = (record.effects, record.changes) else { break };
+            let changes = record.changes.ok_or("a transaction has no changes")?;
             log_file::apply(&record, &mut self.archive).map_err(|error| error.0)?;
             self.apply_changes(changes)
                 .map_err(|reason| format!("transaction {}: {reason}", record.position.number))?;
@@ -97,7 +112,7 @@ impl ConsistentHistory {
     }
 
     fn compare(&mut self, record: &Record<'_>) -> Result<(), String> {
-        let (position, parts) = (record.position, [record.effects, record.undo_log, record.changes]);
+        let (position, parts) = (record.position, [Some(record.effects), record.undo_log, record.changes]);
         let local = (position, parts.into_iter().flatten().fold(0, crc32c::crc32c_append));
         if *self.known.entry(position.number).or_insert(local) != local {
             return Err(format!("transaction {} differs between nodes", position.number));

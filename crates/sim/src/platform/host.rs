@@ -72,7 +72,7 @@ impl Host for SimHost {
 
     fn spawn_background(&self, work: Box<dyn FnOnce() + Send>) {
         // Long enough for elections and restarts in between.
-        self.run_later(work, Duration::from_millis(500), "rounds of index builds");
+        self.run_later(work, Duration::from_millis(500), "background jobs");
     }
 
     /// [`Host::spawn_background`] delays the next round anyway.

@@ -255,10 +255,19 @@ class History(_Section, frozen=True):
         Meta(
             ge=0,
             le=1 << 50,
-            description="History retained per database for archiving, change data capture and time travel. The"
-            " total is capped at 1/16 of limits.memory_bytes_max. 0 disables history.",
+            description="Disk space per database for the history, which serves archiving, change data capture and"
+            " time travel. All histories together leave as much space free as they use. 0 disables history.",
         ),
-    ] = 256 * 1024 * 1024
+    ] = 2 * 1024 * 1024 * 1024
+    unarchived_bytes_max: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=1 << 50,
+            description="Disk space per database for transactions that `samyama archive` has not confirmed, whatever"
+            " their age. Applies once an archiver has run. 0 disables this.",
+        ),
+    ] = 16 * 1024 * 1024 * 1024
     retention_ms: Annotated[
         int,
         Meta(

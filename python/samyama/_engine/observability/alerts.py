@@ -511,14 +511,28 @@ ALERTS = (
         "min by (job, database) (samyama_archive_lag_ms) > 60000",
         "The archive of {{ $labels.database }} in {{ $labels.job }} is more than a minute behind.",
         "Transactions were committed that `samyama archive` has not stored. They are not protected "
-        "against losing all disks. If they expire from the history first, the archive will have a gap.",
+        "against losing all disks.",
         (
             "Is `samyama archive` running? Its log names the member or the store that fails.",
-            "`samyama_history_bytes`: near its limit, old transactions are being dropped.",
+            "`samyama_archive_backlog_bytes`: how much the members retain for it.",
         ),
         (
             "Restart the archiver or fix the store. [Archiving](../../howto/point_in_time_recovery.md) "
             "resumes automatically.",
+        ),
+    ),
+    Alert(
+        "SamyamaArchiveBacklog",
+        "critical",
+        60,
+        "samyama_archive_backlog_bytes > samyama_archive_backlog_bytes_max / 2",
+        "Unarchived transactions of {{ $labels.database }} use over half of their space on {{ $labels.instance }}.",
+        "At the limit, the oldest are evicted, and the archive will have a gap.",
+        ("Is `samyama archive` running?", "The free disk space, which can lower the limit."),
+        (
+            "Restart the [archiver](../../howto/point_in_time_recovery.md), or add disk space and raise"
+            " `history.unarchived_bytes_max`.",
+            "If you have stopped archiving permanently, set that to 0.",
         ),
     ),
     Alert(

@@ -202,7 +202,20 @@ METRICS = (
         "Writes",
         "history_bytes",
         "bytes",
-        "The newest transactions, in memory (`history.bytes_max`).",
+        "Size of the history files (`history.bytes_max`).",
+    ),
+    _gauge("Writes", "history_memory_bytes", "bytes", "The newest transactions, in memory."),
+    _gauge(
+        "Writes",
+        "archive_backlog_bytes",
+        "bytes",
+        "History files that are retained for the archiver.",
+    ),
+    _gauge(
+        "Writes",
+        "archive_backlog_bytes_max",
+        "bytes",
+        "The backlog at which the archive gets a gap: `history.unarchived_bytes_max`, or less if the disk is small.",
     ),
     _gauge(
         "Writes",

@@ -12,6 +12,7 @@ from pathlib import Path
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.entry import read_proposal
 from samyama._ops.inspect.graph import Graph, Inconsistent
+from samyama._ops.inspect.history import verify_history_file
 from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
 from samyama._ops.inspect.keys import KeyTable
 from samyama._ops.inspect.log import Log, read_log
@@ -130,7 +131,7 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
 
 
 def verify(directory: Path, progress: Progress | None = None) -> Report:
-    """Read and check everything: identity, all records with their proposals, all snapshots with their fingerprints."""
+    """Read and check everything: the identity, log records, snapshots with their fingerprints, and history files."""
     report = Report(Path(directory))
     try:
         report.identity = read_identity(report.directory)
@@ -143,6 +144,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
     _verify_log(report, progress)
     _verify_snapshots(report, progress)
     _verify_snapshot_coverage(report)
+    _verify_histories(report)
     with suppress(Corruption, OSError):
         system = replay(directory, group=SYSTEM, log=report.log).graph
         report.names = {group: name for name, group in groups_in(system).items()}
@@ -208,6 +210,16 @@ def _verify_snapshot(report: Report, file: Path, progress: Progress | None) -> C
         if report.identity and snapshot.file_header.cluster != report.identity.cluster:
             raise Corruption(file, 17, "it belongs to another cluster")
         return snapshot.scan(None if progress is None else partial(progress, file.name))
+
+
+def _verify_histories(report: Report) -> None:
+    for file in sorted(report.directory.glob("**/history/*.history")):
+        try:
+            # A running node may have evicted it.
+            with suppress(FileNotFoundError):
+                verify_history_file(file)
+        except Corruption as corruption:
+            report.corruptions.append(corruption)
 
 
 def _verify_snapshot_coverage(report: Report) -> None:

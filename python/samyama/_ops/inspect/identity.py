@@ -15,7 +15,7 @@ from samyama._ops.inspect.cursor import Cursor
 
 __all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_VERSION = 6
+IDENTITY_VERSION = 7
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined")
 

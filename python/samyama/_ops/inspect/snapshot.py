@@ -50,7 +50,7 @@ __all__ = [
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
 HEADER_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
-STATE_VERSION, PART_BYTES_MAX = 4, 768 * 1024
+STATE_VERSION, PART_BYTES_MAX = 5, 768 * 1024
 IDS_MAX = 1 << 52
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
@@ -87,8 +87,6 @@ class SnapshotState(msgspec.Struct, frozen=True):
     ranges: tuple[Range, ...]
     parts: Parts | None
     keys: KeyTable
-    #: The numbers of the transactions in its history.
-    history: range
 
 
 class GraphHeader(msgspec.Struct, frozen=True):
@@ -356,19 +354,8 @@ class Snapshot(GraphFile):
         )
         parts = self._read_parts(cursor) if cursor.flag() else None
         keys = read_key_table(self._read_block("the keys", self.bytes))
-        return SnapshotState(applied, leader, ranges, parts, keys, self._read_history())
-
-    def _read_history(self) -> range:
-        file_header = self._read_block("the history header", HEADER_BYTES_MAX)
-        base = last = file_header.u64()
-        file_header.take(8 + 16 + 8)
-        for _ in range(file_header.u64()):
-            segment = self._read_block("a history segment", self.bytes)
-            if segment.u64() != last:
-                raise segment.corruption("the history has a gap")
-            segment.take(8 + 16)
-            last = segment.u64()
-        return range(base + 1, last + 1)
+        self._read_block("the history checkpoint", HEADER_BYTES_MAX)
+        return SnapshotState(applied, leader, ranges, parts, keys)
 
     def _read_parts(self, cursor: Cursor) -> Parts:
         epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())

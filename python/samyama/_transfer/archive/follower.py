@@ -133,8 +133,8 @@ class Follower:
     def _skip_gap(self, newest: Source) -> None:
         assert self._end is not None
         log.warning(
-            "%s: transactions %d to %d were evicted from the history before they were archived (history.bytes_max)."
-            " Point-in-time recovery is unavailable until the next snapshot",
+            "%s: transactions %d to %d were evicted from the history before they were archived"
+            " (history.unarchived_bytes_max). Point-in-time recovery is unavailable until the next snapshot",
             *(self.timeline.database.name, self._end[0] + 1, newest.base),
         )
         self._end, self._small = self._resume_point(newest), []
@@ -144,10 +144,10 @@ class Follower:
         (base, _, before), (last, time_us, fingerprint) = wal.base, wal.last
         if self._end not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        file = LogFile(base + 1, last, time_us, max(wal.without_effects, default=0), len(content))
+        file = LogFile(base + 1, last, time_us, len(content))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
-        if file.too_large or len(content) >= MERGED_BYTES_MAX // 2:
+        if len(content) >= MERGED_BYTES_MAX // 2:
             self._small = []
             return
         self._small.append((file, content))

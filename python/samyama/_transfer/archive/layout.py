@@ -34,7 +34,7 @@ __all__ = [
 ]
 
 STATUS = "STATUS"
-FORMAT, STATUS_FORMAT = ("samyama-archive", 1), ("samyama-archive-status", 1)
+FORMAT, STATUS_FORMAT = ("samyama-archive", 2), ("samyama-archive-status", 1)
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NAME = re.compile(
@@ -104,12 +104,10 @@ class LogFile(NamedTuple):
     first: int
     last: int
     time_us: int
-    #: The last of them that was too large for the history, and has no effects. 0 if there is none.
-    too_large: int
     size_bytes: int
 
     def name(self, database: Database) -> str:
-        return f"{database.folder}/{self.first:020}-{self.last:020}-{self.time_us}-{self.too_large}.run"
+        return f"{database.folder}/{self.first:020}-{self.last:020}-{self.time_us}.run"
 
 
 @dataclass
@@ -132,7 +130,7 @@ class Timeline:
         number = base.number
         for wal in self.logs:
             if wal.first <= number + 1 <= wal.last:
-                number = wal.last if wal.too_large <= number else number
+                number = wal.last
         return number
 
     def expired(self, before_us: int) -> list[SnapshotFile | LogFile]:
@@ -155,8 +153,8 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             database = Database(match[1], int(match[2]))
             timeline = timelines.setdefault(database, Timeline(database))
             match [int(number) for number in match[3].split("-")], match[4]:
-                case [first, last, time_us, too_large], "run":
-                    timeline.logs.append(LogFile(first, last, time_us, too_large, size))
+                case [first, last, time_us], "run":
+                    timeline.logs.append(LogFile(first, last, time_us, size))
                 case [number, time_us, checksum], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
                         SnapshotFile(number, time_us, checksum, kind == "stopped", size)

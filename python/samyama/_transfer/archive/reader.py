@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -11,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from samyama import __version__
-from samyama._base.directory import create_private
+from samyama._base.directory import create_private, scratch_directory
 from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.layout import (
     SYSTEM,
@@ -160,8 +159,8 @@ class Archive:
         )
         if name is not None:
             try:
-                with tempfile.TemporaryDirectory() as scratch:
-                    last = self._last_listing(listed[name], Path(scratch))
+                with scratch_directory() as scratch:
+                    last = self._last_listing(listed[name], scratch)
                 backup.other_catalogs = [last] if last else []
             except CorruptBackup as corruption:
                 self.notes.append(f"Later DENYs on `{name}` are not known: {corruption}")
@@ -254,8 +253,8 @@ class Archive:
         for database in sorted(self._timelines):
             self._verify_database(self._replay(database), verification)
         # Corruption in `system` has already been reported.
-        with tempfile.TemporaryDirectory() as directory, suppress(CorruptBackup):
-            catalog, _ = self._catalog(Target(), Path(directory))
+        with scratch_directory() as directory, suppress(CorruptBackup):
+            catalog, _ = self._catalog(Target(), directory)
             verification.problems += filter(
                 None, map(self._describe_lag, _listed_databases(catalog).values())
             )
@@ -273,10 +272,9 @@ class Archive:
                     f"{database.folder}: from transaction {first} to {state}"
                 )
                 gap = replay.describe_gap(state.number)
-                if snapshot.number > state.number + 1 or not replay.is_next_too_large(state.number):
-                    problems.append(
-                        f"{gap}. No point after {state} and before transaction {snapshot.number} can be reached"
-                    )
+                problems.append(
+                    f"{gap}. No point after {state} and before transaction {snapshot.number} can be reached"
+                )
             elif state is not None and state.graph.fingerprint != loaded.graph.fingerprint:
                 problems.append(
                     f"{self._store}/{snapshot.name(database)} does not match the replayed transactions"

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from pathlib import Path
 
+from samyama._base.directory import scratch_directory
 from samyama._core import HistoryLog, LoadedGraph
 from samyama._transfer.archive.layout import (
     EPOCH,
@@ -193,14 +192,8 @@ class Replay:
             wal for wal in self._logs_with(number) if wal.name(self._database) not in self.corrupt
         ]
 
-    def is_next_too_large(self, number: int) -> bool:
-        """Return whether :meth:`advance` has stopped at ``number`` although a log file has the next transaction."""
-        return bool(self._intact_logs_with(number + 1))
-
     def describe_gap(self, number: int) -> str:
         """Explain why :meth:`advance` has stopped at ``number``."""
-        if self.is_next_too_large(number):
-            return f"transaction {number + 1} was too large for the history, and is only in the next snapshot"
         if self._logs_with(number + 1):
             return f"the log file with transaction {number + 1} cannot be used"
         last = min(
@@ -228,14 +221,14 @@ class Replay:
         self._report(
             f"{self._database.name}: loading the snapshot of transaction {snapshot.number}"
         )
-        with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
+        with scratch_directory() as directory:
             try:
-                self._store.download(name, Path(directory, "graph"))
+                self._store.download(name, directory / "graph")
             except FileNotFoundError:
                 self._record_corruption(name, "it is missing")
                 return None
             try:
-                graph = LoadedGraph.read(Path(directory, "graph"))
+                graph = LoadedGraph.read(directory / "graph")
             except OSError as error:
                 self._record_corruption(name, str(error))
                 return None
@@ -256,24 +249,16 @@ class Replay:
             included = [
                 (number, time_us) for number, time_us, _ in later if until.includes(number, time_us)
             ]
-            too_large = min(
-                (number for number in wal.without_effects if number > state.number),
-                default=file.last + 1,
-            )
-            if replayable := [position for position in included if position[0] < too_large]:
-                self._report(
-                    f"{self._database.name}: transaction {replayable[-1][0]:,} of {self.last():,}"
-                )
+            if included:
+                last, time_us = included[-1]
+                self._report(f"{self._database.name}: transaction {last:,} of {self.last():,}")
                 try:
-                    state.graph, state.time_us = (
-                        state.graph.after(wal, replayable[-1][0]),
-                        replayable[-1][1],
-                    )
+                    state.graph, state.time_us = state.graph.after(wal, last), time_us
                 except OSError as error:
                     self._record_corruption(file.name(self._database), str(error))
                     continue
-            if len(replayable) < len(later):
-                return len(replayable) == len(included)
+            if len(included) < len(later):
+                break
         return True
 
     def log_with(self, number: int) -> tuple[LogFile, HistoryLog] | None:

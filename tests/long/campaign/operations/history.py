@@ -27,7 +27,7 @@ from samyama.testing.bolt.packstream import Structure
 
 ARCHIVE = "archive"
 #: With one of these, transactions may leave the history before they are read.
-LIMITS = {"history.bytes_max", "history.retention_ms", "limits.memory_bytes_max"}
+LIMITS = {"history.bytes_max", "history.retention_ms"}
 
 
 @dataclass
@@ -87,6 +87,11 @@ def _archive_all(run: Run) -> None:
 
 def _may_be_evicted(run: Run) -> bool:
     return bool(LIMITS & run.settings.keys())
+
+
+def _archive_may_have_gaps(run: Run) -> bool:
+    is_bounded = "history.unarchived_bytes_max" in run.settings
+    return run.settings.get("history.bytes_max") == 0 or (is_bounded and _may_be_evicted(run))
 
 
 def _live_checkpoints(run: Run) -> list[Checkpoint]:
@@ -219,6 +224,27 @@ def read_a_checkpoint(run: Run) -> None:
     )
 
 
+@operation(2)
+def compare_the_histories_of_all_members(run: Run) -> None:
+    """However a member has caught up, it lists the same transactions."""
+    database = run.pick(run.model.started())
+    if _may_be_evicted(run):
+        raise Skip
+    run.recover()
+    query = "CALL samyama.history.transactions() YIELD txId, commitTime RETURN txId, toString(commitTime)"
+    expected, read = (
+        run.read(query, db=database.name),
+        run.statement(query, db=database.name, **LINEARIZABLE),
+    )
+    for node in run.cluster:
+        outcome = run.send(read, nodes=[node], expected="NotALeader")
+        if outcome.status == "acknowledged" and outcome.value[: len(expected)] != expected:
+            raise Finding(
+                "wrong history",
+                f"{database.name} on node {node.id}: {outcome.value[:2]}, not {expected[:2]}",
+            )
+
+
 def _check_and_drop(run: Run, name: str, checkpoint: Checkpoint) -> None:
     try:
         _compare(
@@ -280,7 +306,7 @@ def restore_a_checkpoint(run: Run) -> None:
         *arguments,
         "--timeout-s",
         int(run.timeout_s),
-        may_reject=_may_be_evicted(run),
+        may_reject=_archive_may_have_gaps(run) or "limits.memory_bytes_max" in run.settings,
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=name)
         raise Skip
@@ -399,7 +425,7 @@ def _check_all(run: Run) -> None:
     state.archiver.close()
     run.last_checks = []
     _archive_all(run)
-    run.command("backup verify", ARCHIVE, may_reject=_may_be_evicted(run))
+    run.command("backup verify", ARCHIVE, may_reject=_archive_may_have_gaps(run))
     archive = Archive(_store(run), lambda _: None)
     for checkpoint in (checkpoint for checkpoint in _restorable(run) if checkpoint.fingerprint):
         with tempfile.TemporaryDirectory() as directory:
@@ -408,7 +434,7 @@ def _check_all(run: Run) -> None:
                     Path(directory), Target(checkpoint.number + 1), checkpoint.database.name
                 )
             except (CorruptBackup, Rejected) as error:
-                if _may_be_evicted(run):
+                if _archive_may_have_gaps(run):
                     continue
                 raise Finding("checkpoint missing from the archive", str(error)) from None
             if saved.graphs[checkpoint.database.name].fingerprint != checkpoint.fingerprint:

@@ -209,8 +209,8 @@ fn call_metadata(session: &SessionState, arguments: &[Value], context: &dyn Proc
         return metadata;
     }
     let seen = context.graph_for(Read::Names).transaction_number();
-    let history = session.database.replica.history.lock();
-    if history.part_bytes_max() == 0 {
+    let history = &session.database.replica.history;
+    if !history.is_enabled() {
         return metadata;
     }
     // On a member that has just lost the leadership, a write can see transactions that will never be committed.

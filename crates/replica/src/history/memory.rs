@@ -1,0 +1,87 @@
+//! Reserves memory for encoding and reading large records.
+
+use std::sync::Arc;
+
+use samyama_api::{codes, gql};
+use samyama_exec::ExecError;
+
+use crate::limits::{DESCRIPTION_BYTES_MAX, TRANSACTION_BYTES_MAX};
+
+/// A description is copied into its entry, the entry's parts, and the history.
+const COMMIT_COPIES: usize = 3;
+/// The undo log also needs a growing buffer, and must leave room for the changes derived from it.
+const UNDO_HEADROOM_DIVISOR: usize = 8;
+const UNRESERVED_READ_BYTES: usize = 1 << 20;
+
+/// The memory budget of the node.
+pub trait NodeMemory: Send + Sync {
+    /// Reserves `bytes`, or returns false if they are not available.
+    fn take(&self, bytes: usize) -> bool;
+    fn release(&self, bytes: usize);
+    /// Returns a cheap estimate of the available memory.
+    fn available_bytes(&self) -> usize;
+}
+
+#[derive(Clone)]
+pub struct RecordMemory {
+    /// None for unlimited memory.
+    pub node: Option<Arc<dyn NodeMemory>>,
+    /// An undo log or change list of this size needs no reservation, so that a full node accepts deletions.
+    pub unreserved_bytes: usize,
+    pub undo_bytes_max: usize,
+}
+
+impl Default for RecordMemory {
+    fn default() -> Self {
+        Self { node: None, unreserved_bytes: 0, undo_bytes_max: TRANSACTION_BYTES_MAX }
+    }
+}
+
+/// Reserved memory, released on drop.
+#[derive(Default)]
+pub struct RecordReservation(Option<(Arc<dyn NodeMemory>, usize)>);
+
+impl Drop for RecordReservation {
+    fn drop(&mut self) {
+        self.0.iter().for_each(|(node, bytes)| node.release(*bytes));
+    }
+}
+
+impl RecordMemory {
+    /// Returns how large the undo log of a transaction that starts now may become.
+    pub(crate) fn undo_limit_bytes(&self) -> usize {
+        let available = self.node.as_ref().map_or(usize::MAX, |node| node.available_bytes());
+        let limit = (available / UNDO_HEADROOM_DIVISOR).max(self.unreserved_bytes);
+        limit.min(self.undo_bytes_max).min(TRANSACTION_BYTES_MAX)
+    }
+
+    /// Extends a reservation to an undo log and changes of this total size. Returns false if they do not fit.
+    pub fn admit(&self, bytes: usize, reservation: &mut RecordReservation) -> bool {
+        let excess = bytes.saturating_sub(2 * self.unreserved_bytes);
+        // Each reservation measures the process, so it grows in steps.
+        bytes <= DESCRIPTION_BYTES_MAX
+            && self.grow(COMMIT_COPIES * excess.next_multiple_of(1 << 20), reservation)
+    }
+
+    pub(super) fn reserve_for_reading(&self, bytes: usize) -> Result<RecordReservation, ExecError> {
+        let mut reservation = RecordReservation::default();
+        if bytes <= UNRESERVED_READ_BYTES || self.grow(bytes, &mut reservation) {
+            return Ok(reservation);
+        }
+        let message = format!(
+            "Reading a transaction from the history needs {bytes} bytes, more than this node has free \
+             (limits.memory_bytes_max). Retry later."
+        );
+        Err(ExecError::database_error(codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR, gql::LIMIT_REACHED, message))
+    }
+
+    fn grow(&self, bytes: usize, reservation: &mut RecordReservation) -> bool {
+        let reserved = reservation.0.as_ref().map_or(0, |(_, reserved)| *reserved);
+        let Some(node) = self.node.as_ref().filter(|_| bytes > reserved) else { return true };
+        let fits = node.take(bytes - reserved);
+        if fits {
+            reservation.0 = Some((Arc::clone(node), bytes));
+        }
+        fits
+    }
+}

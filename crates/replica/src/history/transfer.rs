@@ -1,0 +1,90 @@
+//! Copies history files to a member before it installs a snapshot, so that cursors are valid there too.
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use samyama_raft::HistoryFiles;
+use samyama_raft::disk::{DiskFile, FileWriter};
+
+use super::History;
+use super::directory::HistoryDirectory;
+use super::file::{HistoryFile, is_corruption, parse_name};
+
+const RECEIVING: &str = "receive.tmp";
+
+pub(super) struct IncomingFile {
+    name: String,
+    received_bytes: u64,
+    out: FileWriter,
+}
+
+impl HistoryFiles for History {
+    fn list(&self) -> Vec<String> {
+        let index = self.index.lock();
+        let needed = index
+            .files
+            .iter()
+            .filter(|file| file.last.number > index.base().number && file.base.number < index.checkpointed);
+        needed.map(HistoryFile::name).collect()
+    }
+
+    fn open(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>> {
+        self.open_file(name)
+    }
+
+    fn receive(&self, name: &str, offset: u64, total: u64, data: &[u8]) -> io::Result<u64> {
+        let range = parse_name(name).ok_or_else(|| io::Error::other("invalid history file name"))?;
+        let Some(directory) = self.directory.get().filter(|_| self.lacks(range)) else { return Ok(total) };
+        let mut incoming = self.incoming.lock();
+        let mut append = || {
+            let mut file = match incoming.take() {
+                Some(file) if file.name == name && file.received_bytes == offset => file,
+                _ if offset > 0 => {
+                    return Err(io::Error::other("history chunk out of order: restart the transfer"));
+                }
+                _ => IncomingFile { name: name.into(), received_bytes: 0, out: directory.create(RECEIVING)? },
+            };
+            file.out.write_all(data)?;
+            file.received_bytes += data.len() as u64;
+            if file.received_bytes < total {
+                return Ok(incoming.insert(file).received_bytes);
+            }
+            self.adopt(directory, file).map(|()| total)
+        };
+        // Report the original error, not a cleanup error.
+        append().inspect_err(|_| drop(directory.remove(RECEIVING)))
+    }
+
+    fn close(&self) {
+        History::close(self);
+    }
+}
+
+impl History {
+    /// The buffer does not count, because it is lost if the node crashes once it has the snapshot.
+    fn lacks(&self, (base, last): (u64, u64)) -> bool {
+        let index = self.index.lock();
+        let start = index.contiguous_from(last).map_or(last, |start| start.number);
+        index.is_persistent && start > base.max(index.expired.number)
+    }
+
+    fn adopt(
+        &self,
+        directory: &HistoryDirectory,
+        IncomingFile { name, out, .. }: IncomingFile,
+    ) -> io::Result<()> {
+        match HistoryFile::read_header(&*out.finish()?, &name) {
+            Ok(file) => {
+                directory.publish(RECEIVING, &name)?;
+                self.index.lock().insert(file);
+                self.evict_files(directory)
+            }
+            // A shorter history is better than a member that can never catch up.
+            Err(error) if is_corruption(&error) => {
+                tracing::error!("the leader's history file {name} is corrupt: {error}");
+                directory.remove(RECEIVING)
+            }
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,83 @@
+"""The history on disk: outages of the archiver, new members, corruption and large transactions."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.cluster.history.archives import run
+from tests.cluster.history.outage import archiver_outage
+
+import samyama
+from samyama.errors import ClientError
+from samyama.testing import Cluster, wait_until
+
+pytestmark = pytest.mark.cluster
+
+CAPTURE = "ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'"
+FREQUENT_SNAPSHOTS = {"raft": {"snapshot_log_entries": 8, "snapshot_log_percent": 0}}
+
+
+def test_an_archiver_outage_leaves_no_gap(tmp_path: Path) -> None:
+    archiver_outage(tmp_path, members=1, changes_bytes=80 << 20, nodes=10_000)
+
+
+def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:
+    with (
+        Cluster(3, spares=1, settings=FREQUENT_SNAPSHOTS) as cluster,
+        samyama.connect(cluster.uri) as db,
+    ):
+        db.execute_query(CAPTURE)
+        cursor, lagging = samyama.ChangeFeed(db).position, cluster.followers()[0]
+        for number in range(60):
+            if number == 20:
+                lagging.kill()
+            write = samyama.Query(
+                "CREATE ({number: $number})", {"samyama.idempotency_key": str(number)}
+            )
+            db.execute_query(write, number=number)
+        wait_until(
+            "a purge",
+            lambda: all(node.status().purged_index > 35 for node in cluster if node.alive),
+            60,
+        )
+        lagging.restart()
+        (new := cluster.join()).kill()
+        new.restart()
+        for node in (lagging, new):
+            with samyama.connect(node.bolt_uri) as member:
+                states = [
+                    change.event["state"]["after"]
+                    for change in samyama.ChangeFeed(member, after=cursor, follow=False)
+                ]
+                assert [state["properties"]["number"] for state in states] == [*range(60)]
+
+
+def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path: Path) -> None:
+    with Cluster(1, settings=FREQUENT_SNAPSHOTS) as cluster, samyama.connect(cluster.uri) as db:
+        node, archive = cluster.node(1), ("archive", cluster.uri, "--to", tmp_path, "--once")
+        run(*archive)
+        for _ in range(20):
+            db.execute_query("CREATE ()")
+        wait_until("a snapshot", lambda: node.status().snapshot_index, 60)
+        node.stop()
+        run("log", "verify", data := node.directory / "data")
+        file = min(data.glob("groups/1/history/*.history"))
+        file.write_bytes(file.read_bytes()[:-4] + b"flip")
+        assert f"{file.name}, offset" in run("log", "verify", data, code=1)
+        node.restart()
+        assert "snapshot at transaction 20" in run(*archive)
+        assert f"{file.name} is corrupt" in node.log_text()
+
+
+def test_a_transaction_that_would_break_the_feed_is_rejected() -> None:
+    settings = {"limits": {"memory_bytes_max": 512 << 20}}
+    with Cluster(1, settings=settings) as cluster, samyama.connect(cluster.uri) as db:
+        for _ in range(8):
+            db.execute("UNWIND range(1, 100) AS i CREATE ({text: $text + i})", text="x" * 100_000)
+        db.execute(CAPTURE)
+        feed = samyama.ChangeFeed(db, follow=False)
+        with pytest.raises(ClientError, match="change data capture needs more memory"):
+            db.execute("MATCH (n) SET n.flag = true")
+        db.execute("MATCH (n) WITH n LIMIT 130 DELETE n")
+        assert [change.event["operation"] for change in feed] == ["d"] * 130
