@@ -38,6 +38,11 @@ class Connection:
         self.waiting_since = float("inf")
         self._close_reason: str | None = None
 
+    @property
+    def may_be_stale(self) -> bool:
+        """Whether a failure may only mean that the server closed it while idle, so that reconnecting can help."""
+        return self.idle_since is not None and self._close_reason is None
+
     def _is_inherited(self) -> bool:
         return self._pid != os.getpid()
 

@@ -21,6 +21,7 @@ __all__ = ["Pool"]
 
 _CONNECT_TIMEOUT_S = 5.0
 _MAX_IDLE_PER_SERVER = 32
+_DEMOTION_S = 2.0
 #: A firewall may silently drop an idle connection, and only RESET has a timeout to detect that.
 _PING_AFTER_IDLE_S = 30.0
 #: Each failed login counts toward a lockout, which would also affect clients that have the new password.
@@ -42,6 +43,8 @@ class Pool:
         self._servers = list(address.servers)
         #: Each database's server, and when that route expires.
         self._routes: dict[str | None, tuple[str, float]] = {}
+        #: The server that failed last, and until when routes avoid it.
+        self._demoted = "", 0.0
         self._idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self._open: WeakSet[Connection] = WeakSet()
         #: Each server's last rejection of the login, and when that cached error expires.
@@ -58,7 +61,10 @@ class Pool:
         with self._lock:
             routed_to, expiry = self._routes.get(database, ("", 0.0))
             cached = [routed_to] if time.monotonic() < expiry else []
-            candidates = dict.fromkeys([*cached, *self._servers, *self._address.servers])
+            # The server in use refreshes its own route, because it is known to respond.
+            candidates = dict.fromkeys(
+                filter(None, [routed_to, *self._servers, *self._address.servers])
+            )
         failures: list[Exception] = []
         for server in candidates:
             try:
@@ -88,6 +94,7 @@ class Pool:
                 name: route for name, route in self._routes.items() if route[0] != server
             }
             self._servers.sort(key=lambda known: known == server)
+            self._demoted = server, time.monotonic() + _DEMOTION_S
 
     def has_other_leader(self, database: str | None, server: str) -> bool:
         """Return whether the first other member that responds routes a database's writes away from ``server``."""
@@ -181,7 +188,7 @@ class Pool:
         try:
             roles, ttl_s = _routing_table(connection)
         except NETWORK_ERRORS:
-            if connection.idle_since is None:
+            if not connection.may_be_stale:
                 raise
             return self._route(router, database)
         except SamyamaError:
@@ -195,7 +202,12 @@ class Pool:
             known = [server for server in self._servers if server in members]
             self._servers = list(dict.fromkeys([*known, *members]))
         expiry = time.monotonic() + ttl_s
-        for server in dict.fromkeys([*roles["WRITE"], *roles["READ"]]):
+        hosts = list(dict.fromkeys([*roles["WRITE"], *roles["READ"]]))
+        demoted, until = self._demoted
+        # A stopping leader rejects clients, but still commits the writes that other members forward.
+        if hosts[:1] == [demoted] and time.monotonic() < until:
+            hosts, expiry = [*hosts[1:], demoted], until
+        for server in hosts:
             if server == router:
                 break
             try:

@@ -217,6 +217,16 @@ def test_the_client_abandons_a_frozen_server(
             frozen.resume()
 
 
+def test_routing_avoids_a_leader_that_has_just_failed(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("samyama._client.pool._DEMOTION_S", 3_600)
+    with samyama.connect(cluster.uri) as db:
+        db._pool.demote(leader := db.server_address())
+        assert db.server_address() != leader
+        WRITES["keyed"](db, "forwarded")
+
+
 def test_a_scan_outlives_an_election(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(connection, "_LIVENESS_TIMEOUT_S", 3_600)
     client = samyama.Client(cluster.uri, Login.resolve(None, None, None), fails_over_early=False)

@@ -21,7 +21,7 @@ use samyama_base::watch;
 
 use super::convert::*;
 use super::snapshot_header::SnapshotHeader;
-use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
+use super::snapshots::{NO_SPACE_RETRY, SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::disk::is_no_space;
 use crate::entry_trace::EntryTraces;
@@ -38,8 +38,6 @@ const BATCH_MAX: usize = 1_024;
 const BATCH_BYTES_MAX: usize = 1 << 20;
 /// How often shutdown checks whether the last batch has been applied.
 const CLOSE_RETRY: Duration = Duration::from_millis(2);
-/// How soon a snapshot is retried after the disk was full.
-const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 /// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
 /// larger the graph is.
 const PANIC_RETRY: Duration = Duration::from_secs(60);

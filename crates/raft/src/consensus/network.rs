@@ -19,13 +19,13 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::storage::Snapshot;
-use openraft::{AnyError, OptionalSend, RPCTypes};
+use openraft::{AnyError, AsyncRuntime, OptionalSend, RPCTypes};
 use parking_lot::Mutex;
 use samyama_base::failpoints::{self, Failpoint};
 
 use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
-use super::snapshots::{RECEIVED_CORRUPT, SnapshotData};
+use super::snapshots::{NO_SPACE_RETRY, RECEIVED_CORRUPT, RECEIVER_FULL, SnapshotData};
 use super::types::*;
 use crate::disk::DiskFile;
 use crate::election::timer::ElectionTimer;
@@ -39,6 +39,15 @@ use crate::{GroupId, HistoryFiles, MemberId};
 
 /// The bytes sent and the total size of each outgoing snapshot, by peer.
 pub(crate) type SnapshotProgress = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
+
+/// Clears a peer's progress even if openraft cancels the transfer. Otherwise the peer would count as lagging.
+struct ProgressGuard<'a>(&'a SnapshotProgress, MemberId);
+
+impl Drop for ProgressGuard<'_> {
+    fn drop(&mut self) {
+        self.0.lock().remove(&self.1);
+    }
+}
 
 /// Creates the clients through which openraft reaches its peers.
 #[derive(Clone)]
@@ -163,8 +172,14 @@ impl<T: Runtime> Peer<T> {
         snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
         ttl: Duration,
     ) -> Result<crate::log::Vote, CallError> {
+        let _progress = ProgressGuard(&self.network.sending, self.to);
         let outcome = self.send_chunks(sender, snapshot, ttl).await;
-        self.network.sending.lock().remove(&self.to);
+        if let Err(CallError::Broken(reason)) = &outcome
+            && reason.starts_with(RECEIVER_FULL)
+        {
+            tracing::error!("node {} cannot catch up: {reason}", self.to);
+            T::Rt::sleep(NO_SPACE_RETRY).await;
+        }
         outcome
     }
 

@@ -17,8 +17,9 @@ use super::apply::header_to_meta;
 use super::convert::*;
 use super::history_transfer;
 use super::network::any_error;
-use super::snapshots::{PartialSnapshot, SnapshotData, SnapshotStore};
+use super::snapshots::{PartialSnapshot, RECEIVER_FULL, SnapshotData, SnapshotStore};
 use super::types::*;
+use crate::disk::is_no_space;
 use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
 use crate::messages::{Request, Response, SnapshotChunk};
@@ -122,10 +123,10 @@ impl<T: Runtime> Server<T> {
             Request::Vote { vote, last, transfer } => self.handle_vote(vote, last, transfer, false).await,
             Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
             Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
-            Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
-            Request::HistoryChunk(chunk) => history_transfer::receive::<T>(self.history.clone(), chunk)
-                .await
-                .map_err(|error| error.to_string()),
+            Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(transfer_rejection),
+            Request::HistoryChunk(chunk) => {
+                history_transfer::receive::<T>(self.history.clone(), chunk).await.map_err(transfer_rejection)
+            }
             Request::DiskSpace => {
                 Ok(Response::DiskSpace { has_space: self.log.disk_full_reason().is_none() })
             }
@@ -261,6 +262,15 @@ impl<T: Runtime> Server<T> {
             }
         }
     }
+}
+
+fn transfer_rejection(error: io::Error) -> String {
+    if !is_no_space(&error) {
+        return error.to_string();
+    }
+    let reason = format!("{RECEIVER_FULL}: {error}");
+    tracing::error!("{reason}. This replica cannot catch up until space is freed");
+    reason
 }
 
 /// Verifies and installs a fully received snapshot.

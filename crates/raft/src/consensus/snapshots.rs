@@ -13,6 +13,7 @@
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use super::snapshot_header::{SnapshotHeader, read_header, write_header};
 use crate::disk::{Disk, DiskFile, FileWriter};
@@ -21,6 +22,10 @@ use crate::{Decode, StagedState};
 
 /// The prefix of a peer's error when a fully received snapshot cannot be read.
 pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
+/// The prefix of a peer's error when its disk is full.
+pub(crate) const RECEIVER_FULL: &str = "no space to receive a snapshot";
+/// How soon a snapshot is retried after a disk was full.
+pub(crate) const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 
 /// The snapshot data passed through openraft.
 pub struct SnapshotData {

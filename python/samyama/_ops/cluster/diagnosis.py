@@ -247,7 +247,7 @@ def _replicas(database: DatabaseState, responding: set[int]) -> Iterator[Finding
         yield Finding(
             severity="warning",
             text=f"database {name}: node {node} {problem}",
-            advice="it should catch up; if this persists, check its log and its peer network",
+            advice="it should catch up; if this persists, check its log, its free disk space and its peer network",
         )
     if database.is_moving and name != SYSTEM_DATABASE:
         actual, intended = (

@@ -192,7 +192,7 @@ class Archiver:
             lambda member: self._attempt(
                 f"node {member.id}", lambda: request_report(member, archived)
             ),
-            self._members,
+            list(self._members),
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
         if not valid and self._login_error:

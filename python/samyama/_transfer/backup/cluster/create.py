@@ -10,7 +10,7 @@ from pathlib import Path
 from samyama import __version__
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import staged_directory
-from samyama._client.admin import DatabaseGone, list_members
+from samyama._client.admin import DatabaseGone, Member, list_members
 from samyama._client.client import Client
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._transfer.backup.cluster.catalog import Catalog
@@ -57,8 +57,10 @@ def _copy_all(
     system = graph_path(directory, SYSTEM_DATABASE)
     # A database is copied again if it was replaced, started or stopped, because its replicas may have moved meanwhile.
     copied: dict[str, tuple[int | None, int]] = {}
+    members: list[Member] = []
     for _ in range(ROUNDS_MAX):
-        members = list_members(client)
+        if set(current := list_members(client)) != set(members):
+            members = current
         Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
         selected = _select_databases(Catalog.read(system), names)
         missing = [

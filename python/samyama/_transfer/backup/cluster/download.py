@@ -39,6 +39,8 @@ class Download:
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Try each member until one sends the graph, retrying for ``timeout_s``.
 
+        Moves a member that fails to the end of ``members``, so that later downloads do not wait for it again.
+
         Raises: Rejected: with each member's error. DatabaseGone. OSError: the file cannot be written.
         """
 
@@ -58,7 +60,7 @@ class Download:
         """Return the errors, or an empty list on success."""
         problems: list[str] = []
         stopped: dict[Member, tuple[int, ...]] = {}
-        for member in members:
+        for member in list(members):
             try:
                 with member.admin.open_replica(
                     self.database, self.group, self.timeout_s
@@ -70,6 +72,7 @@ class Download:
                         return []
             except Unavailable as error:
                 problems.append(str(error))
+                members[:] = sorted(members, key=member.__eq__)
         if stopped and problems:
             advice = "It is stopped, so any member may have its last writes. START DATABASE needs only a majority."
             return [*problems, advice]
