@@ -356,9 +356,19 @@ groups:
       summary: The archive of {{ $labels.database }} in {{ $labels.job }} is more
         than a minute behind.
       description: Transactions were committed that `samyama archive` has not stored.
-        They are not protected against losing all disks. If they expire from the history
-        first, the archive will have a gap.
+        They are not protected against losing all disks.
       runbook: docs/operations/alerts/archive_lagging.md
+  - alert: SamyamaArchiveBacklog
+    expr: samyama_archive_backlog_bytes > samyama_archive_backlog_bytes_max / 2
+    for: 60s
+    labels:
+      severity: critical
+    annotations:
+      summary: Unarchived transactions of {{ $labels.database }} use over half of
+        their space on {{ $labels.instance }}.
+      description: At the limit, the oldest are evicted, and the archive will have
+        a gap.
+      runbook: docs/operations/alerts/archive_backlog.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
       by (job) (samyama_archive_lag_ms)

@@ -66,7 +66,7 @@ def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path:
         file.write_bytes(file.read_bytes()[:-4] + b"flip")
         assert f"{file.name}, offset" in run("log", "verify", data, code=1)
         node.restart()
-        assert "snapshot at transaction 20" in run(*archive)
+        assert "neo4j: transaction 20, complete" in run(*archive)
         assert f"{file.name} is corrupt" in node.log_text()
 
 

@@ -18,7 +18,7 @@ pub trait NodeMemory: Send + Sync {
     /// Reserves `bytes`, or returns false if they are not available.
     fn take(&self, bytes: usize) -> bool;
     fn release(&self, bytes: usize);
-    /// Returns a cheap estimate of the available memory.
+    /// Returns a cheap estimate of the memory that is available while no statement runs.
     fn available_bytes(&self) -> usize;
 }
 
@@ -68,11 +68,14 @@ impl RecordMemory {
         if bytes <= UNRESERVED_READ_BYTES || self.grow(bytes, &mut reservation) {
             return Ok(reservation);
         }
-        let message = format!(
-            "Reading a transaction from the history needs {bytes} bytes, more than this node has free \
-             (limits.memory_bytes_max). Retry later."
-        );
-        Err(ExecError::database_error(codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR, gql::LIMIT_REACHED, message))
+        Err(out_of_memory("read a large transaction from the history"))
+    }
+
+    /// Returns a retryable error if a size that was not admitted would easily fit on an idle node.
+    pub(crate) fn transient_error(&self, bytes: usize) -> Option<ExecError> {
+        let would_fit = bytes <= DESCRIPTION_BYTES_MAX
+            && COMMIT_COPIES * bytes <= self.node.as_ref()?.available_bytes() / 2;
+        would_fit.then(|| out_of_memory("capture the changes of this transaction"))
     }
 
     fn grow(&self, bytes: usize, reservation: &mut RecordReservation) -> bool {
@@ -84,4 +87,10 @@ impl RecordMemory {
         }
         fits
     }
+}
+
+fn out_of_memory(action: &str) -> ExecError {
+    let message =
+        format!("This node has too little free memory to {action} (limits.memory_bytes_max). Retry later.");
+    ExecError::database_error(codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR, gql::LIMIT_REACHED, message)
 }

@@ -144,11 +144,9 @@ impl Core {
             let key_record = key_record(&open.keys, statement, &result, &*self.host);
             match open.merge(&mut job.attempts, path, &transaction, &effects, key_record.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, key_record),
-                Err(error @ (HeadError::TooLarge(_) | HeadError::ChangesTooLarge)) => {
-                    reject(job, Rejection::from_head(&error))
-                }
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.
                 Err(HeadError::Apply(_)) => return self.rerun(job, transaction),
+                Err(error) => reject(job, Rejection::from_head(&error)),
             }
         }
         self.end(transaction.id);

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_base::clock::microseconds;
+use samyama_exec::ExecError;
 use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 
 use super::history::Effects;
@@ -55,6 +56,8 @@ pub enum HeadError {
          limits.query_memory_bytes_max allow"
     )]
     ChangesTooLarge,
+    #[error("{}", .0.message)]
+    NoMemory(ExecError),
     #[error("{0}")]
     Apply(ApplyError),
 }
@@ -174,13 +177,19 @@ impl Head {
         let number = self.number() + 1;
         // The clock may have gone backward or lag the previous leader's.
         let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
-        let mut reservation = RecordReservation::default();
-        let mut admit =
-            |bytes| self.record_memory.as_ref().is_some_and(|memory| memory.admit(bytes, &mut reservation));
+        let (mut reservation, mut transient_error) = (RecordReservation::default(), None);
+        let mut admit = |bytes| {
+            let Some(memory) = &self.record_memory else { return false };
+            let is_admitted = memory.admit(bytes, &mut reservation);
+            if !is_admitted {
+                transient_error = memory.transient_error(bytes);
+            }
+            is_admitted
+        };
         let description =
             Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit);
         let pushed = if self.record_memory.is_some() && description.lacks_changes() {
-            Err(HeadError::ChangesTooLarge)
+            Err(transient_error.map_or(HeadError::ChangesTooLarge, HeadError::NoMemory))
         } else {
             self.builder.push(&effects, key_record, &description).map_err(HeadError::TooLarge)
         };

@@ -290,6 +290,7 @@ impl Rejection {
             HeadError::TooLarge(_) | HeadError::ChangesTooLarge => {
                 Rejection::TooLarge { message: error.to_string() }
             }
+            HeadError::NoMemory(error) => Rejection::Failed(error.clone()),
             HeadError::Apply(error) => Rejection::Outdated(describe_apply_error(error)),
         }
     }

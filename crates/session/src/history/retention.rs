@@ -35,7 +35,7 @@ impl NodeMemory for MemoryManager {
     }
 
     fn available_bytes(&self) -> usize {
-        self.headroom().try_into().unwrap_or(0)
+        self.idle_headroom() as usize
     }
 }
 

@@ -92,6 +92,8 @@ pub struct MemoryManager {
     purged_at: Mutex<Instant>,
     /// See [`MemoryManager::headroom`].
     headroom: AtomicI64,
+    /// See [`MemoryManager::idle_headroom`].
+    idle_headroom: AtomicU64,
     /// The peak number of nodes and relationships since `DELETIONS_PERCENT` was reached.
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
@@ -126,6 +128,7 @@ impl MemoryManager {
             stats: Mutex::default(),
             purged_at: Mutex::new(Instant::now()),
             headroom: AtomicI64::new(0),
+            idle_headroom: AtomicU64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
@@ -178,6 +181,7 @@ impl MemoryManager {
         stats.measure(resident);
         let result = read(&mut stats);
         let headroom = self.growth_bytes_max().checked_signed_diff(stats.used()).unwrap_or(i64::MAX);
+        self.idle_headroom.store(self.growth_bytes_max().saturating_sub(stats.unreserved), Ordering::Relaxed);
         self.headroom.store(headroom, Ordering::Relaxed);
         result
     }
@@ -227,6 +231,11 @@ impl MemoryManager {
     /// Returns the bytes left below the growth threshold, as of the last measurement. May be negative.
     pub fn headroom(&self) -> i64 {
         self.headroom.load(Ordering::Relaxed)
+    }
+
+    /// Returns the headroom once all reservations are released.
+    pub(crate) fn idle_headroom(&self) -> u64 {
+        self.idle_headroom.load(Ordering::Relaxed)
     }
 
     pub(crate) fn measure_headroom(&self) -> i64 {

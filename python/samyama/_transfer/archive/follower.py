@@ -133,8 +133,9 @@ class Follower:
     def _skip_gap(self, newest: Source) -> None:
         assert self._end is not None
         log.warning(
-            "%s: transactions %d to %d were evicted from the history before they were archived"
-            " (history.unarchived_bytes_max). Point-in-time recovery is unavailable until the next snapshot",
+            "%s: transactions %d to %d left the history before they were archived"
+            " (history.unarchived_bytes_max, or a corrupt file)."
+            " Point-in-time recovery is unavailable until the next snapshot",
             *(self.timeline.database.name, self._end[0] + 1, newest.base),
         )
         self._end, self._small = self._resume_point(newest), []
