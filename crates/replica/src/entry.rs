@@ -12,7 +12,7 @@ use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
 use crate::history::record::{Description, Record};
-use crate::history::segment::Position;
+use crate::history::segment::{EntryRecords, Position};
 use crate::keys::KeyRecord;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
@@ -389,14 +389,6 @@ impl BodyReader {
 
 fn parse_frame_header(mut frame: &[u8]) -> Result<[usize; 4], FormatError> {
     Ok(frame.take_borsh::<[u32; 4]>()?.map(|number| number as usize))
-}
-
-/// The transactions of one entry, as the history keeps them.
-pub struct EntryRecords {
-    pub bytes: Vec<u8>,
-    pub last: Position,
-    /// The last transaction whose changes were not captured for the feed.
-    pub last_uncaptured: Option<u64>,
 }
 
 impl EntryRecords {

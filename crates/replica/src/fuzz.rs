@@ -8,11 +8,11 @@ use samyama_graph::{Draft, Effect, View};
 use samyama_raft::Leadership;
 
 use crate::engine::WriteResult;
-use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, EntryRecords, WriterEpoch};
+use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, WriterEpoch};
 use crate::history::changes::{self, CaptureMode};
 use crate::history::record::{Description, Origin};
 use crate::history::retention::HistoryLimits;
-use crate::history::segment::{HistorySegment, Position};
+use crate::history::segment::{EntryRecords, HistorySegment, Position};
 use crate::history::{History, HistoryCheckpoint, Io};
 use crate::host::Tokio;
 use crate::keys::{ForwardKey, KeyRecord, KeyTable, TransactionKeys};

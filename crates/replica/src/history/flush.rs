@@ -9,7 +9,7 @@ use samyama_raft::disk::{Disk, DiskFile};
 use super::History;
 use super::directory::{HistoryDirectory, TEMPORARY_SUFFIX};
 use super::file::{HistoryFile, is_corruption, parse_name};
-use super::index::Index;
+use super::index::HistoryIndex;
 use super::retention::{ARCHIVED, read_archived};
 use super::segment::HistorySegment;
 use crate::limits::{
@@ -18,7 +18,7 @@ use crate::limits::{
 
 const FLUSHING: &str = "flush.tmp";
 
-impl Index {
+impl HistoryIndex {
     /// Retention deletes whole files, so a small history has smaller ones.
     fn file_bytes_target(&self) -> usize {
         ((self.limits.bytes_max / 8) as usize).clamp(*HISTORY_FILE_BYTES.start(), *HISTORY_FILE_BYTES.end())
@@ -92,7 +92,7 @@ impl History {
         self.index.lock().shrink_buffer(0);
     }
 
-    pub(super) fn schedule_flush(self: &Arc<Self>, mut index: MutexGuard<'_, Index>) {
+    pub(super) fn schedule_flush(self: &Arc<Self>, mut index: MutexGuard<'_, HistoryIndex>) {
         if index.unflushed_bytes < index.file_bytes_target()
             || index.is_flush_scheduled
             || self.is_backing_off(&index)
@@ -127,7 +127,7 @@ impl History {
         }
     }
 
-    fn is_backing_off(&self, index: &Index) -> bool {
+    fn is_backing_off(&self, index: &HistoryIndex) -> bool {
         index.retry_at.is_some_and(|at| self.host.now() < at)
     }
 

@@ -10,7 +10,7 @@ use super::segment::{HistorySegment, Position};
 use crate::limits::HISTORY_CACHE_BYTES_MAX;
 
 #[derive(Default)]
-pub(super) struct Index {
+pub(super) struct HistoryIndex {
     pub limits: HistoryLimits,
     pub disk_share: DiskShare,
     /// Whether the buffer is written to files.
@@ -42,7 +42,7 @@ pub(super) struct Index {
     pub retry_at: Option<Instant>,
 }
 
-impl Index {
+impl HistoryIndex {
     pub fn base(&self) -> Position {
         let base = std::cmp::max_by_key(self.start, self.expired, |position| position.number);
         std::cmp::min_by_key(self.buffer.last(), base, |position| position.number)

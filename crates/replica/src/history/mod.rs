@@ -36,18 +36,17 @@ use parking_lot::Mutex;
 
 use self::buffer::Buffer;
 use self::directory::HistoryDirectory;
-use self::index::Index;
+use self::index::HistoryIndex;
 use self::memory::RecordMemory;
 pub use self::read::Io;
 use self::retention::HistoryLimits;
-use self::segment::Position;
-use crate::entry::EntryRecords;
+use self::segment::{EntryRecords, Position};
 use crate::host::Host;
 
 /// The retained transactions of one replica. It retains nothing until it is configured.
 pub struct History {
     /// Never held during I/O, because the consensus thread takes it.
-    index: Mutex<Index>,
+    index: Mutex<HistoryIndex>,
     /// Unset for an in-memory database.
     directory: OnceLock<HistoryDirectory>,
     /// Held while the buffer is written to a file.

@@ -7,7 +7,7 @@ use samyama_raft::disk::{Disk, read_file};
 
 use super::directory::HistoryDirectory;
 use super::file::HistoryFile;
-use super::index::Index;
+use super::index::HistoryIndex;
 use super::memory::RecordMemory;
 use super::segment::Position;
 use super::{History, Io};
@@ -61,7 +61,7 @@ pub(super) fn read_archived(disk: &dyn Disk) -> io::Result<Option<u64>> {
     Ok(read_block(&mut &read_file(disk, ARCHIVED)?[..], ARCHIVED, 16).unwrap_or(Some(0)))
 }
 
-impl Index {
+impl HistoryIndex {
     /// Returns the transaction after which everything is retained for an archiver.
     pub(super) fn held_after(&self) -> Option<u64> {
         self.archived.filter(|_| self.limits.unarchived_bytes_max > 0)

@@ -43,6 +43,14 @@ pub struct HistorySegment {
     pub(super) bytes: Bytes,
 }
 
+/// The transactions of one entry, as the history keeps them.
+pub struct EntryRecords {
+    pub bytes: Vec<u8>,
+    pub last: Position,
+    /// The last transaction whose changes were not captured for the feed.
+    pub last_uncaptured: Option<u64>,
+}
+
 /// Reads the record of transaction `number`, and moves `bytes` past it.
 fn take_record<'a>(bytes: &mut &'a [u8], number: u64) -> Result<Record<'a>, FormatError> {
     let effects = bytes.take_bytes()?;

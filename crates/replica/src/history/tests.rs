@@ -10,8 +10,9 @@ use tempfile::TempDir;
 use super::changes::CaptureMode;
 use super::record::{Description, Origin};
 use super::retention::{DiskShare, HistoryLimits};
+use super::segment::EntryRecords;
 use super::{History, HistoryCheckpoint, Io, log_file};
-use crate::entry::{Entry, EntryBuilder, EntryRecords, WriterEpoch};
+use crate::entry::{Entry, EntryBuilder, WriterEpoch};
 use crate::host::Tokio;
 
 /// Appends the transactions up to `last`, which create one node each. Number n is committed at the time 10 n.

@@ -33,8 +33,8 @@ use samyama_raft::{
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
 use crate::catalog::SharedCatalog;
-use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, EntryRecords, payload_checksum};
-use crate::history::segment::Position;
+use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, payload_checksum};
+use crate::history::segment::{EntryRecords, Position};
 use crate::history::{History, HistoryCheckpoint};
 use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
