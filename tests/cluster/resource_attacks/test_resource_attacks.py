@@ -300,11 +300,11 @@ def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: 
         ]
 
         def connect_all() -> None:
-            for client in clients:
+            for count, client in enumerate(clients, 1):
                 client.request("POST", "/db/neo4j/query/v2", '{"statement": "RETURN 1"}', headers)
                 client.getresponse().read()
-                # The first one stays active, so that only the limit can close it.
-                for active in (client, clients[0]):
+                # All stay active, because on a slow machine idle ones would time out and free their slots.
+                for active in clients[:count]:
                     active.request("GET", "/health/live")
                     active.getresponse().read()
 
