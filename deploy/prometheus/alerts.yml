@@ -35,7 +35,8 @@ groups:
         can fire in this state, because there are no series to compare.
       runbook: docs/operations/alerts/no_targets.md
   - alert: SamyamaNoLeader
-    expr: max by (job, database) (samyama_raft_is_leader) == 0
+    expr: max by (job, database) (samyama_raft_is_leader) == 0 or max by (job, database)
+      (samyama_database_has_leader) == 0
     for: 10s
     labels:
       severity: critical
@@ -120,9 +121,9 @@ groups:
     annotations:
       summary: A log sync on {{ $labels.instance }} has not returned for {{ $value
         }} ms.
-      description: The disk is unresponsive, so the node cannot flush or vote. Writes
-        to the databases that it leads may wait, although it still sends heartbeats.
-        [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
+      description: The disk is unresponsive, so the node cannot flush or vote, and
+        gives up leadership. [SamyamaSlowDisk](slow_disk.md) sees a sync only when
+        it has ended.
       runbook: docs/operations/alerts/disk_stalled.md
   - alert: SamyamaSlowDisk
     expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m])))
@@ -260,6 +261,39 @@ groups:
         The node does not serve this database and keeps its files. Its other databases
         are unaffected.
       runbook: docs/operations/alerts/replica_quarantined.md
+  - alert: SamyamaCorruptionFound
+    expr: increase(samyama_scrub_problems_total[2h]) + increase(samyama_quarantines_total[2h])
+      > 0
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.instance }} has found a corrupt graph or file.'
+      description: Most corruption is [repaired automatically](../corruption.md),
+        but its cause remains.
+      runbook: docs/operations/alerts/corruption_found.md
+  - alert: SamyamaNodeStalled
+    expr: samyama_node_is_stalled == 1
+    for: 10s
+    labels:
+      severity: critical
+    annotations:
+      summary: '{{ $labels.instance }} is running, but cannot serve, apply or write
+        its log.'
+      description: The node has given up leadership and left the routing tables. Unless
+        the disk is the cause, it fails its liveness probe, so that systemd or Kubernetes
+        restarts it.
+      runbook: docs/operations/alerts/node_stalled.md
+  - alert: SamyamaClockWrong
+    expr: samyama_clock_error_ms > 0
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: The clock of {{ $labels.instance }} is off by {{ $value }} ms.
+      description: The node uses the cluster's time instead. If a majority of the
+        clocks goes wrong together, commit times will be wrong.
+      runbook: docs/operations/alerts/clock_wrong.md
   - alert: SamyamaCertificateExpiring
     expr: samyama_certificate_expires_seconds < 2592000
     for: 60s
@@ -369,6 +403,17 @@ groups:
       description: At the limit, the oldest are evicted, and the archive will have
         a gap.
       runbook: docs/operations/alerts/archive_backlog.md
+  - alert: SamyamaArchiveUnverified
+    expr: min by (job, database) (samyama_archive_verified_age_ms) > 21600000
+    for: 60s
+    labels:
+      severity: warning
+    annotations:
+      summary: No restore point of {{ $labels.database }} in {{ $labels.job }} was
+        verified for six hours.
+      description: '`samyama archive` restores each database in its own memory every
+        `--verify-every`. That has not succeeded.'
+      runbook: docs/operations/alerts/archive_unverified.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
       by (job) (samyama_archive_lag_ms)

@@ -4,14 +4,17 @@
 //! relaxed load of a value that never changes in production. No failpoint fires unless the environment of the
 //! process has the variable `SAMYAMA_FAILPOINTS`. The names in it, separated by commas, are armed when the
 //! node starts, and `POST /failpoints/NAME` arms others later. An armed failpoint panics once
-//! (`docs/architecture/resource_limits.md`).
+//! (`docs/architecture/resource_limits.md`). Armed as `NAME:MILLISECONDS`, it blocks its thread instead.
 
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 const VARIABLE: &str = "SAMYAMA_FAILPOINTS";
 
 /// Bitmask of the armed failpoints.
 static ARMED: AtomicU32 = AtomicU32::new(0);
+/// How long each failpoint blocks. 0 makes it panic.
+static DELAYS_MS: [AtomicU32; NAMES.len()] = [const { AtomicU32::new(0) }; NAMES.len()];
 
 macro_rules! failpoints {
     ($($(#[$attribute:meta])* $failpoint:ident = $name:literal,)+) => {
@@ -79,7 +82,10 @@ pub fn hit(failpoint: Failpoint) {
 #[cold]
 fn trigger(failpoint: Failpoint) {
     let bit = 1 << failpoint as u32;
-    if ARMED.fetch_and(!bit, Ordering::Relaxed) & bit != 0 {
+    if ARMED.fetch_and(!bit, Ordering::Acquire) & bit != 0 {
+        if let delay_ms @ 1.. = DELAYS_MS[failpoint as usize].load(Ordering::Relaxed) {
+            return std::thread::sleep(Duration::from_millis(delay_ms.into()));
+        }
         if failpoint == Failpoint::StackOverflow {
             recurse(u64::MAX);
         }
@@ -108,9 +114,12 @@ pub fn arm_from_environment() {
 
 /// Arms a failpoint. Returns false if it is unknown, or if failpoints are disabled in this process.
 pub fn arm(name: &str) -> bool {
+    let (name, delay_ms) = name.split_once(':').unwrap_or((name, "0"));
+    let Ok(delay_ms) = delay_ms.parse() else { return false };
     let failpoint = NAMES.iter().find(|(known, _)| *known == name).filter(|_| is_enabled());
     if let Some((_, failpoint)) = failpoint {
-        ARMED.fetch_or(1 << *failpoint as u32, Ordering::Relaxed);
+        DELAYS_MS[*failpoint as usize].store(delay_ms, Ordering::Relaxed);
+        ARMED.fetch_or(1 << *failpoint as u32, Ordering::Release);
     }
     failpoint.is_some()
 }

@@ -1,5 +1,6 @@
 //! Utilities independent of graphs, Raft and Cypher. Any crate may use them.
 
+pub mod activity;
 pub mod address;
 pub mod allocator;
 pub mod clock;

@@ -135,6 +135,7 @@ pub struct Raft {
     pub election_timeout_ms_min: u64,
     pub election_timeout_ms_max: u64,
     pub heartbeat_interval_ms: u64,
+    pub stall_timeout_ms: u64,
     pub snapshot_log_bytes: u64,
     pub snapshot_log_entries: u64,
     pub snapshot_log_percent: u64,
@@ -148,6 +149,7 @@ pub struct Storage {
     pub fsync: bool,
     pub segment_bytes: u64,
     pub entity_id_min: u64,
+    pub scrub_interval_ms: u64,
 }
 
 #[derive(Clone, Debug, Deserialize)]

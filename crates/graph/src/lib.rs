@@ -26,8 +26,8 @@ mod tokens;
 mod value;
 
 pub use codec::{
-    SnapshotBuilder, check_snapshot, decode_effect, decode_value, encode_effect, encode_value, read_snapshot,
-    write_snapshot,
+    SnapshotBuilder, check_snapshot, decode_effect, decode_value, encode_effect, encode_value,
+    estimate_memory, read_snapshot, write_snapshot,
 };
 pub use compare::Equivalent;
 

@@ -1,14 +1,16 @@
 //! The Python classes that read the graphs and the transactions in a backup or an archive.
 
 use std::fs::File;
-use std::io::{self, BufReader, BufWriter};
+use std::io::{self, BufReader, BufWriter, Read};
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use pyo3::prelude::*;
-use pyo3::types::PyDict;
+use pyo3::pybacked::PyBackedBytes;
+use pyo3::types::{PyDict, PyIterator};
 use samyama_graph::{Draft, Value, View};
 use samyama_replica::catalog;
+use samyama_replica::history::anomalies::Anomalies;
 use samyama_replica::history::record::{COUNTER_NAMES, Record};
 use samyama_replica::history::retention::HistoryLimits;
 use samyama_replica::history::segment::{HistorySegment, Position};
@@ -17,7 +19,7 @@ use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
 
 use crate::convert::plain_to_python;
-use crate::panics::detached;
+use crate::panics::{catch_panic, detached};
 
 /// A standalone in-memory graph. All methods raise `OSError` for a corrupt or inaccessible file.
 #[pyclass(frozen, module = "samyama._core")]
@@ -31,10 +33,18 @@ impl LoadedGraph {
         Ok(Self(detached(py, || samyama_graph::read_snapshot(&mut BufReader::new(File::open(path)?)))??))
     }
 
-    /// Verifies the checksums of such a file, without loading it.
+    /// Verifies the checksums and the fingerprint of such a file, without loading it.
     #[staticmethod]
     fn check(py: Python<'_>, path: PathBuf) -> PyResult<()> {
         Ok(detached(py, || samyama_graph::check_snapshot(&mut BufReader::new(File::open(path)?)))??)
+    }
+
+    /// Estimates the bytes of memory that a node needs for the graph in these chunks.
+    #[staticmethod]
+    fn estimate_memory(py: Python<'_>, chunks: Bound<'_, PyIterator>) -> PyResult<u64> {
+        catch_panic(py, || {
+            Ok(samyama_graph::estimate_memory(&mut ChunkReader { chunks, current: io::Cursor::default() })?)
+        })
     }
 
     /// Builds the graph from the snapshot and the log of a stopped database. Also returns its fingerprint
@@ -96,6 +106,22 @@ impl LoadedGraph {
     }
 }
 
+struct ChunkReader<'py> {
+    chunks: Bound<'py, PyIterator>,
+    current: io::Cursor<Vec<u8>>,
+}
+
+impl Read for ChunkReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        while self.current.position() == self.current.get_ref().len() as u64
+            && let Some(chunk) = self.chunks.next()
+        {
+            self.current = io::Cursor::new(chunk?.extract::<PyBackedBytes>().map_err(PyErr::from)?.to_vec());
+        }
+        self.current.read(buffer)
+    }
+}
+
 /// Consecutive transactions, at least one. A position is a transaction number, its commit time in microseconds, and the fingerprint
 /// after it.
 #[pyclass(frozen, module = "samyama._core")]
@@ -133,6 +159,12 @@ impl HistoryLog {
     #[getter]
     fn last(&self) -> (u64, u64, u128) {
         position(self.0[self.0.len() - 1].last)
+    }
+
+    /// If the clock was far behind any commit time: its lowest reading, and the last such commit time.
+    #[getter]
+    fn clock_step_us(&self) -> Option<(u64, u64)> {
+        self.records().map(|record| Anomalies::of(&record)).reduce(Anomalies::merge)?.clock_step_us
     }
 
     /// Returns the position after each transaction.

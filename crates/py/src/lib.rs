@@ -100,6 +100,12 @@ fn reserve_standard_streams() {
     samyama_base::directory::reserve_standard_streams();
 }
 
+/// Returns the time in microseconds since the epoch. In a node whose clock is wrong, it is the cluster's time.
+#[pyfunction]
+fn now_us() -> u64 {
+    samyama_base::clock::microseconds(samyama_base::clock::now_ns())
+}
+
 #[pymodule]
 mod _core {
     /// The minimum time for which a server retains an idempotency key.
@@ -137,6 +143,6 @@ mod _core {
     #[pymodule_export]
     use super::{
         built_in_procedures, flush_stderr, functions, is_optimized, log_stores, meter_process, move_log,
-        prepare_thread, reserve_standard_streams, version, write_stderr,
+        now_us, prepare_thread, reserve_standard_streams, version, write_stderr,
     };
 }

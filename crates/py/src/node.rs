@@ -93,6 +93,12 @@ impl Node {
         }
     }
 
+    /// Whether the node passes its liveness probe.
+    #[getter]
+    fn is_live(&self) -> bool {
+        self.inner.node_context().lifecycle.liveness_failure().is_none()
+    }
+
     /// Stops the node. With `drain`, first lets open transactions finish and transfers leadership.
     fn stop(&self, py: Python<'_>, drain: bool) -> PyResult<()> {
         self.check_process()?;

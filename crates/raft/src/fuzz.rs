@@ -47,5 +47,5 @@ pub fn snapshot_header(mut bytes: &[u8]) {
 pub fn sample_snapshot_header() -> Vec<u8> {
     let header = SnapshotHeader { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
     let mut out = Vec::new();
-    write_header(&header, &[7; 16], &mut out).map(|()| out).unwrap_or_default()
+    write_header(&header, &([7; 16], crate::GroupId::SYSTEM), &mut out).map(|()| out).unwrap_or_default()
 }

@@ -8,7 +8,7 @@
 //! incarnation. Its peers have recorded the old one and reject the node, because it has lost its vote and
 //! could help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of
 //! all known peers. The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks
-//! a directory that has replaced a lost one.
+//! a directory that has replaced a lost one, or was rolled back.
 //!
 //! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any file in
 //! it must raise it. A directory that the program cannot read is then rejected here, before anything else in
@@ -31,7 +31,7 @@ use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
 const PEERS_MAGIC: &[u8; 8] = b"SAMYKNWN";
-const VERSION: u16 = 7;
+const VERSION: u16 = 8;
 const REJECTED_MARKER: &str = "REFUSED";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -79,7 +79,10 @@ impl Identity {
         let disk = &*disks.root;
         let names = disk.list()?;
         if names.iter().any(|name| name == REJECTED_MARKER) {
-            return Err(reject(rejection_message(disk, config.node_id)));
+            return Err(reject(rejection_message(
+                disk,
+                &String::from_utf8_lossy(&read_file(disk, REJECTED_MARKER)?),
+            )));
         }
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
@@ -179,23 +182,17 @@ impl Identity {
     }
 }
 
-/// Marks the directory of a node that bootstrapped a new cluster after losing its disk, so that it does not
-/// start again. Returns the message for the operator.
-pub(crate) fn mark_rejected(disk: &dyn Disk, node: MemberId) -> String {
-    let reason = rejection_message(disk, node);
+/// Marks a directory, so that its node does not start again. Returns the message for the operator.
+pub(crate) fn mark_rejected(disk: &dyn Disk, reason: &str) -> String {
+    let message = rejection_message(disk, reason);
     match write_atomically(disk, REJECTED_MARKER, reason.as_bytes()) {
-        Ok(()) => reason,
-        Err(error) => format!("{reason} (the file could not be written: {error})"),
+        Ok(()) => message,
+        Err(error) => format!("{message} (the file could not be written: {error})"),
     }
 }
 
-fn rejection_message(disk: &dyn Disk, node: MemberId) -> String {
-    format!(
-        "{}: a member of a cluster with the same secret reports that {}. Data written to this directory is \
-         not in that cluster",
-        disk.describe(REJECTED_MARKER),
-        KnownPeers::disk_changed_message(node)
-    )
+fn rejection_message(disk: &dyn Disk, reason: &str) -> String {
+    format!("{}: {reason}", disk.describe(REJECTED_MARKER))
 }
 
 /// Returns whether the node has a log of either kind.

@@ -26,6 +26,7 @@ mod entry_trace;
 #[doc(hidden)]
 pub mod fuzz;
 mod groups;
+mod health;
 mod identity;
 mod lease;
 mod limits;
@@ -50,6 +51,7 @@ pub use disk::Disks;
 pub use election::history::{Election, Reason};
 pub use entry_trace::EntryTrace;
 pub use groups::Groups;
+pub use health::NodeHealth;
 pub use identity::parse_cluster_id;
 pub use log_migration::move_log;
 pub use member::Member;

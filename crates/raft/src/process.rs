@@ -27,6 +27,7 @@ use crate::disk::instrumented::{DiskMetrics, InstrumentedDisk};
 use crate::disk::real::make_private;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::groups::Groups;
+use crate::health::NodeHealth;
 use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_rejected};
 use crate::lease::PromiseRecord;
 use crate::limits::LOG_CLOSE_TIMEOUT;
@@ -83,6 +84,7 @@ struct ProcessState {
     /// Routes the peer requests to the members.
     groups: Groups,
     promises: Arc<PromiseRecord>,
+    health: Arc<NodeHealth>,
     records: RecordFile,
     /// Receives the byte streams that other nodes open.
     streams: Arc<dyn StreamHandler>,
@@ -100,6 +102,9 @@ struct ProcessState {
     runtime: Handle,
 }
 
+/// The directory with the files of replicas that were rebuilt.
+const QUARANTINE: &str = "quarantine";
+
 /// The directory `groups`, which has a directory for each group but the system group.
 struct GroupDirectories {
     data: Arc<Directory>,
@@ -115,6 +120,25 @@ impl GroupDisks for GroupDirectories {
 
     fn open_history(&self, group: GroupId) -> io::Result<Option<Arc<dyn Disk>>> {
         Ok(Some(Arc::new(open_disk(&self.data, &format!("groups/{group}/history"))?)))
+    }
+
+    fn preserve(&self, group: GroupId, name: &str) -> io::Result<Arc<dyn Disk>> {
+        let target = open_disk(&open_disk(&self.data, QUARANTINE)?.0, name)?;
+        match self.data.rename(format!("groups/{group}"), format!("{QUARANTINE}/{name}/files")) {
+            // An earlier attempt has moved them.
+            Err(error)
+                if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::DirectoryNotEmpty) => {}
+            moved => moved?,
+        }
+        target.sync_directory()?;
+        Ok(Arc::new(target))
+    }
+
+    fn preserved(&self) -> io::Result<Vec<String>> {
+        match self.data.open_directory(QUARANTINE) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+            opened => RealDisk(Arc::new(opened?)).list(),
+        }
     }
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
@@ -190,6 +214,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         Some(disks) => Arc::new(PromiseRecord::load(Arc::clone(&disks.root))?),
         None => Arc::default(),
     };
+    let health = disks.as_ref().map(|disks| NodeHealth::load(Arc::clone(&disks.root))).transpose()?;
     let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
     let listener = if expects_peers(&config, &identity) { Some(bind(&config).await?) } else { None };
@@ -210,6 +235,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         transport,
         members: Arc::default(),
         groups: Groups::default(),
+        health: Arc::new(health.unwrap_or_default()),
         promises,
         records,
         streams,
@@ -251,6 +277,7 @@ impl ProcessState {
             transport,
         );
         environment.startup = Arc::clone(&self.metrics.startup);
+        environment.health = Arc::clone(&self.health);
         environment.promises = Arc::clone(&self.promises);
         let history = self.directory.as_ref().map(|data| open_disk(data, "history")).transpose()?;
         environment.history = history.map(|disk| Arc::new(disk) as _);
@@ -283,7 +310,12 @@ impl ProcessState {
         let Some(disks) = self.disks.clone() else { return };
         let task = tokio::spawn(async move {
             system.inner.cluster_membership.wiped.notified().await;
-            system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, system.inner.id)));
+            let reason = format!(
+                "a member of a cluster with the same secret reports that {}. Data written to this \
+                 directory is not in that cluster",
+                KnownPeers::disk_changed_message(system.inner.id)
+            );
+            system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, &reason)));
         });
         self.tasks.lock().push(task.abort_handle());
     }
@@ -393,6 +425,15 @@ impl RaftProcess {
     pub fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {
         let members = self.inner.members.lock();
         members.system.as_ref().is_some_and(|(system, _)| system.inner.has_crashed_since(node, since))
+    }
+
+    pub fn health(&self) -> &NodeHealth {
+        &self.inner.health
+    }
+
+    /// Returns the runtime on which consensus runs.
+    pub fn runtime(&self) -> &Handle {
+        &self.inner.runtime
     }
 
     /// Returns the data directory, or None for an in-memory node.

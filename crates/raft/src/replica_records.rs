@@ -29,6 +29,8 @@ pub(super) enum Phase {
     Removed,
     /// The replica has diverged, for the given reason. Its files are kept, and it is not opened.
     Quarantined(String),
+    /// The replica was quarantined for the given reason, and has left its group. Its files are being set aside.
+    Discarded(String),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

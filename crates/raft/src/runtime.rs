@@ -13,7 +13,7 @@ use std::io;
 use std::time::{Duration, Instant};
 
 use openraft::AsyncRuntime;
-use rustix::time::{ClockId, clock_gettime};
+use samyama_base::clock;
 use samyama_base::panics::{self, Fatal};
 use tokio::sync::oneshot;
 
@@ -30,6 +30,12 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Returns the time of a clock that keeps running during system suspend. Only differences count. The
     /// clocks of two nodes may run at slightly different rates.
     fn lease_clock() -> Duration;
+
+    /// Returns the system clock, as the time since the Unix epoch.
+    fn system_time() -> Duration;
+
+    /// Publishes the cluster's time at which [`Runtime::lease_clock`] was zero, in microseconds.
+    fn set_cluster_epoch(epoch_us: Option<i64>);
 
     /// Runs long work that must not delay consensus, for example building or reading a snapshot.
     fn offload(work: Box<dyn FnOnce() + Send>);
@@ -88,12 +94,15 @@ impl Runtime for Tokio {
     }
 
     fn lease_clock() -> Duration {
-        #[cfg(target_os = "linux")]
-        let clock = ClockId::Boottime;
-        #[cfg(not(target_os = "linux"))]
-        let clock = ClockId::Monotonic;
-        let now = clock_gettime(clock);
-        Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
+        clock::since_boot()
+    }
+
+    fn system_time() -> Duration {
+        clock::system_time()
+    }
+
+    fn set_cluster_epoch(epoch_us: Option<i64>) {
+        clock::set_cluster_epoch(epoch_us);
     }
 
     fn offload(work: Box<dyn FnOnce() + Send>) {

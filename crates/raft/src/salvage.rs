@@ -74,7 +74,8 @@ pub fn sole_voter(node: MemberId, address: NodeAddress) -> io::Result<Bytes> {
 pub fn copy_snapshot(source: &Path, target: &Path, cluster: ClusterId) -> io::Result<()> {
     let (mut input, mut output) =
         (BufReader::new(File::open(source)?), File::options().write(true).open(target)?);
-    write_header(&read_header(&mut input)?.1, &cluster, &mut output)?;
+    let ((_, group), header) = read_header(&mut input)?;
+    write_header(&header, &(cluster, group), &mut output)?;
     io::copy(&mut input, &mut output)?;
     output.sync_all()
 }

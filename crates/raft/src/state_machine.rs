@@ -46,9 +46,13 @@ pub trait SnapshotSource: Send + Sync {
 }
 
 /// Immutable files with the history before a snapshot. The leader sends those that a member lacks before the
-/// snapshot itself. All functions but `list` may block.
+/// snapshot itself. Only `open`, `receive` and `close` may block.
 pub trait HistoryFiles: Send + Sync {
     fn list(&self) -> Vec<String>;
+    /// Returns the name of a corrupt file whose content is still missing.
+    fn lost(&self) -> Option<String>;
+    /// Returns the files with any content of another member's file.
+    fn overlapping(&self, name: &str) -> Vec<String>;
 
     /// Returns None if the file was deleted since it was listed.
     fn open(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>>;
@@ -114,7 +118,7 @@ pub trait StateMachine: Send + 'static {
     /// must not touch the current state.
     fn decode_snapshot(&self) -> Decode;
 
-    /// Returns the function that verifies the checksums of a snapshot from the leader. Its result is dropped,
+    /// Returns the function that verifies a snapshot that was written or received. Its result is dropped,
     /// so it should not build a large state.
     fn check_snapshot(&self) -> Decode {
         self.decode_snapshot()

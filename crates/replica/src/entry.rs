@@ -11,6 +11,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_che
 use samyama_graph::{Effect, Value};
 use samyama_raft::{Leadership, LogIndex};
 
+use crate::history::anomalies::Anomalies;
 use crate::history::record::{Description, Record};
 use crate::history::segment::{EntryRecords, Position};
 use crate::keys::KeyRecord;
@@ -396,7 +397,7 @@ impl EntryRecords {
     pub fn from_parts(header: &EntryHeader, bodies: Vec<Bytes>) -> Result<Self, EntryError> {
         let bytes = Vec::with_capacity(bodies.iter().map(Bytes::len).sum());
         let mut body = JoinedBodies { current: Bytes::new(), others: bodies.into_iter() };
-        let mut records = Self { bytes, last: Position::default(), last_uncaptured: None };
+        let mut records = Self { bytes, last: Position::default(), anomalies: Anomalies::default() };
         let (out, mut frame) = (&mut records.bytes, Vec::with_capacity(TRANSACTION_HEADER_BYTES));
         for number in header.first..=header.last() {
             frame.clear();
@@ -409,9 +410,7 @@ impl EntryRecords {
             body.take(description, Some(out))?;
             let record = Record::parse(number, &[], &out[out.len() - description..])?;
             records.last = record.position;
-            if record.changes.is_none() {
-                records.last_uncaptured = Some(number);
-            }
+            records.anomalies = records.anomalies.merge(Anomalies::of(&record));
         }
         Ok(records)
     }

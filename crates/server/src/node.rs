@@ -57,9 +57,10 @@ use crate::limits::{
 };
 use crate::replicas::load::load_databases;
 use crate::replicas::reconciler;
+use crate::scrub::Scrubber;
 use crate::startup::Startup;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
-use crate::{files, listen, logging};
+use crate::{files, listen, logging, watchdog};
 
 pub struct Node {
     node_context: Arc<NodeContext>,
@@ -90,6 +91,7 @@ struct NodeThreads {
     isolated: Option<Runtime>,
     serving: Runtime,
     _tickers: (Ticker, Option<Ticker>),
+    _watchdog: Option<Ticker>,
 }
 
 impl Node {
@@ -166,7 +168,8 @@ impl Node {
                 raft.clone(),
                 OpenDatabases::new(database, catalog),
             )?;
-            let served = serve(config, Arc::clone(&node_context), raft, seed, &inbound, &http_state).await;
+            let served =
+                serve(config, Arc::clone(&node_context), raft.clone(), seed, &inbound, &http_state).await;
             if served.is_err() {
                 node_context.lifecycle.start_draining();
                 node_context.shutdown().await;
@@ -183,6 +186,11 @@ impl Node {
                 return Err(error);
             }
         };
+        let stall_timeout = Duration::from_millis(config.raft.stall_timeout_ms);
+        let watch = || {
+            watchdog::start(Arc::clone(&node_context), serving.handle().clone(), raft.as_ref(), stall_timeout)
+        };
+        let watchdog = is_server.then(watch).transpose()?;
         let addresses = Addresses { bolt, http };
         // An embedded node has no listeners and does not log its startup.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
@@ -195,7 +203,13 @@ impl Node {
                 );
             }
         }
-        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, isolated, _tickers: tickers }));
+        let threads = Mutex::new(Some(NodeThreads {
+            raft: thread,
+            serving,
+            isolated,
+            _tickers: tickers,
+            _watchdog: watchdog,
+        }));
         Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
     }
 
@@ -293,6 +307,7 @@ async fn transfer_leadership(database: &Database) {
     let status = raft.status();
     let is_leader = status.leader == Some(status.id);
     if is_leader && status.members.iter().filter(|member| member.voter).count() > 1 {
+        raft.member().inspect(|member| member.unpin_leadership());
         match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
             Ok(node) => tracing::info!(database, node, "leadership transferred"),
             Err(error) => tracing::warn!(database, %error, "leadership transfer failed"),
@@ -385,6 +400,10 @@ async fn serve(
         encryption,
         console,
         procedures_hash: config.procedures_hash.clone(),
+        scrubber: Scrubber::start(
+            Arc::clone(&node_context),
+            Duration::from_millis(config.storage.scrub_interval_ms),
+        ),
         downloads,
         recovering: OnceLock::new(),
         audited: http::AuditedRequests::default(),

@@ -472,6 +472,12 @@ pub fn not_initialized() -> Failure {
         "The cluster is not initialized yet: all initial members must start and reach each other once.",
     )
 }
+
+/// The node cannot tell whether a database still exists.
+pub fn catalog_lease_expired() -> Failure {
+    let message = "Nothing was done: this node has no contact with a leader and a quorum of its cluster. Use another node.";
+    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
+}
 #[cfg(test)]
 mod tests {
     use samyama_replica::writer::Rejection;

@@ -152,3 +152,7 @@ pub const HISTORICAL_GRAPH_TTL: Duration = Duration::from_secs(10);
 /// The initial and maximum backoff for ON ERROR RETRY. The delay doubles on each retry.
 pub const BATCH_RETRY_BACKOFF: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(10)..=Duration::from_secs(1);
+
+/// How long a node serves writes and linearizable reads without contact with the leader of `system`. A database
+/// command that a member has not confirmed returns after this time.
+pub const CATALOG_LEASE: Duration = Duration::from_secs(2);

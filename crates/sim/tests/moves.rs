@@ -133,7 +133,7 @@ fn a_returning_node_is_promoted_only_when_it_can_vote() {
 }
 
 #[test]
-fn a_diverged_replica_is_quarantined_until_it_is_rebuilt() {
+fn a_diverged_replica_is_quarantined_and_rebuilt() {
     check_scenario(3, |cluster| async move {
         // The first of them leads.
         for victim in [1, 2] {
@@ -143,15 +143,12 @@ fn a_diverged_replica_is_quarantined_until_it_is_rebuilt() {
             while write(&cluster, GROUP).await.is_none() {
                 sleep(Duration::from_millis(20)).await;
             }
-            let is_quarantined = || matches!(state(&cluster, victim), Some(ReplicaStatus::Quarantined(_)));
-            assert!(wait_until(TIMEOUT, is_quarantined).await);
+            let replicas = cluster.running(victim).unwrap().replicas.unwrap();
+            assert!(wait_until(TIMEOUT, || replicas.quarantines() > 0).await);
+            assert!(wait_until(TIMEOUT, || state(&cluster, victim) != Some(ReplicaStatus::Online)).await);
+            drop(replicas);
             cluster.crash(victim, CrashKind::PowerLost);
             cluster.start(victim);
-            sleep(Duration::from_secs(3)).await;
-            assert!(is_quarantined() && serving_member(&cluster.running(victim).unwrap(), GROUP).is_none());
-            assert_eq!(cluster.groups_on_disk(victim, 1).unwrap(), [GROUP], "its files are kept");
-            assert!(write(&cluster, GROUP).await.is_some(), "the others continue");
-            cluster.running(victim).unwrap().replicas.unwrap().rebuild(GROUP).unwrap();
             wait_converged(&cluster).await;
         }
     });

@@ -21,6 +21,7 @@ __all__ = [
     "create_durable",
     "staged_directory",
     "staged_file",
+    "is_data_directory",
     "make_private_directory",
     "node_id_of",
     "scratch_directory",
@@ -147,13 +148,18 @@ def staged_directory(target: Path) -> Iterator[Path]:
         sync_directory(path)
 
 
+def is_data_directory(directory: Path) -> bool:
+    """Return whether a node has used a directory."""
+    return any(any(directory.glob(pattern)) for pattern in ("IDENTITY", "REPLICAS", "log/*.wal"))
+
+
 def check_not_foreign(directory: Path) -> None:
     """Fail if the directories that the engine cleans up contain unrelated files.
 
     Raises: OSError: there is such a file.
     """
     # The engine itself validates a directory that it has used before.
-    if any(any(directory.glob(pattern)) for pattern in ("IDENTITY", "REPLICAS", "log/*.wal")):
+    if is_data_directory(directory):
         return
     for folder in ("log", "snapshots", "history", "groups"):
         if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:

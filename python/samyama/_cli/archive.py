@@ -58,6 +58,13 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     callback=_seconds,
     help="How often new transactions are stored.",
 )
+@click.option(
+    "--verify-every",
+    default="1h",
+    show_default=True,
+    callback=_seconds,
+    help="How often each database is restored as a test, in this process's memory.",
+)
 @click.option("--once", is_flag=True, help="Exit after catching up, or with 1 if that fails.")
 def command(
     uri: str | None,
@@ -65,6 +72,7 @@ def command(
     keep: float | None,
     snapshot_every: float,
     interval: float,
+    verify_every: float,
     once: bool,
 ) -> None:
     """Archive continuously for point-in-time recovery.
@@ -81,7 +89,7 @@ def command(
     log, stop = logging.getLogger("samyama.archive"), threading.Event()
     log.addHandler(EchoHandler())
     log.setLevel(logging.WARNING if once else logging.INFO)
-    store, policy = archive_store(target), Policy(keep, snapshot_every, interval)
+    store, policy = archive_store(target), Policy(keep, snapshot_every, interval, verify_every)
     archiver = Archiver(connect(uri), store, policy, BACKUP_TIMEOUT_S)
     for number in (signal.SIGINT, signal.SIGTERM):
         # The handler may interrupt this thread while it holds the lock of the event.

@@ -20,6 +20,7 @@ from samyama._cli.connection import (
 from samyama._cli.output import describe_size, echo
 from samyama._cli.progress import status_line
 from samyama._transfer.errors import CorruptBackup
+from samyama.errors import OutcomeUnknown
 
 # Imported lazily: this takes as long as a small logical backup.
 if TYPE_CHECKING:
@@ -130,8 +131,8 @@ def create(
     """Back up a running cluster.
 
     Copies all databases, users and privileges without blocking writes. The backup includes every write
-    acknowledged before it began, and appears only when complete. Needs the BACKUP privilege and access to the
-    members' HTTP ports.
+    acknowledged before it began, and appears atomically. If a database is unavailable, the others are still
+    saved, and the exit code is 5. Needs the BACKUP privilege and access to the members' HTTP ports.
 
     \b
     Examples:
@@ -152,8 +153,10 @@ def create(
     timeout_s = timeout_s or BACKUP_TIMEOUT_S
     client = connect(uri, timeout_s)
     with status_line("listing the members") as progress:
-        written = create_backup(client, target, databases, progress, timeout_s)
-    _print_summary(written, "written")
+        written, errors = create_backup(client, target, databases, progress, timeout_s)
+    _print_summary(written, "written in part" if errors else "written")
+    if errors:
+        raise OutcomeUnknown("\n".join([f"{target} can be restored, but is incomplete:", *errors]))
 
 
 @backup.command()
@@ -182,6 +185,8 @@ def verify(location: str) -> None:
     if problems:
         raise CorruptBackup("\n".join(problems))
     _print_summary(saved, "intact")
+    if absent := sorted(saved.catalog.standard.keys() - saved.graphs.keys()):
+        echo(f"Not in this backup: {', '.join(absent)}", err=True)
 
 
 def _verify_archive(location: str) -> None:

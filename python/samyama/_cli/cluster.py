@@ -18,13 +18,14 @@ from samyama._cli import creation, replicas
 from samyama._cli import members as members_commands
 from samyama._cli.connection import cluster_options, current_login, http_addresses
 from samyama._cli.output import describe_size, echo, echo_json, json_option
+from samyama._cli.progress import status_line
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
-from samyama._ops.cluster.verification import VerifyResult, verify
+from samyama._ops.cluster.verification import VerifyResult, scrub, verify
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["command"]
@@ -194,10 +195,11 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 )
 @json_option
 def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
-    """Check that all replicas have the same data.
+    """Check that all replicas are intact and equal.
 
-    Compares each running database at one log index, without blocking writes. Exits with 1 if a replica
-    differs, is unreachable or is quarantined.
+    Recomputes each running replica's fingerprint from its content, reads its files, and compares the
+    replicas at one log index, without blocking writes. Exits with 1 if a replica is corrupt, differs, is
+    unreachable or is quarantined.
 
     \b
     Example: samyama cluster verify 10.0.0.1:7474
@@ -214,9 +216,24 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             endpoints = sorted(http_by_id[node] for node in nodes & http_by_id.keys())
             outcome = verify(endpoints, current_login(), deadline - time.monotonic(), database.name)
             missing = sorted(nodes - outcome.fingerprints.keys())
-            is_equal = outcome.equal and not missing and not database.quarantined
-            results[database.name] = {"equal": is_equal, **msgspec.to_builtins(outcome)}
-            lines = list(_describe_verification(outcome, missing))
+            began = time.monotonic()
+            with status_line(f"scrubbing {database.name}"):
+                problems = scrub(
+                    {id: http_by_id[id] for id in outcome.fingerprints},
+                    current_login(),
+                    database.name,
+                )
+            deadline += time.monotonic() - began
+            is_equal = outcome.equal and not (missing or problems or database.quarantined)
+            results[database.name] = {
+                "equal": is_equal,
+                "problems": problems,
+                **msgspec.to_builtins(outcome),
+            }
+            lines = (
+                [] if problems and outcome.equal else list(_describe_verification(outcome, missing))
+            )
+            lines += [f"node {id}: {text}" for id, found in problems.items() for text in found]
         results[database.name]["quarantined"] = database.quarantined
         lines += [
             f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()
@@ -235,6 +252,7 @@ for _subcommand in (
     members_commands.replace,
     replicas.can_stop,
     replicas.rebuild,
+    replicas.promote,
     creation.create,
     creation.renew,
 ):

@@ -102,14 +102,18 @@ def remove(id: int, addresses: tuple[str, ...], timeout_s: float) -> None:
 def _progress() -> Iterator[OnProgress]:
     """Report progress on stderr: as a bar on a terminal, otherwise as a line every 10%."""
     console = Console(stderr=True, highlight=False)
+    print_line = _lines()
     if not console.is_terminal:
-        yield _lines()
+        yield print_line
         return
     columns = (TextColumn("{task.description}"), BarColumn(), TimeElapsedColumn())
     with Bar(*columns, console=console, transient=True) as bar:
         task = bar.add_task("waiting for the cluster", total=None)
 
-        def on_progress(progress: Progress) -> None:
+        def on_progress(progress: Progress | str) -> None:
+            if isinstance(progress, str):
+                print_line(progress)
+                return
             done, total, message = _measure(progress)
             bar.update(task, description=message, completed=done, total=total)
 
@@ -119,14 +123,14 @@ def _progress() -> Iterator[OnProgress]:
 def _lines() -> OnProgress:
     printed: set[object] = set()
 
-    def on_progress(progress: Progress) -> None:
-        done, total, message = _measure(progress)
-        mark = (
-            progress.database,
-            progress.id,
-            progress.snapshot_bytes is not None,
-            done * 10 // max(total, 1),
-        )
+    def on_progress(progress: Progress | str) -> None:
+        mark: object
+        if isinstance(progress, str):
+            mark = message = progress
+        else:
+            done, total, message = _measure(progress)
+            has_snapshot = progress.snapshot_bytes is not None
+            mark = (progress.database, progress.id, has_snapshot, done * 10 // max(total, 1))
         if mark not in printed:
             printed.add(mark)
             echo(message, err=True)
@@ -160,10 +164,7 @@ def _report(members: Members, message: str, *, has_grown: bool = False) -> None:
     count = len(voters)
     echo(f"voters: {', '.join(voters)}")
     if has_grown and count == 2:
-        risk = (
-            "or after losing its disk it would serve an empty database until a member contacts it"
-        )
-        echo(f"a node that started standalone now needs the setting cluster.join, {risk}", err=True)
+        echo("if the first node was started with --bootstrap, remove that option now", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2
         echo(

@@ -1,25 +1,29 @@
-"""``samyama cluster can-stop`` and ``rebuild``."""
+"""``samyama cluster can-stop``, ``rebuild`` and ``promote``."""
 
 from __future__ import annotations
 
 import sys
+from pathlib import Path
 
 import click
 
 from samyama._base.exit_codes import Exit
 from samyama._cli.connection import (
     cluster_options,
+    connect,
     current_login,
     http_addresses,
 )
 from samyama._cli.output import echo
+from samyama._cli.progress import status_line
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
+from samyama._ops.cluster.change import Members
 from samyama._ops.cluster.databases import stop_blockers
-from samyama._ops.cluster.state import ClusterState, fetch_state
+from samyama._ops.cluster.state import HTTPS, ClusterState, fetch_state
 from samyama.errors import Rejected, Unreachable
 
-__all__ = ["can_stop", "rebuild"]
+__all__ = ["can_stop", "promote", "rebuild"]
 
 
 def _find(node: str, addresses: tuple[str, ...]) -> tuple[ClusterState, int]:
@@ -82,8 +86,9 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
 def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Rebuild a quarantined replica from its leader.
 
-    The old files are deleted only after a majority of the other primaries has removed the replica. After a
-    timeout, the node continues in the background.
+    A node does this by itself, up to three times. The old files move to its quarantine directory once a
+    majority of the other primaries has removed the replica. After a timeout, the node continues in the
+    background.
 
     \b
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
@@ -117,3 +122,57 @@ def _progress(http: str, name: str) -> str | None:
         if status.id in placement.primaries + placement.secondaries
         else None
     )
+
+
+@click.command()
+@click.argument("database")
+@cluster_options
+@click.option(
+    "--accept-data-loss",
+    "is_accepted",
+    is_flag=True,
+    help="Promote it. Without this, nothing is changed.",
+)
+@click.option(
+    "--backup-to",
+    type=click.Path(path_type=Path),
+    help="Where the replica is saved first (default: DATABASE-TRANSACTION).",
+)
+@click.option(
+    "--timeout-s", default=600.0, show_default=True, help="How long to wait for replication."
+)
+def promote(
+    database: str,
+    addresses: tuple[str, ...],
+    is_accepted: bool,
+    backup_to: Path | None,
+    timeout_s: float,
+) -> None:
+    """Recover a database whose primaries are lost.
+
+    Replaces it with its most advanced surviving replica, such as a secondary, after showing what may be
+    lost. A majority of the cluster must be up.
+
+    \b
+    Example: samyama cluster promote films 10.0.0.1:7474
+    """
+    from samyama._transfer.backup.cluster.promotion import Promotion
+
+    name, members = database.lower(), Members(http_addresses(addresses), current_login())
+    promotion = Promotion(members, name)
+    echo(promotion.describe_loss())
+    if not is_accepted:
+        raise Rejected("nothing was changed: add --accept-data-loss to promote it")
+    number, (state, leader) = (
+        promotion.replica.transaction_number,
+        members.wait_for(lambda *found: found),
+    )
+    client = connect(f"neo4j{'+s' * state.addresses[leader.id].startswith(HTTPS)}://{leader.bolt}")
+    backup = backup_to or Path(f"{name}-{number}")
+    with status_line("saving the replica") as progress:
+        notes = promotion.run(client, backup, progress, timeout_s)
+    for line in (
+        f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
+        *notes,
+    ):
+        echo(line)

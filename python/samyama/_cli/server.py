@@ -7,10 +7,11 @@ import faulthandler
 import gc
 import os
 import signal
+import socket
 import sys
 import time
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from types import FrameType
 
@@ -27,7 +28,7 @@ from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
-from samyama._ops.cluster.joining import resolve_join
+from samyama._ops.cluster.joining import check_bootstrap, resolve_join
 
 __all__ = ["command"]
 
@@ -73,6 +74,11 @@ def _parse_member(text: str) -> dict[str, object]:
     help="Join the cluster at this HTTP address, and wait for `samyama cluster add`.",
 )
 @click.option(
+    "--bootstrap",
+    is_flag=True,
+    help="Allow a single node with a cluster secret to start on an empty directory.",
+)
+@click.option(
     "--initial-password-file",
     help="File with the password of the initial user, neo4j.",
 )
@@ -85,6 +91,7 @@ def command(
     http: str | None,
     members: tuple[str, ...],
     join: tuple[str, ...],
+    bootstrap: bool,
     initial_password_file: str | None,
 ) -> None:
     """Run a database server.
@@ -108,6 +115,7 @@ def command(
     }
     settings = resolve_join(load(config_file, flags=flags).settings)
     settings = with_absolute_paths(settings)
+    check_bootstrap(settings, is_requested=bootstrap)
     # Importing this loads the engine, which most commands do not need.
     from samyama._cli.queued_stderr import queued_stderr
 
@@ -149,6 +157,15 @@ def _call_glibc(name: str, *arguments: int) -> None:
         function(*arguments)
 
 
+def _notify_systemd(state: bytes) -> None:
+    """See sd_notify(3). A lost message is harmless, because it is repeated."""
+    if address := os.environ.get("NOTIFY_SOCKET"):
+        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+            manager.sendto(
+                state, socket.MSG_DONTWAIT, "\0" + address[1:] if address[0] == "@" else address
+            )
+
+
 @contextmanager
 def _invalid_settings() -> Iterator[None]:
     try:
@@ -187,6 +204,8 @@ def run(document: str, procedures: Definitions) -> None:
     try:
         while not node.wait(POLL_INTERVAL_S):
             if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
+                if node.is_live:
+                    _notify_systemd(b"READY=1\nWATCHDOG=1")
                 compilers.end_idle_workers()
                 _call_glibc("malloc_trim", 0)
                 trimmed_at = time.monotonic()

@@ -43,6 +43,7 @@ class _Reply(msgspec.Struct, kw_only=True):
     leader: int | None = None
     error: str = ""
     seed: str = ""
+    problems: list[str] = []
 
 
 # Created at import, because msgspec's lazy type setup is not thread-safe.
@@ -106,7 +107,11 @@ class Admin:
         """Start replacing a quarantined replica."""
         self._post(f"/rebuild/{quote(database)}", timeout_s)
 
-    def report_archived(self, archived: dict[str, int], timeout_s: float) -> str:
+    def scrub(self, database: str, timeout_s: float) -> list[str]:
+        """Verify a replica's graph and files. Returns the problems, which the node starts to repair."""
+        return self._decode(self._post(f"/scrub?database={database}", timeout_s), _REPLY).problems
+
+    def report_archived(self, archived: dict[str, tuple[int, int | None]], timeout_s: float) -> str:
         """Report the archive's progress, and return the JSON reply (``docs/format/archive.md``)."""
         return self._post("/archive", timeout_s, msgspec.json.encode(archived))
 
@@ -116,9 +121,17 @@ class Admin:
 
     @contextmanager
     def open_replica(
-        self, database: str, group: int, timeout_s: float, after: int | None = None
+        self,
+        database: str,
+        group: int,
+        timeout_s: float,
+        after: int | None = None,
+        *,
+        is_stale: bool = False,
     ) -> Iterator[ReplicaStream | None]:
         """Stream the node's replica, or its transactions ``after`` a number. Yields None if it has none.
+
+        With ``is_stale`` no quorum is needed, and acknowledged writes may be missing.
 
         Raises: DatabaseGone: the database no longer has this Raft group.
         """
@@ -129,7 +142,9 @@ class Admin:
                     yield chunk
 
         name = f"{quote(database)}/{group}"
-        path = f"/backup/{name}" if after is None else f"/history/{name}/{after}"
+        path = (
+            f"/backup/{name}{'?stale' * is_stale}" if after is None else f"/history/{name}/{after}"
+        )
         with self._request("POST", path, timeout_s) as response:
             if response.status == 200:
                 last = response.getheader("X-Samyama-Last-Entry")

@@ -94,6 +94,18 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     memory_is_full: bool = False
     #: The age of the oldest pending log sync, or 0.
     sync_pending_ms: int = 0
+    #: The memory that a new database may take.
+    seed_bytes_max: int = 0
+    #: The part of the node that makes no progress.
+    stall: str | None = None
+    #: How far the system clock is ahead of the cluster's time, or 0 if they agree.
+    clock_offset_ms: int = 0
+    #: The members that have reported that their disks were rolled back.
+    rolled_back_members: list[int] = []
+    #: What the last scrub has found in the log.
+    log_corruption: str | None = None
+    #: The directories in ``quarantine``, which have the old files of rebuilt replicas.
+    preserved_replicas: list[str] = []
     #: Why the node has failed and must be stopped.
     fatal: str | None = None
     #: Why the node's replica of ``system`` is quarantined.

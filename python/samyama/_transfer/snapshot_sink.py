@@ -95,7 +95,7 @@ class NewDirectory(SnapshotSink):
 
 
 class NewDatabase(SnapshotSink):
-    """A database on a running cluster. It is read-only until all replicas have it, and is never dropped.
+    """A database on a running cluster. It is read-only until all reachable replicas have it, and is never dropped.
 
     Raises: Unfinished: the database was or may have been created, but may still be read-only.
     """
@@ -114,6 +114,8 @@ class NewDatabase(SnapshotSink):
 
     def __str__(self) -> str:
         count = len(self._seeder.members)
+        if down := ", ".join(str(member.id) for member in self._seeder.down):
+            return f"the database {self.name} (node {down} is down, and gets it on return)"
         return f"the database {self.name}" + (f" on all {count} members" if count > 1 else "")
 
     def load(
@@ -129,6 +131,7 @@ class NewDatabase(SnapshotSink):
                     if hooks:
                         hooks.verify(staged, progress)
                     seed = _save(staged, directory / "graph")
+            self._seeder.check_memory(seed)
             seed_id = self._seeder.send(seed, progress)
         commands = [_CREATE, *(hooks.before_publishing() if hooks else ())]
         try:
@@ -148,7 +151,7 @@ class NewDatabase(SnapshotSink):
         # The list is empty if the user lacks ACCESS to the database, which an import does not require.
         if set(transaction.run(_IDS, name=self.name).value()) - {self._id}:
             raise Unfinished(f"`{self.name}` was created, but another client has replaced it")
-        transaction.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=self.name)
+        transaction.run("ALTER DATABASE $name SET ACCESS READ WRITE", name=self.name)
 
     def _unfinished(self, cause: BaseException, state: str) -> Unfinished:
         return Unfinished(

@@ -106,6 +106,7 @@ class Cluster:
         #: The nodes that were not added yet.
         self.spares = nodes[size:]
         self._initial_members = nodes[:size]
+        nodes[0].bootstraps = size == 1
         self._links = Links({n.id: n.peer for n in nodes}, seed) if links else None
         tls = self.settings.get("tls", {})
         for node in nodes:
@@ -192,6 +193,7 @@ class Cluster:
             IndexError: No spare node is left.
         """
         node = self.spares[0]
+        self._initial_members[0].bootstraps = False
         self.write_config(node)
         node.start()
 

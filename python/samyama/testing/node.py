@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from samyama._base.database_names import DEFAULT_DATABASE
+from samyama._base.directory import is_data_directory
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
 from samyama._client.status import NodeStatus
@@ -113,6 +114,8 @@ class Node:
         self.interpreter = sys.executable
         self._process: subprocess.Popen[bytes] | None = None
         self._earlier_exit_codes: list[int] = []
+        #: Whether the node creates a cluster by itself at its next start.
+        self.bootstraps = False
         self.paused = False
         #: Whether clients must use TLS. They verify certificates against the system's trust store.
         self.requires_tls = False
@@ -168,9 +171,11 @@ class Node:
             for k, v in os.environ.items()
             if not k.startswith("SAMYAMA_") or k == "SAMYAMA_VERIFY"
         } | self.environment
+        self.bootstraps &= not is_data_directory(self.directory / "data")
         with self.log_file.open("ab") as log:
             self._process = subprocess.Popen(
-                [self.interpreter, "-m", "samyama", "server", "--config", str(self.config_file)],
+                [self.interpreter, "-m", "samyama", "server", "--config", str(self.config_file)]
+                + ["--bootstrap"] * self.bootstraps,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,

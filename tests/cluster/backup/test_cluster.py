@@ -262,7 +262,7 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
         with Admin(node.http).open_replica("late", group, 120) as replica:
             return replica and replica.last_entry
 
-    saved = create_backup(samyama.connect(first.bolt_uri), tmp_path / "b", ["late"], print, 120)
+    saved, _ = create_backup(samyama.connect(first.bolt_uri), tmp_path / "b", ["late"], print, 120)
     assert last_entry(first) < last_entry(second), "the first member contacted is not lagging"
     assert (saved.databases, saved.graphs["late"].nodes) == (["late"], 31)
     assert (
@@ -341,7 +341,7 @@ def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: P
             without_login.node(1),
             f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
         )
-        saved = create_backup(samyama.connect(without_login.uri), tmp_path / "b", [], print, 120)
+        saved, _ = create_backup(samyama.connect(without_login.uri), tmp_path / "b", [], print, 120)
     with secure_cluster(1, None) as cluster:
         before = run_query(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
         with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):

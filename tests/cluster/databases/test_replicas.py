@@ -171,6 +171,10 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     replace_in_files(data, "log/*.wal", ORIGINAL.encode(), CORRUPTED.encode())
     snapshots = data / f"groups/{group_of(data, 'damaged')}/snapshots"
     replace_in_files(snapshots, "snap-*", b"in a snapshot", b"in a snapshoT")
+    # After three rebuilds, the next one needs an operator.
+    for group in (group_of(data, name) for name in ("differs", "damaged")):
+        for index in range(3):
+            (data / f"quarantine/{group}-{index}").mkdir(parents=True)
 
     def quarantined() -> set[str]:
         status = victim.try_status()
@@ -316,4 +320,4 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_corrupt() -> None:
                 corrupted.write(b"damage")
         added = run_cli(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
         assert added.exit_code == 0, added.output
-        assert "a peer reported this node's snapshot as corrupt" in node.log_text()
+        assert "this node's snapshot is corrupt" in node.log_text()

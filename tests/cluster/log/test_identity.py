@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from tests.cluster.security.peer_client import PeerClient, Target
+from tests.support.command import samyama_command
 
 import samyama
 from samyama._base.exit_codes import Exit
@@ -112,14 +113,18 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_connected(tmp_
 def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:
     with Cluster(1, spares=1) as cluster:
         first, second = cluster.nodes[0], cluster.join()
-        first.environment["SAMYAMA_CLUSTER__JOIN"] = f'["{second.http}"]'
         first.kill()
+        flagged = samyama_command("server", "--config", str(first.config_file), "--bootstrap")
+        assert "remove --bootstrap" in flagged.stderr
+        first.environment["SAMYAMA_CLUSTER__JOIN"] = f'["{second.http}"]'
         cluster.start()
         first.kill()
         shutil.rmtree(first.directory / "data")
         assert "ids cannot be reused" in startup_error(first)
-        # Without the setting it bootstraps a new cluster, until a member contacts it.
         del first.environment["SAMYAMA_CLUSTER__JOIN"]
+        assert "has no database. To create a new cluster" in startup_error(first)
+        # If the operator insists, it runs until a member contacts it.
+        first.bootstraps = True
         first.start()
         wait_until("the node to stop", lambda: not first.alive, 60)
         assert "previously connected with a different disk" in first.log_text()
@@ -285,7 +290,7 @@ def test_a_directory_of_an_earlier_format_is_rejected_untouched(tmp_path: Path) 
             return {path: path.read_bytes() if path.is_file() else None for path in data.rglob("*")}
 
         before = content()
-        advice = r"format version 2.* this program reads 7.*take a backup.*restore"
+        advice = r"format version 2.* this program reads 8.*take a backup.*restore"
         assert re.search(advice, startup_error(node))
         with pytest.raises(OSError, match=advice):
             samyama.open(data)

@@ -338,6 +338,25 @@ CASES = [
         )
         for size in (40, 60)
     ),
+    *(
+        AlertCase(alert, value == bad, series(f"samyama_{metric}", constant(value)))
+        for alert, metric, good, bad in (
+            ("SamyamaNoLeader", "database_has_leader", 1, 0),
+            ("SamyamaNodeStalled", "node_is_stalled", 0, 1),
+            ("SamyamaClockWrong", "clock_error_ms", 0, 700),
+            ("SamyamaArchiveUnverified", "archive_verified_age_ms", 4e6, 3e7),
+        )
+        for value in (good, bad)
+    ),
+    *(
+        AlertCase(
+            "SamyamaCorruptionFound",
+            scrubs + quarantines > 0,
+            series("samyama_scrub_problems_total", step_at(3900, scrubs))
+            + series("samyama_quarantines_total", step_at(3900, quarantines)),
+        )
+        for scrubs, quarantines in ((0, 0), (1, 0), (0, 1))
+    ),
     AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", constant(0))),
     AlertCase(
         "SamyamaVersionMismatch",

@@ -22,6 +22,7 @@ from tests.long.campaign.run import Finding, Run, Skip
 from tests.long.campaign.settings import FILES, by_section
 
 from samyama.testing import Cluster, StartFailed, Timeout
+from samyama.testing.faults import instrument
 
 __all__ = ["TIMEOUT_S", "Result", "play", "shrink"]
 
@@ -124,6 +125,8 @@ def _start(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
         stack.enter_context(closing(cluster))
         for node in cluster.spares:
             node.environment |= credentials
+        if "recovery" in kinds:
+            instrument(cluster)
         run = Run(cluster, settings, directory, timeout_s)
         stack.enter_context(run.cleanup)
         cluster.start(timeout_s)

@@ -27,9 +27,11 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     "raft.election_timeout_ms_min": (100, 1_500),
     "raft.election_timeout_ms_max": (200, 3_000),
     "raft.heartbeat_interval_ms": (20, 750),
+    "raft.stall_timeout_ms": (1_000, 10_000),
     "raft.snapshot_log_bytes": FULL_RANGE,
     "raft.snapshot_log_entries": FULL_RANGE,
     "raft.snapshot_log_percent": FULL_RANGE,
+    "storage.scrub_interval_ms": [0, 50, 500, 5_000],
     "storage.fsync": FULL_RANGE,
     "storage.segment_bytes": FULL_RANGE,
     # The ids of a run pass these powers of two.

@@ -20,7 +20,7 @@ pub(super) struct LoadedRecords {
 }
 
 /// `labels` and `properties` are the record's item counts in those lists.
-enum LoadedRecord {
+pub(super) enum LoadedRecord {
     Token(TokenKind, Box<str>),
     Node {
         id: NodeId,
@@ -50,6 +50,19 @@ impl LoadedRecords {
             all.records.push(record);
         }
         Ok(all)
+    }
+
+    /// Yields each record with its labels and properties.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&LoadedRecord, &[LabelId], &[(KeyId, Value)])> {
+        let (mut all_labels, mut all_properties) = (&self.labels[..], &self.properties[..]);
+        self.records.iter().map(move |record| {
+            let (labels, properties) = match *record {
+                LoadedRecord::Node { labels, properties, .. } => (labels, properties),
+                LoadedRecord::Relationship { properties, .. } => (0, properties as usize),
+                LoadedRecord::Token(..) | LoadedRecord::Schema(_) => (0, 0),
+            };
+            (record, next(&mut all_labels, labels), next(&mut all_properties, properties))
+        })
     }
 
     fn take_node(&mut self, bytes: &mut &[u8], ids: &mut LoadedIds) -> Result<LoadedRecord, FormatError> {
@@ -93,25 +106,20 @@ pub(super) struct Loader {
 
 impl Loader {
     pub(super) fn load(&mut self, section: LoadedRecords) -> Result<(), ApplyError> {
-        let (graph, mut all_labels, mut all_properties) =
-            (&mut self.graph, &section.labels[..], &section.properties[..]);
-        for record in section.records {
+        let graph = &mut self.graph;
+        for (record, labels, properties) in section.iter() {
             match record {
                 LoadedRecord::Token(kind, name) => {
-                    let id = graph.tokens.names(kind).len();
-                    graph.change(&Effect::CreateToken { kind, id, name: name.into() })?;
+                    let id = graph.tokens.names(*kind).len();
+                    graph.change(&Effect::CreateToken { kind: *kind, id, name: (**name).into() })?;
                 }
-                LoadedRecord::Node { id, labels, properties } => {
-                    graph.create_node(
-                        id,
-                        next(&mut all_labels, labels),
-                        next(&mut all_properties, properties),
-                    )?;
+                LoadedRecord::Node { id, .. } => {
+                    graph.create_node(*id, labels, properties)?;
                 }
-                LoadedRecord::Relationship { id, ends, properties } => {
-                    graph.record_relationship(id, ends, next(&mut all_properties, properties as usize))?;
+                LoadedRecord::Relationship { id, ends, .. } => {
+                    graph.record_relationship(*id, *ends, properties)?;
                 }
-                LoadedRecord::Schema(effect) => self.schema.push(*effect),
+                LoadedRecord::Schema(effect) => self.schema.push((**effect).clone()),
             }
         }
         Ok(())

@@ -2,6 +2,7 @@
 //! `docs/format/effects.md` and `docs/format/snapshot_content.md`.
 
 mod builder;
+mod check;
 mod effect;
 mod id_codec;
 mod loader;
@@ -9,6 +10,7 @@ mod snapshot;
 mod value;
 
 pub use builder::SnapshotBuilder;
+pub use check::{check_snapshot, estimate_memory};
 pub use effect::{decode_effect, encode_effect};
-pub use snapshot::{check_snapshot, read_snapshot, write_snapshot};
+pub use snapshot::{read_snapshot, write_snapshot};
 pub use value::{decode_value, encode_value};

@@ -167,17 +167,7 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     header.finish(loader.finish().map_err(from_apply_error)?)
 }
 
-/// Verifies all checksums without building the graph.
-///
-/// # Errors
-/// If `input` fails, or the snapshot is corrupt.
-pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
-    read_header(input)?;
-    while read_section(input)?.0 != END {}
-    Ok(())
-}
-
-fn read_header(input: &mut dyn Read) -> io::Result<Header> {
+pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     let mut start = [0; 10];
     input.read_exact(&mut start)?;
     if &start[..8] != MAGIC {
@@ -223,7 +213,7 @@ fn load_on_two_threads(sections: impl Iterator<Item = io::Result<LoadedRecords>>
 }
 
 /// Reads and decodes the next section. Returns None at the end of the snapshot.
-fn read_records(input: &mut dyn Read, ids: &mut LoadedIds) -> io::Result<Option<LoadedRecords>> {
+pub(super) fn read_records(input: &mut dyn Read, ids: &mut LoadedIds) -> io::Result<Option<LoadedRecords>> {
     match read_section(input)? {
         (END, _) => Ok(None),
         (kind, bytes) => {
@@ -272,13 +262,19 @@ pub(super) struct Header {
 }
 
 impl Header {
-    fn finish(self, mut graph: Graph) -> io::Result<View> {
-        if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
+    /// Compares the header with the numbers of nodes and relationships, and the fingerprint, of the content.
+    pub(super) fn check(&self, counts: (u64, u64), fingerprint: u128) -> io::Result<()> {
+        if counts != (self.nodes, self.relationships) {
             return Err(corrupt("its node or relationship count does not match its header"));
         }
-        if graph.fingerprint != self.fingerprint {
+        if fingerprint != self.fingerprint {
             return Err(corrupt("its fingerprint does not match its header"));
         }
+        Ok(())
+    }
+
+    fn finish(self, mut graph: Graph) -> io::Result<View> {
+        self.check((graph.node_count(), graph.relationship_count()), graph.fingerprint)?;
         if self.next_node < graph.next_node || self.next_relationship < graph.next_relationship {
             return Err(corrupt("its next free ids are in use"));
         }

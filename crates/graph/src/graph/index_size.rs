@@ -107,7 +107,7 @@ impl Graph {
 }
 
 /// Estimates a value's index memory. Strings are shared with the graph, but their trigrams and words are not.
-fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
+pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
         (_, Value::Null) => 0,
         (IndexKind::Fulltext { analyzer, .. }, _) => {

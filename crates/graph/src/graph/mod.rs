@@ -18,6 +18,7 @@ pub(crate) mod index_size;
 pub(crate) mod indexing;
 pub(crate) mod prefetch;
 pub(crate) mod readers;
+pub(crate) mod scrub;
 pub(crate) mod size;
 mod undo;
 pub mod vector;

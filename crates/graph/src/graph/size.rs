@@ -5,7 +5,7 @@ use crate::store::slots::locate;
 use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
 /// The base size of a node, relationship or token name.
-pub(super) const ENTITY_BYTES: u64 = 64;
+pub(crate) const ENTITY_BYTES: u64 = 64;
 /// The base size of a label, property or list element, excluding string bytes.
 pub(super) const VALUE_BYTES: u64 = 16;
 /// The additional size of a datetime, duration or point.
@@ -204,7 +204,7 @@ fn check_entity_bytes(bytes: u64) -> Result<(), ApplyError> {
     if bytes > ENTITY_BYTES_MAX { Err(ApplyError::EntityTooLarge { bytes }) } else { Ok(()) }
 }
 
-pub(super) fn property_bytes<'a>(value: impl Into<ValueRef<'a>>) -> u64 {
+pub(crate) fn property_bytes<'a>(value: impl Into<ValueRef<'a>>) -> u64 {
     VALUE_BYTES
         + match value.into() {
             ValueRef::Null => return 0,

@@ -3,11 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use super::draft::{constraint_fact, index_fact, label_fact, property_fact, relationship_fact, token_fact};
-use crate::fingerprint::{Fact, FactHasher};
 use crate::index::{Index, index_keys};
 use crate::store::pattern_counts::PatternKey;
-use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId, TokenKind};
+use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId};
 
 impl Graph {
     /// Recomputes every count, bitmap, index, both adjacencies and the fingerprint, and compares them with
@@ -19,82 +17,19 @@ impl Graph {
         if self.filter.is_some() {
             return self.unrestricted().verify();
         }
-        let mut fingerprint = self.verify_nodes()?;
-        fingerprint = fingerprint.wrapping_add(self.verify_relationships()?);
+        self.scrub(&mut || ())?;
+        self.verify_relationships()?;
         self.verify_properties()?;
         self.verify_indexes()?;
         self.verify_vectors()?;
-        self.verify_constraints()?;
-        for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
-            for (id, name) in (0..).zip(self.tokens.names(kind).iter()) {
-                fingerprint = fingerprint.wrapping_add(token_fact(kind, id, name));
-            }
-        }
-        let schema = self.indexes().map(index_fact).chain(self.constraints().map(constraint_fact));
-        let schema = schema.fold(0, u128::wrapping_add);
-        if schema != self.schema_fingerprint {
-            return Err(format!(
-                "schema fingerprint {:032x}, recomputed {schema:032x}",
-                self.schema_fingerprint
-            ));
-        }
-        fingerprint = fingerprint.wrapping_add(schema);
-
-        if fingerprint != self.fingerprint {
-            return Err(format!("fingerprint {:032x}, recomputed {fingerprint:032x}", self.fingerprint));
-        }
-        Ok(())
+        self.verify_constraints()
     }
 
-    fn verify_nodes(&self) -> Result<u128, String> {
-        let (mut fingerprint, mut nodes) = (0_u128, 0);
-        let mut by_label = vec![0_u64; self.by_label.len()];
-        let mut problem = None;
-        self.nodes.for_each(|id, node| {
-            nodes += 1;
-            fingerprint = fingerprint.wrapping_add(FactHasher::new(Fact::Node).word(id).finish());
-            for label in node.labels.as_slice() {
-                by_label[usize::from(label.0)] += 1;
-                fingerprint = fingerprint.wrapping_add(label_fact(NodeId(id), *label));
-                if !self.by_label[usize::from(label.0)].contains(id) {
-                    problem = Some(format!("node {id} has label {} and is not in its bitmap", label.0));
-                }
-            }
-            for (key, value) in &self.node_properties.list(id) {
-                fingerprint = fingerprint.wrapping_add(property_fact(Fact::NodeProperty, id, *key, value));
-            }
-            if !self.all_nodes.contains(id) {
-                problem = Some(format!("node {id} is not in the bitmap of all nodes"));
-            }
-        });
-        if let Some(problem) = problem {
-            return Err(problem);
-        }
-        if nodes != self.node_count() {
-            return Err(format!("{} nodes counted, {nodes} found", self.node_count()));
-        }
-        for (label, found) in by_label.iter().enumerate() {
-            if self.by_label[label].len() != *found {
-                return Err(format!("label {label}: {} counted, {found} found", self.by_label[label].len()));
-            }
-        }
-        Ok(fingerprint)
-    }
-
-    fn verify_relationships(&self) -> Result<u128, String> {
-        let (mut fingerprint, mut count) = (0_u128, 0_u64);
+    fn verify_relationships(&self) -> Result<(), String> {
         let mut patterns: BTreeMap<PatternKey, u64> = BTreeMap::new();
-        let mut by_type = vec![0_u64; self.by_type.len()];
         let mut problem = None;
         self.relationships.for_each(|id, ends| {
             let number = RelationshipId(id);
-            count += 1;
-            by_type[usize::from(ends.type_id.0)] += 1;
-            fingerprint = fingerprint.wrapping_add(relationship_fact(number, ends));
-            for (key, value) in &self.relationship_properties.list(id) {
-                fingerprint =
-                    fingerprint.wrapping_add(property_fact(Fact::RelationshipProperty, id, *key, value));
-            }
             let endpoints =
                 [(ends.start, ends.end, Direction::Outgoing), (ends.end, ends.start, Direction::Incoming)];
             for (node, neighbor, direction) in endpoints {
@@ -112,22 +47,10 @@ impl Graph {
         if let Some(problem) = problem {
             return Err(problem);
         }
-        if count != self.relationship_count() {
-            return Err(format!("{} relationships counted, {count} found", self.relationship_count()));
-        }
-        for (type_id, found) in by_type.iter().enumerate() {
-            if self.by_type[type_id].len() != *found {
-                return Err(format!(
-                    "type {type_id}: {} counted, {found} found",
-                    self.by_type[type_id].len()
-                ));
-            }
-        }
         if self.pattern_counts.all() != patterns {
             return Err("the counts of (label, direction, type) differ from a recount".into());
         }
-        self.verify_degrees(count)?;
-        Ok(fingerprint)
+        self.verify_degrees(self.relationship_count())
     }
 
     /// Checks that only live entities have properties, which the read methods rely on.

@@ -15,13 +15,14 @@ use openraft::entry::EntryPayload;
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
+use samyama_base::activity::Activity;
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{self, PanicId};
 use samyama_base::watch;
 
 use super::convert::*;
 use super::snapshot_header::SnapshotHeader;
-use super::snapshots::{NO_SPACE_RETRY, SnapshotData, SnapshotFile, SnapshotStore};
+use super::snapshots::{FAILED_VERIFICATION, NO_SPACE_RETRY, SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
 use crate::disk::is_no_space;
 use crate::entry_trace::EntryTraces;
@@ -30,7 +31,7 @@ use crate::membership::ClusterMembership;
 use crate::runtime::{offloaded, pooled};
 use crate::startup::StartupProgress;
 use crate::types::MemberRecord;
-use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine};
+use crate::{Applied, CommittedEntry, Decode, LogIndex, SnapshotSource, StateMachine};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
 const BATCH_MAX: usize = 1_024;
@@ -105,6 +106,10 @@ pub(crate) struct Machine<T: Runtime> {
     pub(crate) inner: SharedMachine,
     /// See [`apply_batch`].
     pub(crate) panicked: Option<Arc<OnceLock<PanicId>>>,
+    /// Set if a new snapshot shows that the state is corrupt.
+    pub(crate) corruption: Arc<OnceLock<String>>,
+    pub(crate) applying: Arc<Activity>,
+    check: Decode,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
     membership: OMembership<T>,
@@ -148,8 +153,11 @@ impl<T: Runtime> Machine<T> {
             current = Some((meta, Some(file)));
         }
         Ok(Machine {
+            check: inner.check_snapshot(),
             inner: SharedMachine(Arc::new(Mutex::new(Some(inner)))),
             panicked: None,
+            corruption: Arc::default(),
+            applying: Arc::default(),
             snapshots,
             last_applied,
             membership,
@@ -231,9 +239,10 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let last = batch.last().map_or(0, |entry| entry.index);
             self.startup.advance(batch.len() as u64, batch_bytes as u64)?;
             let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
-            let panicked = self.panicked.clone();
-            let apply =
-                move |machine: &mut dyn StateMachine| apply_batch(machine, batch, panicked.as_deref());
+            let (panicked, applying) = (self.panicked.clone(), Arc::clone(&self.applying));
+            let apply = move |machine: &mut dyn StateMachine| {
+                applying.step(|| apply_batch(machine, batch, panicked.as_deref()))
+            };
             let (outcomes, pinned) = if is_quick {
                 self.inner.with(apply)??
             } else {
@@ -266,6 +275,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         SnapshotBuilder {
             source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
+            check: self.check,
+            corruption: Arc::clone(&self.corruption),
             build_lock: Arc::clone(&self.build_lock),
             meta: Meta { last_log_id: self.last_applied, last_membership: self.membership.clone() },
             ids_max: self.cluster_membership.ids_max(),
@@ -329,6 +340,8 @@ pub(crate) struct SnapshotBuilder<T: Runtime> {
     source: Option<Arc<dyn SnapshotSource>>,
     snapshots: Option<SnapshotStore>,
     build_lock: Arc<tokio::sync::Mutex<()>>,
+    check: Decode,
+    corruption: Arc<OnceLock<String>>,
     meta: Meta,
     ids_max: u64,
     runtime: PhantomData<T>,
@@ -359,14 +372,14 @@ impl<T: Runtime> SnapshotBuilder<T> {
             // log.
             return Ok(Snapshot { meta, snapshot: SnapshotData { file: None, is_received: false } });
         };
-        let header = Arc::new(meta_to_header(&meta, self.ids_max));
+        let (header, check) = (Arc::new(meta_to_header(&meta, self.ids_max)), self.check);
         loop {
             let (store, header, source) = (store.clone(), Arc::clone(&header), Arc::clone(source));
             let guard = Arc::clone(&self.build_lock).lock_owned().await;
             let task = offloaded::<T, _>(move || {
                 let _guard = guard;
                 failpoints::hit(Failpoint::SnapshotBuild);
-                store.write(&header, |out| source.write(out))
+                store.write(&header, check, |out| source.write(out))
             });
             let built = task.await.and_then(|built| match built {
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
@@ -398,6 +411,10 @@ impl<T: Runtime> SnapshotBuilder<T> {
                         "no space for a snapshot; the log will grow until a retry succeeds: {error}"
                     );
                     T::Rt::sleep(NO_SPACE_RETRY).await;
+                }
+                Err(error) if error.kind() == FAILED_VERIFICATION => {
+                    self.corruption.get_or_init(|| format!("its new snapshot failed verification: {error}"));
+                    return Err(error);
                 }
                 Err(error) => return Err(error),
             }

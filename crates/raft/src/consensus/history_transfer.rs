@@ -8,38 +8,58 @@ use bytes::Bytes;
 
 use super::network::{Peer, broken};
 use crate::HistoryFiles;
+use crate::disk::is_no_space;
 use crate::log::Vote;
 use crate::messages::{Request, Response, SnapshotChunk};
 use crate::network::{CallError, Channel};
 use crate::runtime::{Runtime, offloaded};
 
 impl<T: Runtime> Peer<T> {
-    pub(super) async fn send_history(
+    /// Skips a file that cannot be read: a shorter history is better than a member that never catches up.
+    pub(crate) async fn send_history(
         &self,
         files: &Arc<dyn HistoryFiles>,
+        names: Vec<String>,
         vote: Vote,
         ttl: Duration,
     ) -> Result<(), CallError> {
-        for name in files.list() {
-            let (files, requested) = (Arc::clone(files), name.clone());
-            let opened = offloaded::<T, _>(move || files.open(&requested)).await;
-            let Some(content) = opened.flatten().map_err(broken)? else { continue };
-            let total = content.len().map_err(broken)?;
-            // The first chunk is empty, because the peer may not need the file.
-            let (mut offset, mut data) = (0, Bytes::new());
-            loop {
-                let end = offset + data.len() as u64;
-                let chunk = SnapshotChunk { vote, name: name.clone(), offset, total, data };
-                match self.call(Channel::Snapshot, Request::HistoryChunk(chunk), ttl).await? {
-                    Response::SnapshotChunk { received } if received == total => break,
-                    Response::SnapshotChunk { received } if received == end => offset = end,
-                    Response::Rejected(reason) => return Err(CallError::Broken(reason)),
-                    _ => return Err(CallError::Broken("unexpected response to a history chunk".into())),
-                }
-                data = self.read_chunk(&content, offset, total).await?;
+        for name in names {
+            match self.send_history_file(files, &name, vote, ttl).await {
+                Ok(sent) => sent?,
+                Err(error) if is_no_space(&error) => return Err(broken(error)),
+                Err(error) => tracing::error!("could not read the history file {name}: {error}"),
             }
         }
         Ok(())
+    }
+
+    /// The outer error is that of the local disk.
+    async fn send_history_file(
+        &self,
+        files: &Arc<dyn HistoryFiles>,
+        name: &str,
+        vote: Vote,
+        ttl: Duration,
+    ) -> io::Result<Result<(), CallError>> {
+        let (files, requested) = (Arc::clone(files), name.to_owned());
+        let Some(content) = offloaded::<T, _>(move || files.open(&requested)).await?? else {
+            return Ok(Ok(()));
+        };
+        let total = content.len()?;
+        // The first chunk is empty, because the peer may not need the file.
+        let (mut offset, mut data) = (0, Bytes::new());
+        loop {
+            let end = offset + data.len() as u64;
+            let chunk = SnapshotChunk { vote, name: name.into(), offset, total, data };
+            match self.call(Channel::Snapshot, Request::HistoryChunk(chunk), ttl).await {
+                Ok(Response::SnapshotChunk { received }) if received == total => return Ok(Ok(())),
+                Ok(Response::SnapshotChunk { received }) if received == end => offset = end,
+                Ok(Response::Rejected(reason)) => return Ok(Err(CallError::Broken(reason))),
+                Ok(_) => return Ok(Err(CallError::Broken("unexpected response to a history chunk".into()))),
+                Err(error) => return Ok(Err(error)),
+            }
+            data = self.read_chunk(&content, offset, total).await?;
+        }
     }
 }
 

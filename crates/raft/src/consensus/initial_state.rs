@@ -38,8 +38,9 @@ pub(crate) async fn initial_state<T: Runtime>(
         if newest.is_some() || log.bounds() != (None, None) {
             return Err(io::Error::other("cannot seed a database that is already initialized"));
         }
-        let (header, source) = (seed_header(config)?, machine.snapshot_source());
-        offloaded::<T, _>(move || store.write(&header, |out| source.write(out))).await??;
+        let (header, source, check) =
+            (seed_header(config)?, machine.snapshot_source(), machine.check_snapshot());
+        offloaded::<T, _>(move || store.write(&header, check, |out| source.write(out))).await??;
     } else if let Some((file, header)) = newest {
         let decode = machine.decode_snapshot();
         let staged = match group {

@@ -30,6 +30,7 @@ use super::types::*;
 use crate::disk::DiskFile;
 use crate::election::timer::ElectionTimer;
 use crate::entry_trace::EntryTraces;
+use crate::health::NodeHealth;
 use crate::lease::Leases;
 use crate::messages::{Request, Response, SnapshotChunk};
 use crate::network::{CallError, Channel, GroupRequest, Transport};
@@ -60,6 +61,7 @@ pub(crate) struct Network<T> {
     pub(crate) traces: Arc<EntryTraces>,
     pub(crate) leases: Arc<Leases>,
     pub(crate) timer: Arc<ElectionTimer>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) sending: SnapshotProgress,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
@@ -87,6 +89,10 @@ impl<T: Runtime> Network<T> {
         if self.group == GroupId::SYSTEM {
             self.transport.add_peer(to, &record.address);
         }
+        self.client(to, channel)
+    }
+
+    pub(crate) fn client(&self, to: MemberId, channel: Channel) -> Peer<T> {
         Peer { network: self.clone(), to, channel }
     }
 }
@@ -156,6 +162,9 @@ impl<T: Runtime> Peer<T> {
         request: Request,
         ttl: Duration,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
+        if !self.network.health.may_vote_with(self.to) {
+            return Ok(VoteResponse::new(to_openraft_vote::<T>(NO_VOTE), None, false));
+        }
         match self.rpc(Channel::Heartbeat, request, RPCTypes::Vote, ttl).await? {
             Response::Vote { vote, granted, last } => Ok(VoteResponse {
                 vote: to_openraft_vote::<T>(vote),
@@ -188,13 +197,18 @@ impl<T: Runtime> Peer<T> {
         content: &Arc<dyn DiskFile>,
         offset: u64,
         total: u64,
-    ) -> Result<Bytes, CallError> {
+    ) -> io::Result<Bytes> {
         let (content, len) = (Arc::clone(content), self.network.snapshot_chunk_bytes);
+        if let Some((sent, known)) = self.network.sending.lock().get_mut(&self.to) {
+            // Which history files the peer needs becomes known one at a time.
+            *known += if offset == 0 { total } else { 0 };
+            *sent += (total - offset).min(len as u64);
+        }
         let read = offloaded::<T, _>(move || {
             let mut data = vec![0; len.min((total - offset) as usize)];
             content.read_exact_at(&mut data, offset).map(|()| data.into())
         });
-        read.await.flatten().map_err(broken)
+        read.await.flatten()
     }
 
     async fn send_chunks(
@@ -207,14 +221,13 @@ impl<T: Runtime> Peer<T> {
             return Err(CallError::Broken("this node runs in memory and has no snapshot to send".into()));
         };
         let total = file.content.len().map_err(broken)?;
-        self.network.sending.lock().insert(self.to, (0, total));
+        self.network.sending.lock().insert(self.to, (0, 0));
         if let Some(files) = &self.network.history {
-            self.send_history(files, sender, ttl).await?;
+            self.send_history(files, files.list(), sender, ttl).await?;
         }
         let mut offset = 0;
         loop {
-            self.network.sending.lock().insert(self.to, (offset, total));
-            let data = self.read_chunk(&file.content, offset, total).await?;
+            let data = self.read_chunk(&file.content, offset, total).await.map_err(broken)?;
             let name = file.name.clone();
             let chunk = SnapshotChunk { vote: sender, name, offset, total, data };
             let len = chunk.data.len() as u64;

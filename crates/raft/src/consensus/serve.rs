@@ -49,8 +49,8 @@ pub(crate) struct Server<T: Runtime> {
     leases: Arc<Leases>,
     pub(crate) snapshots: Option<SnapshotStore>,
     pub(crate) history: Option<Arc<dyn HistoryFiles>>,
-    /// Verifies a snapshot that was received.
-    check: Decode,
+    /// Verifies a snapshot without loading it.
+    pub(crate) check: Decode,
     pub(crate) frees_space: FreesSpace,
     /// The incoming snapshot. There is at most one at a time.
     incoming: Mutex<Incoming>,
@@ -136,6 +136,9 @@ impl<T: Runtime> Server<T> {
             Request::Heartbeat { .. }
             | Request::Report
             | Request::Crashing
+            | Request::Health(_)
+            | Request::Matched
+            | Request::History { .. }
             | Request::LeaderTimeout { .. }
             | Request::Members { .. }
             | Request::Applied { .. }

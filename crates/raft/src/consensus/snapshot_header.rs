@@ -7,10 +7,14 @@ use bytes::Bytes;
 use samyama_bytes::{FormatError, read_block, write_block};
 
 use crate::log::LogId;
+use crate::{ClusterId, GroupId};
 
 const MAGIC: &[u8; 8] = b"SAMYSNAP";
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
 const HEADER_BYTES_MAX: usize = 1 << 20;
+
+/// The cluster and the group to which a snapshot belongs.
+pub(crate) type SnapshotOwner = (ClusterId, GroupId);
 
 /// The snapshot metadata.
 #[derive(Clone, Debug, BorshSerialize, BorshDeserialize)]
@@ -26,19 +30,19 @@ pub(crate) struct SnapshotHeader {
 
 pub(crate) fn write_header(
     header: &SnapshotHeader,
-    cluster: &[u8; 16],
+    owner: &SnapshotOwner,
     out: &mut dyn Write,
 ) -> io::Result<()> {
     out.write_all(MAGIC)?;
-    write_block(&(VERSION, cluster, header), out)
+    write_block(&(VERSION, owner, header), out)
 }
 
-pub(crate) fn read_header(mut input: &mut dyn Read) -> io::Result<([u8; 16], SnapshotHeader)> {
+pub(crate) fn read_header(mut input: &mut dyn Read) -> io::Result<(SnapshotOwner, SnapshotHeader)> {
     if <[u8; 8]>::deserialize_reader(&mut input)? != *MAGIC {
         return Err(FormatError("bad magic number for a snapshot".into()).into());
     }
     match read_block(input, "its header", HEADER_BYTES_MAX)? {
-        (VERSION, cluster, header) => Ok((cluster, header)),
+        (VERSION, owner, header) => Ok((owner, header)),
         (version, ..) => {
             Err(FormatError(format!("format version {version}; this program reads {VERSION}")).into())
         }

@@ -18,7 +18,7 @@ use crate::{Leadership, StagedState};
 const CONTENT: [u8; 100] = [5; 100];
 
 fn open(memory_fs: &MemoryFs) -> SnapshotStore {
-    SnapshotStore::open(memory_fs.disk("snapshots"), [9; 16]).unwrap()
+    SnapshotStore::open(memory_fs.disk("snapshots"), ([9; 16], crate::GroupId::SYSTEM)).unwrap()
 }
 
 fn header(index: u64) -> SnapshotHeader {
@@ -34,11 +34,15 @@ fn decode(input: &mut dyn Read) -> io::Result<StagedState> {
 }
 
 fn build(store: &SnapshotStore, index: u64) -> io::Result<()> {
-    store.write(&header(index), |out| out.write_all(&CONTENT)).map(drop)
+    store.write(&header(index), |_| Ok(Box::new(())), |out| out.write_all(&CONTENT)).map(drop)
 }
 
 fn receive(store: &SnapshotStore, index: u64) -> io::Result<()> {
-    let sent = open(&MemoryFs::default()).write(&header(index), |out| out.write_all(&CONTENT))?;
+    let sent = open(&MemoryFs::default()).write(
+        &header(index),
+        |_| Ok(Box::new(())),
+        |out| out.write_all(&CONTENT),
+    )?;
     store.copy(&sent)?.finish(decode).map(drop)
 }
 

@@ -2,8 +2,8 @@
 //! read is verified before it replaces anything.
 //!
 //! A file is named `snap-<index, 16 hex>-<term, 16 hex>`. It contains magic bytes, a header with its own
-//! checksum (version, cluster, last log id, membership), and then the state machine's own stream, which
-//! contains its own checksums. A snapshot is written under a temporary name, synced and renamed, and the
+//! checksum (version, owner, last log id, membership), and then the state machine's own stream, which
+//! contains its own checksums. A snapshot is written under a temporary name, synced, verified and renamed, and the
 //! directory is synced. Only then are older ones removed. The format is described in
 //! `docs/format/snapshot_file.md`.
 //!
@@ -15,15 +15,17 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use super::snapshot_header::{SnapshotHeader, read_header, write_header};
-use crate::disk::{Disk, DiskFile, FileWriter};
+use super::snapshot_header::{SnapshotHeader, SnapshotOwner, read_header, write_header};
+use crate::disk::{Disk, DiskFile, FileReader, FileWriter, PacedReader, is_corruption};
 use crate::threads::{Mutex, MutexGuard};
-use crate::{Decode, StagedState};
+use crate::{Decode, LogIndex, StagedState};
 
 /// The prefix of a peer's error when a fully received snapshot cannot be read.
 pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
 /// The prefix of a peer's error when its disk is full.
 pub(crate) const RECEIVER_FULL: &str = "no space to receive a snapshot";
+/// The kind of error for a new snapshot that is corrupt when it is read back.
+pub(crate) const FAILED_VERIFICATION: io::ErrorKind = io::ErrorKind::InvalidInput;
 /// How soon a snapshot is retried after a disk was full.
 pub(crate) const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 
@@ -48,8 +50,8 @@ pub(crate) struct SnapshotFile {
 #[derive(Clone)]
 pub(crate) struct SnapshotStore {
     disk: Arc<dyn Disk>,
-    /// The cluster of this node. Snapshots of another cluster are rejected.
-    cluster: [u8; 16],
+    /// Snapshots of another owner are rejected.
+    owner: SnapshotOwner,
     /// The size of the newest finished snapshot, or 0 if there is none.
     newest_bytes: Arc<AtomicU64>,
     /// Whether the store is closed. Also guards the directory entries. Not held during a sync.
@@ -72,12 +74,12 @@ impl SnapshotStore {
     ///
     /// # Errors
     /// Any I/O error.
-    pub(crate) fn open(disk: Arc<dyn Disk>, cluster: [u8; 16]) -> io::Result<SnapshotStore> {
+    pub(crate) fn open(disk: Arc<dyn Disk>, owner: SnapshotOwner) -> io::Result<SnapshotStore> {
         for name in disk.list()?.iter().filter(|name| name.ends_with(".tmp") || name.ends_with(".recv")) {
             disk.remove(name)?;
         }
         disk.sync_directory()?;
-        let store = SnapshotStore { disk, cluster, newest_bytes: Arc::default(), is_closed: Arc::default() };
+        let store = SnapshotStore { disk, owner, newest_bytes: Arc::default(), is_closed: Arc::default() };
         store.record_newest()?;
         Ok(store)
     }
@@ -112,20 +114,29 @@ impl SnapshotStore {
         Ok(names)
     }
 
-    /// Writes a snapshot. When it is durable, all older ones except its predecessor are removed. If writing
-    /// fails, the unfinished file is removed, so that it does not use up disk space.
+    /// Writes a snapshot. When it is durable and has passed `check`, all older ones except its predecessor are
+    /// removed. If writing fails, the unfinished file is removed, so that it does not use up disk space.
     pub(crate) fn write(
         &self,
         header: &SnapshotHeader,
+        check: Decode,
         content: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> io::Result<SnapshotFile> {
         let name = Self::name(header);
         let temporary = format!("{name}.tmp");
         let file = self.create(&temporary)?;
         let mut out = FileWriter::new(Arc::clone(&file));
-        let written = write_header(header, &self.cluster, &mut out)
+        let written = write_header(header, &self.owner, &mut out)
             .and_then(|()| content(&mut out))
             .and_then(|()| out.finish())
+            .and_then(|file| {
+                self.verify(&name, &mut FileReader::new(&file)?, check).map_err(|error| {
+                    match is_corruption(&error) {
+                        true => io::Error::new(FAILED_VERIFICATION, error),
+                        false => error,
+                    }
+                })
+            })
             .and_then(|_| self.publish(&temporary, &name));
         match written {
             Ok(()) => Ok(SnapshotFile { name, content: file, store: self.clone() }),
@@ -135,6 +146,32 @@ impl SnapshotStore {
                 Err(io::Error::new(error.kind(), format!("{}: {error}", self.disk.describe(&temporary))))
             }
         }
+    }
+
+    fn verify(&self, name: &str, input: &mut dyn Read, check: Decode) -> io::Result<SnapshotHeader> {
+        let header = self.read_header(name, input)?;
+        check(input).map(|_| header)
+    }
+
+    /// Verifies the newest snapshot, which must cover the index `expected`.
+    pub(crate) fn scrub(
+        &self,
+        expected: Option<LogIndex>,
+        check: Decode,
+        pace: &mut dyn FnMut(),
+    ) -> io::Result<()> {
+        let (file, header) = self.newest()?.unzip();
+        if header.and_then(|header| header.last).map(|id| id.index) < expected {
+            return Err(io::Error::other(format!(
+                "{}: the newest snapshot was deleted",
+                self.disk.describe("")
+            )));
+        }
+        let Some(SnapshotFile { name, content, .. }) = file else { return Ok(()) };
+        let verified = self.verify(&name, &mut PacedReader(FileReader::new(&content)?, pace), check);
+        verified
+            .map(drop)
+            .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.disk.describe(&name))))
     }
 
     /// Creates an empty file, replacing any existing one.
@@ -188,12 +225,15 @@ impl SnapshotStore {
         Ok(Some((file, header)))
     }
 
-    /// Reads the header of the file `name`, and checks that it matches this cluster and the name.
+    /// Reads the header of the file `name`, and checks that it matches this store and the name.
     fn read_header(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHeader> {
-        let (cluster, header) = read_header(input)?;
+        let ((cluster, group), header) = read_header(input)?;
         let corrupt = |message: String| Err(io::Error::new(io::ErrorKind::InvalidData, message));
-        if cluster != self.cluster {
+        if cluster != self.owner.0 {
             return corrupt("it belongs to another cluster".into());
+        }
+        if group != self.owner.1 {
+            return corrupt(format!("it belongs to another database, Raft group {group}"));
         }
         if Self::name(&header) != name {
             return corrupt(format!("it was renamed: its header identifies it as {}", Self::name(&header)));
@@ -241,7 +281,7 @@ impl SnapshotFile {
     /// # Errors
     /// When the snapshot is corrupt.
     pub(crate) fn header(&self) -> io::Result<SnapshotHeader> {
-        let mut input = SnapshotInput::new(&self.content)?;
+        let mut input = FileReader::new(&self.content)?;
         self.store.read_header(&self.name, &mut input).map_err(|error| self.reject(input.offset, error))
     }
 
@@ -250,7 +290,7 @@ impl SnapshotFile {
     /// # Errors
     /// When the snapshot is corrupt.
     pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
-        let mut input = SnapshotInput::new(&self.content)?;
+        let mut input = FileReader::new(&self.content)?;
         let header = self.store.read_header(&self.name, &mut input);
         let decoded = header.and_then(|_| decode(&mut input));
         decoded.map_err(|error| self.reject(input.offset, error))
@@ -258,7 +298,7 @@ impl SnapshotFile {
 
     /// Writes the whole file, unchecked.
     pub(crate) fn copy_to(&self, out: &mut dyn Write) -> io::Result<()> {
-        io::copy(&mut SnapshotInput::new(&self.content)?, out).map(drop)
+        io::copy(&mut FileReader::new(&self.content)?, out).map(drop)
     }
 
     /// Removes the file.
@@ -271,7 +311,7 @@ impl SnapshotFile {
     }
 
     fn reject(&self, offset: u64, error: io::Error) -> io::Error {
-        if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
+        if !is_corruption(&error) {
             return io::Error::new(
                 error.kind(),
                 format!("{}: {error}", self.store.disk.describe(&self.name)),
@@ -282,7 +322,7 @@ impl SnapshotFile {
             format!(
                 "{}, before offset {offset}: the snapshot is corrupt: {error}. The log entries it covers \
                  may have been purged. Keep this directory for analysis. If the other nodes are healthy, \
-                 `samyama cluster rebuild` replaces a quarantined replica; a node that does not start must \
+                 a quarantined replica is rebuilt automatically; a node that does not start must \
                  be replaced by one with a new id and an empty directory. Otherwise `samyama log salvage` \
                  recovers the remaining data",
                 self.store.disk.describe(&self.name)
@@ -361,47 +401,13 @@ impl PartialSnapshot {
     }
 
     fn read(&self, decode: Decode) -> io::Result<SnapshotHeader> {
-        let mut input = SnapshotInput::new(&self.content)?;
-        let header = self.store.read_header(&self.name, &mut input);
-        let decoded = header.and_then(|header| decode(&mut input).map(|_| header));
-        decoded.map_err(|error| {
+        let mut input = FileReader::new(&self.content)?;
+        self.store.verify(&self.name, &mut input, decode).map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
-            let is_corrupt =
-                matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
-            let message = if is_corrupt { RECEIVED_CORRUPT } else { "could not read the received snapshot" };
+            let message =
+                if is_corruption(&error) { RECEIVED_CORRUPT } else { "could not read the received snapshot" };
             io::Error::new(error.kind(), format!("{message}: {file}, before offset {offset}: {error}"))
         })
-    }
-}
-
-/// Reads a file sequentially in large chunks, and tracks the offset.
-struct SnapshotInput {
-    file: Arc<dyn DiskFile>,
-    len: u64,
-    offset: u64,
-    chunk: Vec<u8>,
-    /// The number of bytes of `chunk` that were read already.
-    used: usize,
-}
-
-impl SnapshotInput {
-    fn new(file: &Arc<dyn DiskFile>) -> io::Result<SnapshotInput> {
-        Ok(SnapshotInput { len: file.len()?, file: Arc::clone(file), offset: 0, chunk: Vec::new(), used: 0 })
-    }
-}
-
-impl Read for SnapshotInput {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.used == self.chunk.len() {
-            self.chunk.resize((FileWriter::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
-            self.file.read_exact_at(&mut self.chunk, self.offset)?;
-            self.used = 0;
-        }
-        let count = buffer.len().min(self.chunk.len() - self.used);
-        buffer[..count].copy_from_slice(&self.chunk[self.used..self.used + count]);
-        self.used += count;
-        self.offset += count as u64;
-        Ok(count)
     }
 }
 
@@ -415,6 +421,8 @@ mod tests {
     use crate::Leadership;
     use crate::disk::memory_fs::{Image, MemoryFs, crash_states, describe};
     use crate::log::LogId;
+
+    const OWNER: SnapshotOwner = ([9; 16], crate::GroupId::SYSTEM);
 
     fn header(index: u64) -> SnapshotHeader {
         let id = LogId { leader: Leadership { term: 3, node: 1 }, index };
@@ -442,21 +450,21 @@ mod tests {
     #[test]
     fn a_crash_leaves_the_old_or_the_new_snapshot_intact() {
         let (memory_fs, other) = (MemoryFs::default(), MemoryFs::default());
-        let store = SnapshotStore::open(memory_fs.disk("snapshots"), [9; 16]).unwrap();
-        store.write(&header(5), write_content).unwrap();
+        let store = SnapshotStore::open(memory_fs.disk("snapshots"), OWNER).unwrap();
+        store.write(&header(5), decode, write_content).unwrap();
         let before = memory_fs.live();
         let from_start = memory_fs.call_count();
         // One snapshot is written here, and one comes from a peer.
-        store.write(&header(9), write_content).unwrap();
-        let foreign = SnapshotStore::open(other.disk("peer"), [9; 16])
+        store.write(&header(9), decode, write_content).unwrap();
+        let foreign = SnapshotStore::open(other.disk("peer"), OWNER)
             .unwrap()
-            .write(&header(12), write_content)
+            .write(&header(12), decode, write_content)
             .unwrap();
         store.copy(&foreign).unwrap().finish(decode).unwrap();
         let (mut states, mut seen) = (0, std::collections::BTreeSet::new());
         crash_states(&before, &memory_fs.calls()[from_start..], |_, image| {
             let store =
-                SnapshotStore::open(MemoryFs::from_image(image.clone()).disk("snapshots"), [9; 16]).unwrap();
+                SnapshotStore::open(MemoryFs::from_image(image.clone()).disk("snapshots"), OWNER).unwrap();
             let (file, header) =
                 store.newest().unwrap().unwrap_or_else(|| panic!("none: {}", describe(&image)));
             file.decode(decode).unwrap_or_else(|error| panic!("{}: {error}", describe(&image)));
@@ -471,16 +479,16 @@ mod tests {
     #[test]
     fn bit_flips_and_truncation_are_reported_with_file_and_offset() {
         let memory_fs = MemoryFs::default();
-        let file = SnapshotStore::open(memory_fs.disk("s"), [9; 16])
+        let file = SnapshotStore::open(memory_fs.disk("s"), OWNER)
             .unwrap()
-            .write(&header(7), write_content)
+            .write(&header(7), decode, write_content)
             .unwrap();
         let image = memory_fs.live();
         let original = image.content("s", &file.name).unwrap().clone();
         let rejected = |content: Vec<u8>, message: &str| {
             let mut image = Image::default();
             image.put("s", &file.name, content);
-            let store = SnapshotStore::open(MemoryFs::from_image(image).disk("s"), [9; 16]).unwrap();
+            let store = SnapshotStore::open(MemoryFs::from_image(image).disk("s"), OWNER).unwrap();
             let newest = store.newest().map(Option::unwrap);
             let error =
                 newest.and_then(|(file, _)| file.decode(decode)).err().unwrap_or_else(|| panic!("{message}"));
@@ -500,16 +508,20 @@ mod tests {
     #[test]
     fn another_clusters_snapshot_and_a_renamed_one_are_rejected() {
         let memory_fs = MemoryFs::default();
-        let file = SnapshotStore::open(memory_fs.disk("s"), [9; 16])
+        let file = SnapshotStore::open(memory_fs.disk("s"), OWNER)
             .unwrap()
-            .write(&header(7), write_content)
+            .write(&header(7), decode, write_content)
             .unwrap();
-        let error =
-            SnapshotStore::open(memory_fs.disk("s"), [8; 16]).unwrap().newest().err().unwrap().to_string();
+        let error = SnapshotStore::open(memory_fs.disk("s"), ([8; 16], OWNER.1))
+            .unwrap()
+            .newest()
+            .err()
+            .unwrap()
+            .to_string();
         assert!(error.contains("another cluster") && error.contains(&file.name), "{error}");
         memory_fs.disk("s").rename(&file.name, "snap-0000000000000008-0000000000000003").unwrap();
         let error =
-            SnapshotStore::open(memory_fs.disk("s"), [9; 16]).unwrap().newest().err().unwrap().to_string();
+            SnapshotStore::open(memory_fs.disk("s"), OWNER).unwrap().newest().err().unwrap().to_string();
         assert!(
             error.contains("it was renamed: its header identifies it as snap-0000000000000007-"),
             "{error}"
@@ -519,15 +531,15 @@ mod tests {
     #[test]
     fn a_full_disk_leaves_no_partial_snapshot() {
         let memory_fs = MemoryFs::default();
-        let store = SnapshotStore::open(memory_fs.disk("s"), [9; 16]).unwrap();
-        store.write(&header(5), write_content).unwrap();
+        let store = SnapshotStore::open(memory_fs.disk("s"), OWNER).unwrap();
+        store.write(&header(5), decode, write_content).unwrap();
         memory_fs.set_capacity(Some(memory_fs.used() + 1_000));
-        let error = store.write(&header(6), write_content).err().unwrap();
+        let error = store.write(&header(6), decode, write_content).err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(error.to_string().contains("s/snap-0000000000000006"), "{error}");
         assert_eq!(store.disk.list().unwrap().len(), 1, "a half-written snapshot takes space from the log");
         memory_fs.set_capacity(None);
-        store.write(&header(6), write_content).unwrap();
+        store.write(&header(6), decode, write_content).unwrap();
         assert_eq!(store.newest().unwrap().unwrap().1.last.unwrap().index, 6);
     }
 }

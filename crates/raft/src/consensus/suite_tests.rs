@@ -94,7 +94,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
         let identity = Identity { cluster: [7; 16], node: 1, incarnation: 1, initial_member: true };
         let cluster_membership =
             Arc::new(ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap())));
-        let snapshots = Some(SnapshotStore::open(disk, [7; 16]).unwrap());
+        let snapshots = Some(SnapshotStore::open(disk, ([7; 16], crate::GroupId::SYSTEM)).unwrap());
         let (inner, startup) = (Box::new(LastIndex(0)), Arc::default());
         let traces = Arc::new(EntryTraces::new(Tokio::now));
         let machine = Machine::open(

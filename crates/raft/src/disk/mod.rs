@@ -4,12 +4,14 @@
 pub(crate) mod instrumented;
 #[cfg(test)]
 pub(crate) mod memory_fs;
+mod reader;
 pub(crate) mod real;
 mod writer;
 
 use std::io;
 use std::sync::Arc;
 
+pub(crate) use reader::{FileReader, PacedReader};
 pub use real::{OutOfFiles, RealDisk};
 pub use writer::FileWriter;
 
@@ -91,4 +93,9 @@ pub fn read_file(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
 /// Returns whether a call failed for lack of space or file descriptors ([`OutOfFiles`]), and so is retryable.
 pub(crate) fn is_no_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Returns whether an error is about a file's content, so that a retry cannot help.
+pub fn is_corruption(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }

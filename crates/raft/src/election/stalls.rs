@@ -17,6 +17,8 @@ const STALL_MIN: Duration = Duration::from_millis(4);
 const WINDOW: Duration = Duration::from_secs(10);
 /// One stall adds at most this to the margin, so that a single long pause does not count as overload.
 const MARGIN_PER_STALL_MAX: Duration = Duration::from_millis(100);
+/// This many stalls of that length add nothing: they are pauses of this process, which say nothing about peers.
+const PAUSES_IGNORED: usize = 4;
 /// The margin is capped at this multiple of the maximum election timeout.
 const MARGIN_TIMEOUTS_MAX: u32 = 4;
 
@@ -63,7 +65,9 @@ impl Stalls {
         while state.recent.pop_front_if(|(_, end)| now - *end > WINDOW).is_some() {}
         let margin: Duration =
             state.recent.iter().map(|(begin, end)| MARGIN_PER_STALL_MAX.min(*end - *begin)).sum();
-        state.margin = margin.min(margin_max);
+        let pauses = state.recent.iter().filter(|(begin, end)| *end - *begin >= MARGIN_PER_STALL_MAX);
+        state.margin =
+            margin_max.min(margin - MARGIN_PER_STALL_MAX * pauses.take(PAUSES_IGNORED).count() as u32);
     }
 
     /// Measures forever.
@@ -103,7 +107,7 @@ mod tests {
         assert_eq!((stalls.elapsed(start, now), stalls.margin()), (ms(204), ms(0)), "an idle machine");
         assert_eq!(stalls.elapsed(now, now + ms(5_000)), ms(50), "a stall that the task has not noticed yet");
         let later = stalls.run_late(now + ms(5_000), 4, ms(0));
-        assert_eq!((stalls.elapsed(now, later), stalls.margin()), (ms(150), ms(100)));
+        assert_eq!((stalls.elapsed(now, later), stalls.margin()), (ms(250), ms(0)), "a single pause");
         let later = stalls.run_late(later, 100, ms(20));
         assert_eq!(stalls.margin(), ms(1_000), "an overloaded host");
         stalls.run_late(later, 201, ms(0));

@@ -68,12 +68,13 @@ impl ElectionTimer {
     /// Records that the term has changed.
     pub(crate) fn record_election(&self, now: Instant) {
         let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
+        let is_backing_off = self.is_backing_off(now);
         let mut state = self.state.lock();
         (state.started_at, state.term_started_at) = (now, Some(now));
         if now < std::mem::replace(&mut state.transfer_until, now) {
             return;
         }
-        state.doublings = if now < state.backoff_until { DOUBLINGS_MAX.min(state.doublings + 1) } else { 0 };
+        state.doublings = if is_backing_off { DOUBLINGS_MAX.min(state.doublings + 1) } else { 0 };
         state.backoff_until = now + self.timeout_max * (timeouts << state.doublings);
     }
 
@@ -82,15 +83,20 @@ impl ElectionTimer {
         self.state.lock().term_started_at
     }
 
-    /// Returns the current election timeout multiplier. Unless the host is overloaded, the backoff ends as
-    /// soon as a leader has been stable for a few timeouts.
+    /// Returns the current election timeout multiplier.
     pub(crate) fn backoff(&self, now: Instant) -> u32 {
+        if self.is_backing_off(now) { 1 << self.state.lock().doublings } else { 1 }
+    }
+
+    /// Unless the host is overloaded, the backoff ends as
+    /// soon as a leader has been stable for one timeout.
+    fn is_backing_off(&self, now: Instant) -> bool {
         let is_overloaded = self.is_overloaded();
         let state = self.state.lock();
         let stable_for =
             state.term_started_at.map(|started| state.started_at.saturating_duration_since(started));
-        let is_stable = !is_overloaded && stable_for >= Some(self.timeout_max * REPEAT_TIMEOUTS);
-        if now < state.backoff_until && !is_stable { 1 << state.doublings } else { 1 }
+        let is_stable = !is_overloaded && stable_for >= Some(self.timeout_max);
+        now < state.backoff_until && !is_stable
     }
 
     fn is_overloaded(&self) -> bool {

@@ -60,6 +60,9 @@ pub trait EntryReader: Send + Sync {
     /// # Errors
     /// On an I/O error or corruption.
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>>;
+
+    /// Reads the log from disk and verifies it, calling `pace` for each record.
+    fn scrub(&self, groups: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()>;
 }
 
 /// Why records were not written.

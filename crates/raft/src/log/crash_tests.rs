@@ -78,7 +78,9 @@ impl Run {
         let memory_fs = MemoryFs::default();
         let (logs, writer, repair) = open(&memory_fs).unwrap();
         assert!(repair.is_none(), "a new log needs no repair");
-        let snapshots = SNAPSHOTS.map(|name| SnapshotStore::open(memory_fs.disk(name), [7; 16]).unwrap());
+        let snapshots = SNAPSHOTS.map(|name| {
+            SnapshotStore::open(memory_fs.disk(name), ([7; 16], crate::GroupId::SYSTEM)).unwrap()
+        });
         let mut run = Run {
             memory_fs,
             logs,
@@ -185,7 +187,9 @@ impl Run {
         };
         let header =
             SnapshotHeader { last: Some(id), membership_id: None, membership: Bytes::new(), ids_max: 0 };
-        self.snapshots[self.group].write(&header, |out| out.write_all(&[1; 1_500])).unwrap();
+        self.snapshots[self.group]
+            .write(&header, |_| Ok(Box::new(())), |out| out.write_all(&[1; 1_500]))
+            .unwrap();
         self.log().purge(id).unwrap();
         self.track(|content| {
             content.purged = Some(id);
@@ -276,7 +280,7 @@ fn check(run: &Run, calls: usize, image: &Image, stats: &mut Stats) {
     );
     // A snapshot must cover everything that is purged.
     for (content, name) in found.iter().zip(SNAPSHOTS) {
-        let snapshots = SnapshotStore::open(memory_fs.disk(name), [7; 16]).unwrap();
+        let snapshots = SnapshotStore::open(memory_fs.disk(name), ([7; 16], crate::GroupId::SYSTEM)).unwrap();
         let covered = snapshots.newest().unwrap().and_then(|(_, header)| header.last);
         assert!(
             content.purged <= covered,

@@ -409,6 +409,12 @@ impl Log {
         self.disk_full_reason().filter(|_| !(fits() && frees_space(payload)))
     }
 
+    /// Verifies the files that all groups of the node share. Blocks, and calls `pace` for each record.
+    pub fn scrub_all(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
+        let node = &self.shared.node;
+        node.reader.as_ref().map_or(Ok(()), |reader| reader.scrub(&node.groups(), pace))
+    }
+
     pub fn status(&self) -> LogStatus {
         let state = self.shared.state.lock();
         let (fsyncs, bytes_written) = self.shared.node.metrics.written();

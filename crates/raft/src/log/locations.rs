@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::backend::EntryReader;
 use super::format::{ALIGN_BYTES, LogRecord, RECORD_HEADER_BYTES, RecordHeader};
+use super::segment::{self, HEADER_BYTES};
 use super::types::LogEntry;
 use crate::disk::DiskFile;
 use crate::threads::{Mutex, MutexGuard};
@@ -40,6 +41,8 @@ pub(super) struct LocationTable {
     /// The segments in use, numbered consecutively.
     segments: BTreeMap<u32, OpenSegment>,
     next_segment: u32,
+    /// The newest segment has only complete records before this offset.
+    pub(super) written_until: u64,
 }
 
 #[derive(Default)]
@@ -88,6 +91,7 @@ impl LocationTable {
     pub(super) fn begin_segment(&mut self, first_sequence: u64, file: Arc<dyn DiskFile>, seed: u32) {
         self.segments.insert(self.next_segment, OpenSegment { first_sequence, file, seed });
         self.next_segment += 1;
+        self.written_until = 0;
     }
 
     /// Returns the newest segment and an older one chosen round-robin, each with its first sequence number.
@@ -163,7 +167,53 @@ impl LocationTable {
     }
 }
 
+impl OpenSegment {
+    /// Verifies the header and the records before the offset `end`, or up to the seal.
+    fn scrub(&self, end: u64, pace: &mut dyn FnMut()) -> io::Result<()> {
+        let (mut window, mut location) = (Window::default(), Location { segment: 0, unit: 0, bytes: 0 });
+        let mut scan = || {
+            self.file.check_not_deleted()?;
+            if !segment::has_intact_header(window.slice(location, self, HEADER_BYTES as usize)?) {
+                return Err(changed_on_disk());
+            }
+            location.unit = (HEADER_BYTES / ALIGN_BYTES as u64) as u32;
+            while location.offset() < end {
+                pace();
+                match window.record(location, self)? {
+                    (LogRecord::Seal, _) => break,
+                    (_, bytes) => location.unit += (bytes / ALIGN_BYTES) as u32,
+                }
+            }
+            Ok(())
+        };
+        scan().map_err(|error| {
+            let name = segment::name(self.first_sequence);
+            io::Error::new(error.kind(), format!("log segment {name}, offset {}: {error}", location.offset()))
+        })
+    }
+}
+
+fn changed_on_disk() -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, "its bytes on disk have changed")
+}
+
 impl EntryReader for Locations {
+    fn scrub(&self, _: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()> {
+        let numbers: Vec<u32> = self.lock().segments.keys().copied().collect();
+        for number in numbers {
+            let table = self.lock();
+            let Some(segment) = table.segments.get(&number).cloned() else { continue };
+            let end = if number + 1 == table.next_segment { table.written_until } else { u64::MAX };
+            drop(table);
+            if let Err(error) = segment.scrub(end, pace)
+                && self.lock().segments.contains_key(&number)
+            {
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
         let positions = self.0.lock().find(group, range.clone());
         let mut window = Window::default();
@@ -193,14 +243,18 @@ struct Window {
 
 impl Window {
     fn entry(&mut self, location: Location, segment: &OpenSegment) -> io::Result<LogEntry> {
-        let corrupt = || io::Error::new(io::ErrorKind::InvalidData, "its bytes on disk have changed");
-        let header = RecordHeader::read(self.slice(location, segment, RECORD_HEADER_BYTES)?, segment.seed)
-            .ok_or_else(corrupt)?;
-        let record = header.read_body(self.slice(location, segment, header.extent())?, segment.seed);
-        match record {
-            Some(LogRecord::Entry(entry)) => Ok(entry),
-            _ => Err(corrupt()),
+        match self.record(location, segment)? {
+            (LogRecord::Entry(entry), _) => Ok(entry),
+            _ => Err(changed_on_disk()),
         }
+    }
+
+    /// Returns a record and its size on disk.
+    fn record(&mut self, location: Location, segment: &OpenSegment) -> io::Result<(LogRecord, usize)> {
+        let header = RecordHeader::read(self.slice(location, segment, RECORD_HEADER_BYTES)?, segment.seed)
+            .ok_or_else(changed_on_disk)?;
+        let record = header.read_body(self.slice(location, segment, header.extent())?, segment.seed);
+        Ok((record.ok_or_else(changed_on_disk)?, header.extent()))
     }
 
     /// Returns `len` bytes starting at a location. Reads them if they are not in the window.

@@ -54,6 +54,10 @@ struct Queue {
 }
 
 impl NodeShared {
+    pub(super) fn groups(&self) -> Vec<GroupId> {
+        self.groups.lock().keys().copied().collect()
+    }
+
     /// Returns whether the log is kept in memory only.
     pub(super) fn is_in_memory(&self) -> bool {
         self.queue.is_none()
@@ -156,7 +160,7 @@ impl NodeLog {
 
     /// Returns the groups that have data in the log.
     pub fn groups(&self) -> Vec<GroupId> {
-        self.shared.groups.lock().keys().copied().collect()
+        self.shared.groups()
     }
 
     /// Deletes all log data of a group. Resolves when that is durable. The group can be reopened immediately,

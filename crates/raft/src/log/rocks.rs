@@ -308,6 +308,16 @@ struct RocksReader {
 }
 
 impl EntryReader for RocksReader {
+    fn scrub(&self, groups: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()> {
+        for family in groups.iter().filter_map(|group| self.db.cf_handle(&group.to_string())) {
+            for entry in entries(&self.db, &family, 0) {
+                pace();
+                entry?;
+            }
+        }
+        Ok(())
+    }
+
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
         let Some(family) = self.db.cf_handle(&group.to_string()) else { return Ok(Vec::new()) };
         let mut found = Vec::new();

@@ -119,6 +119,10 @@ fn encode_header(first_sequence: u64, owner: &[u8; 24], checkpoint: &Checkpoint)
     envelope(MAGIC, VERSION, &content)
 }
 
+pub(super) fn has_intact_header(header: &[u8]) -> bool {
+    open_envelope(MAGIC, VERSION, header).is_ok()
+}
+
 /// Returns the checkpoint in a segment's header, or a description of what is wrong with the header.
 pub(super) fn decode_header(
     bytes: &[u8],

@@ -132,6 +132,7 @@ impl Segments {
     }
 
     fn record_space(&self) {
+        self.position.contents.locations.lock().written_until = self.position.offset;
         self.metrics.set_space(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
     }
 

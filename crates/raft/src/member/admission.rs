@@ -32,6 +32,14 @@ impl<T: Runtime> MemberState<T> {
     /// # Errors
     /// The reason for the rejection.
     pub(crate) fn admit(&self, from: MemberId, request: Request) -> Result<Request, String> {
+        let is_trusted = match request {
+            Request::Health(_) => true,
+            Request::Vote { .. } | Request::PreVote { .. } => self.health.may_vote_with(from),
+            _ => self.health.rollback.get().is_none(),
+        };
+        if !is_trusted {
+            return Err("the disk of this node may have been rolled back".into());
+        }
         let sender = match self.cluster_membership.sender(from) {
             // This node is one of the initial members and has not written its first entry yet.
             SenderStatus::Unknown if self.initial_members.contains_key(&from) => SenderStatus::Member,
@@ -62,6 +70,7 @@ fn check_sender(
         (_, Request::DiskSpace) | (SenderStatus::Member, _) => true,
         // A removed node checks this before it deletes its replica.
         (_, Request::Members { .. }) => true,
+        (SenderStatus::Unknown | SenderStatus::MaybeMember, Request::Health(_)) => true,
         (
             SenderStatus::Unknown | SenderStatus::MaybeMember,
             Request::Append { .. } | Request::SnapshotChunk(_) | Request::HistoryChunk(_),
@@ -101,6 +110,9 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Heartbeat { .. }
         | Request::Report
         | Request::Crashing
+        | Request::Health(_)
+        | Request::Matched
+        | Request::History { .. }
         | Request::Members { .. }
         | Request::Fingerprint { .. }
         | Request::Applied { .. }

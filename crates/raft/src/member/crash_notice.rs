@@ -26,7 +26,7 @@ impl<T: Runtime> MemberState<T> {
     pub(crate) fn record_crash(&self, node: MemberId) -> Response {
         tracing::error!("node {node} is crashing; the statements that were forwarded to it are not retried");
         self.heartbeats.failure_detector.crashed_at.lock().insert(node, T::now());
-        Response::CrashRecorded
+        Response::Accepted
     }
 
     pub(crate) fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {

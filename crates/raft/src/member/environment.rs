@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::quiescence::CoalescedHeartbeats;
 use crate::disk::{Disk, Disks, RealDisk};
+use crate::health::NodeHealth;
 use crate::identity::{Identity, KnownPeers};
 use crate::lease::PromiseRecord;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
@@ -37,6 +38,7 @@ pub struct MemberEnvironment {
     /// Node-wide heartbeat state for idle groups.
     pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
     pub(crate) promises: Arc<PromiseRecord>,
+    pub(crate) health: Arc<NodeHealth>,
     /// Tracks the member's startup progress.
     pub(crate) startup: Arc<StartupProgress>,
     /// The durable state of the node's replicas.
@@ -64,6 +66,7 @@ impl MemberEnvironment {
             snapshot_chunk_bytes: SNAPSHOT_CHUNK_BYTES,
             heartbeats: Arc::default(),
             promises: Arc::default(),
+            health: Arc::default(),
             startup: Arc::default(),
             records: RecordFile::in_memory(),
             reporter: Arc::default(),
@@ -88,8 +91,10 @@ impl MemberEnvironment {
         let cluster_membership = Arc::new(ClusterMembership::new(identity, Arc::new(known_peers)));
         let records = RecordFile::load(&disks)?;
         let log = open_log::<T>(&disks, &cluster_membership, config)?;
+        let health = Arc::new(NodeHealth::load(Arc::clone(&disks.root))?);
         let promises = Arc::new(PromiseRecord::load(disks.root)?);
         Ok(MemberEnvironment {
+            health,
             promises,
             records,
             ..Self::new(log, Some(disks.snapshots), cluster_membership, transport)
@@ -105,6 +110,7 @@ impl MemberEnvironment {
         MemberEnvironment {
             heartbeats: Arc::clone(&self.heartbeats),
             promises: Arc::clone(&self.promises),
+            health: Arc::clone(&self.health),
             startup: Arc::clone(&self.startup),
             snapshot_chunk_bytes: self.snapshot_chunk_bytes,
             ..Self::new(self.log.clone(), snapshots, cluster_membership, transport)

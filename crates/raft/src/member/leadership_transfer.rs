@@ -7,12 +7,14 @@
 //! This node may lose its leadership in the meantime and win the next election. It then transfers again,
 //! because the caller wants another node to lead.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::Fatal;
 use openraft::{AsyncRuntime, Instant as _, ServerState};
 
+use super::Member;
 use super::state::{MemberState, Metrics, metrics};
 use super::status;
 use crate::consensus::types::Cfg;
@@ -25,7 +27,29 @@ use crate::{MemberId, ReadError};
 /// How often the state is checked when openraft reports no change.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+impl<T: Runtime> Member<T> {
+    /// Defers leadership transfers until the result is dropped, for work that cannot fail over.
+    pub fn pin_leadership(&self) -> impl Send + use<T> {
+        Arc::clone(&self.inner.watched.pins.lock())
+    }
+
+    pub fn is_leadership_pinned(&self) -> bool {
+        self.inner.is_pinned()
+    }
+
+    /// Voids the current pins, because this node is about to stop.
+    pub fn unpin_leadership(&self) {
+        *self.inner.watched.pins.lock() = Arc::default();
+    }
+}
+
 impl<T: Runtime> MemberState<T> {
+    fn is_pinned(&self) -> bool {
+        Arc::strong_count(&self.watched.pins.lock()) > 1
+            && !self.health.is_stalled()
+            && self.log.disk_full_reason().is_none()
+    }
+
     /// See [`Member::transfer_leadership`](crate::Member::transfer_leadership).
     pub(crate) async fn transfer_leadership(
         &self,
@@ -65,7 +89,8 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
-    /// Starts a transfer. Returns false if the voters are being changed, or the target is not a voter.
+    /// Starts a transfer. Returns false if leadership is pinned, the voters are being changed, or the target is
+    /// not a voter.
     ///
     /// A sole voter that transferred leadership to a learner would reject writes forever, because no node
     /// would start an election.
@@ -74,7 +99,7 @@ impl<T: Runtime> MemberState<T> {
         let is_voter = self.raft.with_raft_state(move |state| {
             state.membership_state.effective().voter_ids().any(|id| id == transferee)
         });
-        if !is_voter.await? {
+        if !is_voter.await? || self.is_pinned() {
             return Ok(false);
         }
         self.stay_awake_for_transfer();
@@ -86,8 +111,9 @@ impl<T: Runtime> MemberState<T> {
         let last = current.last_log_index.unwrap_or(0);
         let contact_age_max = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
         let (replication, responses) = (current.replication.as_ref()?, current.heartbeat.as_ref()?);
-        let eligible =
-            other_voters(self.id, current).filter(|id| to.is_none_or(|to| to == *id)).filter_map(|id| {
+        let eligible = other_voters(self.id, current)
+            .filter(|id| to.is_none_or(|to| to == *id) && !self.health.is_unfit(*id))
+            .filter_map(|id| {
                 let matched = replication.get(&id)?.as_ref()?.index();
                 let responded = responses.get(&id)?.as_ref()?.elapsed();
                 (responded <= contact_age_max && last.saturating_sub(matched) <= TRANSFER_LAG_ENTRIES_MAX)

@@ -17,9 +17,12 @@ pub(crate) mod environment;
 pub(crate) mod event_log;
 pub(crate) mod failover;
 pub(crate) mod failure_detector;
+mod health_checks;
+mod integrity;
 pub(crate) mod leadership_transfer;
 pub(crate) mod quiescence;
 pub(crate) mod reconfiguration;
+mod requests;
 pub(crate) mod state;
 pub(crate) mod status;
 pub(crate) mod watcher;
@@ -27,7 +30,6 @@ pub(crate) mod watcher;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -39,14 +41,13 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Failpoint};
-use samyama_base::panics::{self, Fatal};
+use samyama_base::panics::Fatal;
 use samyama_base::watch;
 use tokio::sync::mpsc;
 use tracing::Instrument;
 
 use self::address_change::record_address;
-use self::change::{Change, ChangeError};
+use self::change::{Change, ChangeError, RequestedChange};
 use self::environment::MemberEnvironment;
 use self::failure_detector::watch_leaders;
 use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
@@ -63,14 +64,12 @@ use crate::entry_trace::{EntryTrace, EntryTraces};
 use crate::lease::Leases;
 use crate::limits::{LOG_CLOSE_TIMEOUT, PROPOSALS_QUEUED_MAX};
 use crate::log::Log;
-use crate::messages::{Request, Response};
-use crate::network::GroupHandler;
 use crate::runtime::{Runtime, offloaded};
 use crate::startup::StartupStep;
 use crate::types::MemberRecord;
 use crate::{
     Applied, Election, GroupId, Leadership, LogIndex, MemberId, NodeAddress, NodeConfig, ProposeError,
-    RaftStatus, ReadError, Reason, StateMachine,
+    RaftStatus, ReadError, StateMachine,
 };
 
 /// A handle to a running member. It is cheap to clone.
@@ -114,7 +113,7 @@ impl<T: Runtime> Member<T> {
     ) -> io::Result<Self> {
         let cluster = environment.cluster_membership.identity().cluster;
         let snapshots = match environment.snapshots {
-            Some(disk) => Some(SnapshotStore::open(disk, cluster)?),
+            Some(disk) => Some(SnapshotStore::open(disk, (cluster, group))?),
             None => None,
         };
         let startup = Arc::clone(&environment.startup);
@@ -143,6 +142,8 @@ impl<T: Runtime> Member<T> {
         )?;
         // A node can survive the loss of any group except the system group.
         machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
+        (machine.corruption, machine.applying) =
+            (Arc::clone(&watched.corruption), Arc::clone(&watched.applying));
         let committed = log.committed().map_or(0, |id| id.index);
         startup.begin(StartupStep::ReplayLog, committed.saturating_sub(*watched.applied.borrow()));
         // Without a response for this long, a follower would start an election.
@@ -161,6 +162,7 @@ impl<T: Runtime> Member<T> {
             traces: Arc::clone(&traces),
             leases: Arc::clone(&leases),
             timer: Arc::clone(&timer),
+            health: Arc::clone(&environment.health),
             sending: Arc::clone(&watched.sending),
             is_snapshot_corrupt: Arc::clone(&watched.is_snapshot_corrupt),
             runtime: std::marker::PhantomData,
@@ -171,7 +173,7 @@ impl<T: Runtime> Member<T> {
             Arc::clone(&environment.cluster_membership),
             Arc::clone(&leases),
         );
-        let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network, store, machine)
+        let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network.clone(), store, machine)
             .await
             .map_err(io::Error::other)?;
         // openraft has now applied all entries that the log knows to be committed.
@@ -203,6 +205,8 @@ impl<T: Runtime> Member<T> {
                 frees_space,
             )),
             machine: shared_machine,
+            network,
+            health: environment.health,
             timer,
             leases,
             raft,
@@ -222,10 +226,21 @@ impl<T: Runtime> Member<T> {
             proposals,
             tasks: Mutex::default(),
         });
-        let member = Member { inner: Arc::clone(&inner) };
+        Ok(Self::start_tasks(inner, queued, change_requests))
+    }
+
+    fn start_tasks(
+        inner: Arc<MemberState<T>>,
+        queued: mpsc::Receiver<QueuedProposal<T>>,
+        change_requests: mpsc::Receiver<RequestedChange>,
+    ) -> Self {
+        let (member, group) = (Member { inner: Arc::clone(&inner) }, inner.group);
         let idle: Arc<dyn QuiescentMember> = Arc::clone(&inner) as _;
         inner.heartbeats.add(group, Arc::downgrade(&idle));
         if group == GroupId::SYSTEM {
+            inner.health.require_checks(inner.cluster_membership.others());
+            member.spawn(health_checks::check_peers(Arc::clone(&inner)));
+            member.spawn(health_checks::store_generations(Arc::clone(&inner)));
             member.spawn(watch_nodes(Arc::clone(&inner)));
             member.spawn(watch_leaders(Arc::clone(&inner)));
             let heartbeats = Arc::clone(&inner.heartbeats);
@@ -237,7 +252,8 @@ impl<T: Runtime> Member<T> {
         member.spawn(watcher::watch(Arc::clone(&inner)));
         member.spawn(reconfiguration::serve(Arc::clone(&inner), change_requests));
         member.spawn(record_address(Arc::clone(&inner)));
-        Ok(member)
+        member.spawn(health_checks::check_log(inner));
+        member
     }
 
     /// Starts a task that `shutdown` aborts.
@@ -282,77 +298,6 @@ impl<T: Runtime> Member<T> {
     fn is_sole_voter(&self) -> bool {
         let now = metrics(&self.inner);
         now.membership_config.membership().voter_ids().eq([self.inner.id])
-    }
-
-    /// Returns this member's handler for peer requests.
-    pub(crate) fn peer_handler(&self) -> GroupHandler {
-        let inner = Arc::clone(&self.inner);
-        Arc::new(move |from, request| {
-            let inner = Arc::clone(&inner);
-            Box::pin(async move {
-                let handler = pin!(async {
-                    failpoints::hit(Failpoint::PeerResponse);
-                    let request = Request::decode(request).map_err(|error| error.to_string());
-                    let request = request.and_then(|request| inner.admit(from, request));
-                    if matches!(request, Ok(Request::Append { .. } | Request::Heartbeat { .. })) {
-                        let now = T::now();
-                        inner.heartbeats.failure_detector.record_contact(from, now);
-                        if matches!(request, Ok(Request::Append { .. })) {
-                            inner.timer.restart(now);
-                        }
-                    }
-                    match request {
-                        Ok(Request::UpdateAddress { address }) => {
-                            match inner.change_members(Change::Move { id: from, address }).await {
-                                Ok(()) => Response::AddressRecorded,
-                                Err(error) => Response::Rejected(error.to_string()),
-                            }
-                        }
-                        Ok(Request::Heartbeat { version, led }) => {
-                            let (now, timeout) = (T::now(), inner.random_election_timeout());
-                            inner.heartbeats.handle_heartbeat(from, version, led, now, timeout)
-                        }
-                        Ok(Request::Crashing) => inner.record_crash(from),
-                        Ok(Request::LeaderTimeout { leader }) => inner.handle_leader_timeout(leader),
-                        Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
-                            Some(report) => Response::Report(report),
-                            None => Response::Rejected("this node is starting".into()),
-                        },
-                        Ok(Request::Members { leave }) => {
-                            let confirmed = inner.confirm_members(leave.then_some(from)).await;
-                            confirmed.map_or_else(Response::Rejected, Response::Members)
-                        }
-                        Ok(Request::Applied { index }) => inner.respond_when_applied(index).await,
-                        Ok(Request::Fingerprint { index }) => match inner.fingerprint_at(index) {
-                            Some(fingerprint) => Response::Fingerprint(fingerprint),
-                            None => {
-                                Response::Rejected(format!("the fingerprint at {index} is not known here"))
-                            }
-                        },
-                        Ok(request) => match inner.wake_for(from, &request) {
-                            Ok(()) => {
-                                if matches!(request, Request::Transfer { .. }) {
-                                    inner.watched.elections.record_campaign(Reason::Transfer);
-                                    inner.timer.record_transfer(T::now());
-                                }
-                                inner.server.handle(request).await
-                            }
-                            Err(reason) => Response::Rejected(reason),
-                        },
-                        Err(reason) => Response::Rejected(reason),
-                    }
-                });
-                // It is safe to contain a panic here. openraft's state is changed by its own tasks only. A
-                // snapshot that is being received is removed while a chunk is added to it, so after a panic
-                // it is received again from the start.
-                let reply = panics::contained_future(handler).await;
-                reply
-                    .unwrap_or_else(|id| {
-                        Response::Rejected(format!("internal error on the peer; see {id} in its log"))
-                    })
-                    .encode()
-            })
-        })
     }
 
     /// Proposes an entry. Proposals that one task makes are appended in the order of its calls. The future

@@ -13,6 +13,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
+use samyama_base::activity::Activity;
 use samyama_base::panics::{Fatal, PanicId};
 use samyama_base::watch;
 use tokio::sync::mpsc;
@@ -20,13 +21,14 @@ use tokio::sync::mpsc;
 use super::change::RequestedChange;
 use super::quiescence::{CoalescedHeartbeats, Quiescence};
 use crate::consensus::apply::SharedMachine;
-use crate::consensus::network::SnapshotProgress;
+use crate::consensus::network::{Network, SnapshotProgress};
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::types::{Cfg, Raft};
 use crate::election::history::Elections;
 use crate::election::timer::ElectionTimer;
 use crate::entry_trace::EntryTraces;
+use crate::health::NodeHealth;
 use crate::lease::Leases;
 use crate::log::{Log, LogId};
 use crate::membership::ClusterMembership;
@@ -67,6 +69,8 @@ pub(crate) struct MemberState<T: Runtime> {
     pub(crate) watched: Watched,
     pub(crate) server: Arc<Server<T>>,
     pub(crate) machine: SharedMachine,
+    pub(crate) network: Network<T>,
+    pub(crate) health: Arc<NodeHealth>,
     pub(crate) timer: Arc<ElectionTimer>,
     pub(crate) traces: Arc<EntryTraces>,
     pub(crate) leases: Arc<Leases>,
@@ -142,9 +146,13 @@ impl<T: Runtime> MemberState<T> {
 
     /// Reports a fatal error. If there are several, the first one is kept.
     pub(crate) fn fail(&self, reason: Fatal) {
-        if self.watched.panicked.get().is_some() {
-            return;
-        }
+        let reason = match self.watched.corruption.get() {
+            Some(cause) if self.group == GroupId::SYSTEM => {
+                Fatal::Internal(format!("`system` must be reloaded, because {cause}"))
+            }
+            None if self.watched.panicked.get().is_none() => reason,
+            _ => return,
+        };
         self.watched.fatal.send_if_modified(|fatal| {
             let is_first = fatal.is_none();
             if is_first {
@@ -179,6 +187,13 @@ pub(crate) struct Watched {
     /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is not fatal
     /// for the node.
     pub(crate) panicked: Arc<OnceLock<PanicId>>,
+    /// Why the state in memory is corrupt. It is handled like `panicked`.
+    pub(crate) corruption: Arc<OnceLock<String>>,
+    pub(crate) applying: Arc<Activity>,
+    /// Each [`Member::pin_leadership`](crate::Member::pin_leadership) holds a clone.
+    pub(crate) pins: Mutex<Arc<()>>,
+    /// Held while history files are sent to a member that has lost them.
+    pub(crate) resending: Arc<tokio::sync::Mutex<()>>,
     /// Whether shutdown was requested.
     pub(crate) is_stopping: AtomicBool,
     /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready`
@@ -190,7 +205,7 @@ pub(crate) struct Watched {
     /// For each follower, the latest time up to which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: SnapshotProgress,
-    /// Set when a peer reports this node's snapshot as corrupt.
+    /// Set when a peer or a scrub finds this node's snapshot corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// A description of the membership change in progress.
     pub(crate) change: Mutex<Option<String>>,
@@ -207,6 +222,10 @@ impl Default for Watched {
             writer_ready: watch::Sender::new(None),
             fatal: watch::Sender::new(None),
             panicked: Arc::default(),
+            corruption: Arc::default(),
+            applying: Arc::default(),
+            pins: Mutex::default(),
+            resending: Arc::default(),
             is_stopping: AtomicBool::new(false),
             can_read_locally: AtomicBool::new(false),
             elections_started: AtomicU64::new(0),

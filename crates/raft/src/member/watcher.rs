@@ -357,9 +357,7 @@ impl Watcher {
         let is_due = (is_long || is_large) && new_bytes >= threshold;
         let is_corrupt = inner.watched.is_snapshot_corrupt.swap(false, Ordering::Relaxed);
         if is_corrupt {
-            tracing::error!(
-                "a peer reported this node's snapshot as corrupt; writing a new one. Check the disk"
-            );
+            tracing::error!("this node's snapshot is corrupt; writing a new one. Check the disk");
         }
         if is_corrupt || was_ignored || (applied > since && (is_due || inner.log.blocks_compaction())) {
             self.snapshot_requested_at = applied;

@@ -10,9 +10,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, to_borsh};
 
-use self::reports::{ConfirmedMembers, NodeReport};
+use self::reports::{ConfirmedMembers, HealthReport, NodeReport};
 use crate::log::{LogEntry, LogId, Vote};
-use crate::{GroupId, LogIndex, MemberId, NodeAddress, Term};
+use crate::{GroupId, Leadership, LogIndex, MemberId, NodeAddress, Term};
 
 /// One chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
@@ -102,6 +102,13 @@ pub enum Request {
     } = 16,
     /// The sender has received a fatal signal, and is about to terminate.
     Crashing = 17,
+    Health(HealthReport) = 19,
+    /// Asks the leader for the last index that the sender has acknowledged.
+    Matched = 20,
+    /// Asks the receiver to send its history files with the transactions of this one.
+    History {
+        name: String,
+    } = 21,
     /// A follower that wants to start an election asks whether this voter has also lost contact with the
     /// leader.
     LeaderTimeout {
@@ -162,7 +169,12 @@ pub enum Response {
     Report(NodeReport) = 18,
     Members(ConfirmedMembers) = 19,
     Fingerprint(u128) = 20,
-    CrashRecorded = 21,
+    Accepted = 21,
+    Health(HealthReport) = 22,
+    Matched {
+        leader: Leadership,
+        index: LogIndex,
+    } = 23,
     /// Whether the leader has been silent for the minimum election timeout, and the last entry in the voter's log.
     LeaderTimeout {
         is_silent: bool,

@@ -58,3 +58,16 @@ impl ReplicaStatus {
         }
     }
 }
+
+/// The request and the response of a health check.
+#[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct HealthReport {
+    pub generation: u64,
+    /// The highest generation that the receiver has ever reported to the sender.
+    pub receiver_generation: u64,
+    pub system_time_us: i64,
+    /// None if the sender has not seen a majority of the clocks agree.
+    pub cluster_time_us: Option<i64>,
+    pub is_stalled: bool,
+    pub is_rolled_back: bool,
+}

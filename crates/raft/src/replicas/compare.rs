@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -91,17 +92,17 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, local: u128) -
 }
 
 impl<T: Runtime> ReplicaManager<T> {
-    fn quarantine(&self, group: GroupId, reason: String) {
+    pub(super) fn quarantine(&self, group: GroupId, reason: String) {
         let name = self.desired().groups.get(&group).map(|database| Arc::clone(&database.name));
         tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {reason}");
         if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its catalog and membership.
             self.system.inner.raft.runtime_config().elect(false);
-            self.system_divergence.get_or_init(|| reason.into());
-        } else {
-            self.requests.lock().quarantine.insert(group, reason);
-            self.requested.send_replace(());
+            self.system_divergence.get_or_init(|| reason.as_str().into());
         }
+        self.quarantines.fetch_add(1, Ordering::Relaxed);
+        self.requests.lock().quarantine.insert(group, reason);
+        self.requested.send_replace(());
     }
 
     /// Prevents a divergent replica of the system group from leading, because the leader computes all writes.

@@ -77,7 +77,8 @@ impl<T: Runtime> ReplicaManager<T> {
         }
         Err(ChangeError::Retryable(format!(
             "these databases have not moved off node {leaving} yet: {}. Keep it running until this is done. \
-             A database hosted only on a lost node can be dropped",
+             A database that has lost its quorum cannot move: `samyama cluster promote` a surviving \
+             replica, or drop it",
             remaining.join(", ")
         )))
     }

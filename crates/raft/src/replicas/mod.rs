@@ -8,6 +8,7 @@
 //! absent or tombstone --placed here--> member, empty, until the group's leader adds it as a learner
 //! member --the group's leader confirms that this node is not a member--> tombstone, files deleted
 //! member --its fingerprint differs, or it fails to open or apply--> quarantined, files kept
+//! quarantined --a majority removes it--> tombstone, files set aside
 //! any --the database is dropped--> absent, files deleted
 //! ```
 //!
@@ -17,6 +18,7 @@
 //! - [`rebalance`]: the task that moves groups to their desired nodes.
 //! - [`reports`]: replica status reports between nodes.
 //! - [`compare`]: the task that compares fingerprints with other members.
+//! - [`rebuild`]: when a quarantined replica is rebuilt, and what is kept of it.
 //! - [`announce`]: how a catalog change reaches all nodes before it is acknowledged.
 //! - [`decommission`]: how a node leaves the cluster without breaking a group's quorum.
 //! - [`stopped`]: how a backup gets the files of a stopped replica.
@@ -27,6 +29,7 @@ mod announce;
 mod compare;
 mod decommission;
 mod rebalance;
+mod rebuild;
 mod reconcile;
 pub(crate) mod reports;
 mod stopped;
@@ -34,7 +37,7 @@ pub(crate) mod tombstone;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -48,6 +51,7 @@ use crate::groups::Groups;
 use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::member::Member;
 use crate::member::environment::MemberEnvironment;
+use crate::replica_records::{Phase, ReplicaRecord};
 use crate::runtime::{Runtime, offloaded};
 use crate::types::InitialMembers;
 use crate::{GroupId, MemberId, RaftStatus, StateMachine};
@@ -127,6 +131,10 @@ pub trait GroupDisks: Send + Sync + 'static {
         Ok(None)
     }
 
+    /// Moves the files of a group into a directory for analysis, and returns that. Can be repeated.
+    fn preserve(&self, group: GroupId, name: &str) -> io::Result<Arc<dyn Disk>>;
+    /// Returns the names of these directories.
+    fn preserved(&self) -> io::Result<Vec<String>>;
     /// Removes the directory of a group durably, if there is one.
     fn remove(&self, group: GroupId) -> io::Result<()>;
 }
@@ -166,6 +174,10 @@ struct ReplicaManager<T: Runtime> {
     /// Whether the replicas found on disk at startup are open, or have failed to open.
     is_loaded: watch::Sender<bool>,
     is_stopping: AtomicBool,
+    /// How often a replica was found damaged.
+    quarantines: AtomicU64,
+    /// The last result of [`GroupDisks::preserved`].
+    preserved: Mutex<Vec<String>>,
 }
 
 #[derive(Default)]
@@ -202,12 +214,20 @@ impl<T: Runtime> Replicas<T> {
             disk_io_lock: Arc::default(),
             is_loaded: watch::Sender::new(false),
             is_stopping: AtomicBool::new(false),
+            quarantines: AtomicU64::new(0),
+            preserved: Mutex::default(),
         });
         let weak = Arc::downgrade(&node);
         node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.local_report())));
         node.system.spawn(reconcile::run(Arc::clone(&node)));
         node.system.spawn(rebalance::run(Arc::clone(&node)));
         node.system.spawn(compare::run(Arc::clone(&node)));
+        node.system.spawn(rebuild::run(Arc::clone(&node)));
+        if let Some(ReplicaRecord { phase: Phase::Quarantined(reason), .. }) =
+            node.environment.records.at_start.groups.get(&GroupId::SYSTEM)
+        {
+            node.quarantine(GroupId::SYSTEM, reason.clone());
+        }
         Replicas(node)
     }
 
@@ -235,12 +255,27 @@ impl<T: Runtime> Replicas<T> {
         }
     }
 
+    /// Returns how often a replica was quarantined since the node started.
+    pub fn quarantines(&self) -> u64 {
+        self.0.quarantines.load(Ordering::Relaxed)
+    }
+
+    /// Returns the directories with the files of rebuilt replicas, as of a few seconds ago.
+    pub fn preserved(&self) -> Vec<String> {
+        self.0.preserved.lock().clone()
+    }
+
+    /// Makes the replicas whose members have failed close now.
+    pub fn reconcile_now(&self) {
+        self.0.requested.send_replace(());
+    }
+
     /// Returns the nodes' latest reports, which are about a second old.
     pub fn reports(&self) -> Arc<Reports> {
         Arc::clone(&self.0.reports.lock())
     }
 
-    /// Discards a quarantined replica. It leaves its group, and is deleted once the group's leader has
+    /// Discards a quarantined replica. It leaves its group, and is set aside once the group's leader has
     /// confirmed that. If it is still placed here, it is then recreated as an empty learner.
     ///
     /// # Errors

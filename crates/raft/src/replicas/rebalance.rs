@@ -98,6 +98,8 @@ fn due_steps<T: Runtime>(
             .filter(|_| desired.primaries.iter().all(is_voter));
         let can_lead = |id: &MemberId| {
             reports.state(*id, group) == Some(&ReplicaStatus::Online)
+                && !member.is_leadership_pinned()
+                && !node.environment.health.is_unfit(*id)
                 && members.iter().any(|member| member.id == *id && member.voter)
         };
         let transferees: Vec<_> = desired.primaries.iter().copied().filter(can_lead).collect();
@@ -139,7 +141,10 @@ fn next_step(
     if let Some(step) = missing(primaries).into_iter().chain(missing(secondaries)).find_map(add) {
         return Some(step);
     }
-    if let Some(id) = primaries.iter().copied().find(|id| member(*id).is_some_and(|member| !member.voter)) {
+    // A learner that is down must not block the others.
+    let learners = primaries.iter().filter_map(|id| member(*id)).filter(|member| !member.voter);
+    if let Some(&MemberStatus { id, .. }) = learners.min_by_key(|learner| can_be_added(learner.id).is_none())
+    {
         return Some(RebalanceStep::Change(Change::Promote { id, instead_of: None }));
     }
     // A voter is demoted only after all primaries are promoted. The leader goes last, so that it transfers
@@ -272,6 +277,7 @@ mod tests {
         assert_eq!(step_without(3, 1, &[(1, true), (2, true), (4, false)]), None);
         let promoted = change(Change::Promote { id: 3, instead_of: None });
         assert_eq!(step(1, &[(1, true), (2, true), (3, false), (4, false)]), promoted);
+        assert_eq!(step_without(2, 1, &[(1, true), (2, false), (3, false), (4, false)]), promoted);
         assert_eq!(step(1, &[(1, true), (2, true), (3, true), (4, true)]), change(Change::Demote { id: 4 }));
         assert_eq!(step(1, &[(1, true), (2, true), (3, true), (4, false)]), change(Change::Demote { id: 1 }));
         assert_eq!(step_without(4, 2, &[(1, false), (2, true), (3, true)]), None);

@@ -18,7 +18,7 @@ use tracing::Instrument;
 use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, DesiredGroup, DesiredState, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
 use crate::consensus::apply::apply_panic_message;
-use crate::disk::is_no_space;
+use crate::disk::{is_corruption, is_no_space};
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
 use crate::replica_records::{Phase, ReplicaRecord, ReplicaRecords, Tombstone};
@@ -58,7 +58,13 @@ impl<T: Runtime> OpenReplica<T> {
             .as_ref()
             .filter(|_| !self.is_served)
             .map(|reason| format!("it failed: {reason}"));
-        watched.panicked.get().copied().map(apply_panic_message).or(fatal)
+        watched
+            .panicked
+            .get()
+            .copied()
+            .map(apply_panic_message)
+            .or_else(|| watched.corruption.get().cloned())
+            .or(fatal)
     }
 }
 
@@ -66,6 +72,8 @@ impl<T: Runtime> OpenReplica<T> {
 /// keeps growing.
 struct Failure {
     reason: Arc<str>,
+    /// Whether its files are corrupt, so that reopening it cannot help.
+    is_corrupt: bool,
     delay: Duration,
     retry_at: Instant,
 }
@@ -99,6 +107,9 @@ impl<T: Runtime> Reconciler<T> {
     /// Runs one reconciliation round. A step that fails is retried in the next round, and does not block
     /// other groups.
     async fn reconcile(&mut self) {
+        if let Err(error) = self.record_divergence(GroupId::SYSTEM).await {
+            tracing::warn!("could not record the quarantine of `system` yet: {error}");
+        }
         let desired = self.node.desired();
         for group in self.dropped(&desired) {
             match self.drop_group(group).await {
@@ -188,21 +199,26 @@ impl<T: Runtime> Reconciler<T> {
         .await
     }
 
-    /// Opens the local replica if its database is running, and closes it otherwise.
-    async fn open_or_close(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
+    async fn record_divergence(&mut self, group: GroupId) -> io::Result<()> {
         let divergence = self.node.requests.lock().quarantine.get(&group).cloned();
         if let Some(reason) = divergence {
             self.close(group).await;
             self.set_phase(group, Phase::Quarantined(reason)).await?;
             self.node.requests.lock().quarantine.remove(&group);
         }
+        Ok(())
+    }
+
+    /// Opens the local replica if its database is running, and closes it otherwise.
+    async fn open_or_close(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
+        self.record_divergence(group).await?;
         match self.phase(group) {
             Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
                 self.failures.remove(&group);
                 self.close(group).await;
             }
             Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
-            Some(Phase::Removed) => self.erase(group).await?,
+            Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
             Some(Phase::Quarantined(_)) | None => {}
         }
         Ok(())
@@ -211,21 +227,29 @@ impl<T: Runtime> Reconciler<T> {
     /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
     async fn open_with_backoff(&mut self, group: GroupId, desired: &DesiredGroup) {
         let is_waiting = self.failures.get(&group).is_some_and(|failure| failure.retry_at > T::now());
-        let reason = match self.open.get(&group) {
-            Some(open) => open.failure(),
+        let failure = match self.open.get(&group) {
+            Some(open) => open.failure().map(|reason| (reason, false)),
             None if is_waiting => return,
             None => {
                 self.publish(group, desired);
-                self.open(group, desired).await.err().map(|error| format!("it cannot be opened: {error}"))
+                self.open(group, desired)
+                    .await
+                    .err()
+                    .map(|error| (format!("it cannot be opened: {error}"), is_corruption(&error)))
             }
         };
-        let Some(reason) = reason else { return };
+        let Some((reason, is_corrupt)) = failure else { return };
+        self.node.quarantines.fetch_add(1, Ordering::Relaxed);
+        if self.open.get(&group).is_some_and(|open| T::now() - open.since > RETRY_INTERVAL_MAX) {
+            self.failures.remove(&group);
+        }
         self.close(group).await;
         self.node.host.free(group);
         tracing::error!("this replica is quarantined, because {reason}");
         let delay =
             self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.delay));
-        self.failures.insert(group, Failure { reason: reason.into(), delay, retry_at: T::now() + delay });
+        self.failures
+            .insert(group, Failure { reason: reason.into(), is_corrupt, delay, retry_at: T::now() + delay });
     }
 
     async fn open(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
@@ -280,7 +304,9 @@ impl<T: Runtime> Reconciler<T> {
         }
         let state = match (self.phase(group), self.failures.get(&group)) {
             (None | Some(Phase::Removed), _) => None,
-            (Some(Phase::Quarantined(reason)), _) => Some(ReplicaStatus::Quarantined(reason.as_str().into())),
+            (Some(Phase::Quarantined(reason) | Phase::Discarded(reason)), _) => {
+                Some(ReplicaStatus::Quarantined(reason.as_str().into()))
+            }
             (_, Some(failure)) if !self.open.contains_key(&group) => {
                 Some(ReplicaStatus::Quarantined(Arc::clone(&failure.reason)))
             }
@@ -342,14 +368,21 @@ impl<T: Runtime> Reconciler<T> {
         saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
-    /// Deletes the replicas that are not placed here, or that the operator asked to rebuild, if their groups
+    /// Deletes the replicas that are not placed here, or that are to be rebuilt, if their groups
     /// do not need them.
     async fn delete_removed(&mut self, desired: &DesiredState) {
         let node = Arc::clone(&self.node);
         let is_quarantined =
             |group: &GroupId| matches!(node.state(*group), Some(ReplicaStatus::Quarantined(_)));
         node.requests.lock().rebuild.retain(is_quarantined);
-        let rebuilds = node.requests.lock().rebuild.clone();
+        let mut rebuilds = node.requests.lock().rebuild.clone();
+        let is_damaged = |group: &GroupId| {
+            matches!(self.phase(*group), Some(Phase::Quarantined(_)))
+                || self.failures.get(group).is_some_and(|failure| failure.is_corrupt)
+        };
+        let damaged = desired.groups.keys().copied().filter(is_damaged).filter(is_quarantined);
+        rebuilds.extend(damaged.filter(|group| node.may_rebuild_automatically(*group)));
+        rebuilds.retain(|group| !matches!(self.phase(*group), Some(Phase::Discarded(_))));
         let is_removable = |(group, database): &(&GroupId, &DesiredGroup)| {
             rebuilds.contains(group) || self.open.contains_key(group) && !database.includes(node.id())
         };
@@ -382,7 +415,11 @@ impl<T: Runtime> Reconciler<T> {
         log.close().await;
         let removed_by = confirmed.committed;
         let vote = local_vote.map_or(removed_by.leader, |local| local.leader.max(removed_by.leader));
-        let record = ReplicaRecord { phase: Phase::Removed, tombstone: Some(Tombstone { vote, removed_by }) };
+        let phase = match self.node.state(group) {
+            Some(ReplicaStatus::Quarantined(reason)) => Phase::Discarded(reason.to_string()),
+            _ => Phase::Removed,
+        };
+        let record = ReplicaRecord { phase, tombstone: Some(Tombstone { vote, removed_by }) };
         self.record(|records| drop(records.groups.insert(group, record))).await?;
         self.failures.remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
@@ -395,6 +432,11 @@ impl<T: Runtime> Reconciler<T> {
     async fn erase(&mut self, group: GroupId) -> io::Result<()> {
         if self.erased.contains(&group) {
             return Ok(());
+        }
+        if let (Some(Phase::Discarded(reason)), Some(tombstone)) = (self.phase(group), self.tombstone(group))
+        {
+            self.node.preserve(group, tombstone.removed_by.index, reason.clone()).await?;
+            self.set_phase(group, Phase::Removed).await?;
         }
         let (environment, disks) = (&self.node.environment, Arc::clone(&self.node.disks));
         // Snapshots are deleted first, because the log may need their space to record the deletion.

@@ -61,7 +61,11 @@ impl<T: Runtime> ReplicaManager<T> {
         let log = self.environment.log.group(group)?;
         let reading = log.clone();
         let read = move || {
-            StoppedCopy::read(&SnapshotStore::open(disks.open(group)?, cluster)?, &reading, bytes_max)
+            StoppedCopy::read(
+                &SnapshotStore::open(disks.open(group)?, (cluster, group))?,
+                &reading,
+                bytes_max,
+            )
         };
         let copy = self.run_disk_io(read).await;
         log.close().await;

@@ -32,6 +32,11 @@ pub enum Consensus {
 }
 
 impl Consensus {
+    /// Returns None for an in-memory database.
+    pub fn member(&self) -> Option<&Member<Tokio>> {
+        if let Consensus::Raft(member) = self { Some(member) } else { None }
+    }
+
     /// Returns a watch channel for the known leader, if any.
     pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
         match self {

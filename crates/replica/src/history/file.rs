@@ -4,14 +4,15 @@ use std::io::{self, Write};
 
 use bytes::Bytes;
 use samyama_base::allocator::untracked;
-use samyama_bytes::{FormatError, read_block, write_block};
+use samyama_bytes::{FormatError, read_block, to_borsh, write_block};
 use samyama_raft::disk::DiskFile;
 
-use super::segment::{HistorySegment, Position};
+use super::segment::{BLOCK_HEADER_BYTES, HistorySegment, Position};
 
 const MAGIC: [u8; 8] = *b"SAMYHSEG";
 const VERSION: u8 = 1;
 const HEADER_BYTES: u64 = 89;
+const CHUNK_BYTES: usize = 1 << 20;
 /// A file occupies whole file system blocks. Counting them also bounds the number of files.
 const BLOCK_BYTES: u64 = 4_096;
 
@@ -36,11 +37,6 @@ pub(super) struct Extent {
 pub(super) fn parse_name(name: &str) -> Option<(u64, u64)> {
     let (base, last) = name.strip_suffix(".history")?.split_once('-')?;
     Some((base.parse().ok()?, last.parse().ok()?))
-}
-
-/// Returns whether an error is about a file's content, so that a retry cannot help.
-pub(super) fn is_corruption(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof)
 }
 
 fn corrupt(reason: &str) -> io::Error {
@@ -106,19 +102,40 @@ impl HistoryFile {
 
     /// Returns the first segment whose last position satisfies a predicate that holds for the file's.
     pub fn find(&self, content: &dyn DiskFile, is_reached: impl Fn(&Position) -> bool) -> io::Result<Extent> {
+        self.extents(content)?
+            .find(|extent| is_reached(&extent.last))
+            .ok_or_else(|| corrupt("its table does not match its header"))
+    }
+
+    pub fn extents(&self, content: &dyn DiskFile) -> io::Result<impl Iterator<Item = Extent> + use<>> {
         let table = read_range(content, HEADER_BYTES, self.table_bytes)?;
         let (mut base, mut offset) = (self.base, HEADER_BYTES + self.table_bytes);
-        for (last, bytes) in read_block::<Vec<(Position, u64)>>(&mut &*table, "its table", table.len())? {
-            if is_reached(&last) {
-                return Ok(Extent { base, last, offset, bytes });
-            }
-            (base, offset) = (last, offset.saturating_add(bytes));
-        }
-        Err(corrupt("its table does not match its header"))
+        Ok(read_block::<Vec<(Position, u64)>>(&mut &*table, "its table", table.len())?.into_iter().map(
+            move |(last, bytes)| {
+                let extent = Extent { base, last, offset, bytes };
+                (base, offset) = (last, offset.saturating_add(bytes));
+                extent
+            },
+        ))
     }
 }
 
 impl Extent {
+    /// Verifies the checksum in chunks, because a segment can take hundreds of megabytes.
+    pub fn verify(&self, content: &dyn DiskFile, pace: &mut dyn FnMut()) -> io::Result<()> {
+        let (start, end, mut crc) = (self.offset + BLOCK_HEADER_BYTES as u64, self.offset + self.bytes, 0);
+        for offset in (start..end).step_by(CHUNK_BYTES) {
+            pace();
+            crc = crc32c::crc32c_append(
+                crc,
+                &read_range(content, offset, (end - offset).min(CHUNK_BYTES as u64))?,
+            );
+        }
+        let is_intact = read_range(content, self.offset, BLOCK_HEADER_BYTES as u64)?
+            == to_borsh(&((end - start) as u32, crc));
+        if is_intact { Ok(()) } else { Err(corrupt("a segment has the wrong checksum")) }
+    }
+
     pub fn read(&self, content: &dyn DiskFile) -> io::Result<HistorySegment> {
         let segment = HistorySegment::take(&mut read_range(content, self.offset, self.bytes)?)?;
         let is_expected = (segment.base, segment.last) == (self.base, self.last);

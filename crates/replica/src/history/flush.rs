@@ -4,11 +4,11 @@ use std::io;
 use std::sync::Arc;
 
 use parking_lot::MutexGuard;
-use samyama_raft::disk::{Disk, DiskFile};
+use samyama_raft::disk::{Disk, DiskFile, is_corruption};
 
 use super::History;
 use super::directory::{HistoryDirectory, TEMPORARY_SUFFIX};
-use super::file::{HistoryFile, is_corruption, parse_name};
+use super::file::{HistoryFile, parse_name};
 use super::index::HistoryIndex;
 use super::retention::{ARCHIVED, read_archived};
 use super::segment::HistorySegment;
@@ -62,11 +62,12 @@ impl History {
     pub(super) fn discard_corrupt(&self, name: &str, error: &io::Error) {
         let Some(directory) = self.directory.get() else { return };
         tracing::error!(
-            "{}{name} is corrupt: {error}. This member's history now begins after it. Check the disk",
+            "{}{name} is corrupt: {error}. It will be fetched from another member, if there is one. Check the disk",
             directory.path
         );
         // If this fails, the file is found to be corrupt again after a restart.
         drop(directory.remove(name));
+        self.index.lock().lost.push(name.into());
     }
 
     /// Releases the directory. The newest unarchived files stay readable, even if the database is dropped.
@@ -94,18 +95,19 @@ impl History {
 
     pub(super) fn schedule_flush(self: &Arc<Self>, mut index: MutexGuard<'_, HistoryIndex>) {
         if index.unflushed_bytes < index.file_bytes_target()
-            || index.is_flush_scheduled
+            || index.scheduled_flush.strong_count() > 0
             || self.is_backing_off(&index)
         {
             return;
         }
-        index.is_flush_scheduled = true;
+        let scheduled = Arc::new(());
+        index.scheduled_flush = Arc::downgrade(&scheduled);
         drop(index);
         let history = Arc::clone(self);
         self.host.spawn_background(Box::new(move || {
             history.with_backoff(|| history.flush());
-            let mut index = history.index.lock();
-            index.is_flush_scheduled = false;
+            let index = history.index.lock();
+            drop(scheduled);
             if index.is_persistent {
                 history.schedule_flush(index);
             }

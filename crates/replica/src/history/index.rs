@@ -1,8 +1,10 @@
 //! Tracks which transactions are retained, and where.
 
 use std::collections::VecDeque;
+use std::sync::Weak;
 use std::time::Instant;
 
+use super::anomalies::Anomalies;
 use super::buffer::Buffer;
 use super::file::HistoryFile;
 use super::retention::{DiskShare, HistoryLimits};
@@ -27,7 +29,9 @@ pub(super) struct HistoryIndex {
     pub expired: Position,
     /// No retained transaction is older, which saves reading a file to find out.
     pub next_expiry_us: u64,
-    pub last_uncaptured: u64,
+    pub anomalies: Anomalies,
+    /// The corrupt files that were deleted, until a peer has sent their transactions.
+    pub lost: Vec<String>,
     /// The last transaction that an archiver has confirmed, and that number as stored on disk.
     pub archived: Option<u64>,
     pub stored_archived: Option<u64>,
@@ -37,7 +41,8 @@ pub(super) struct HistoryIndex {
     pub flushed: u64,
     /// The size of the records that no flush has begun to write.
     pub unflushed_bytes: usize,
-    pub is_flush_scheduled: bool,
+    /// Owned by the scheduled flush, so it also ends if no thread can be started.
+    pub scheduled_flush: Weak<()>,
     /// Set after a failed write.
     pub retry_at: Option<Instant>,
 }

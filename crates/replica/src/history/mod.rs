@@ -12,6 +12,7 @@
 //! - [`time_travel`]: reconstructs earlier graphs.
 //! - [`log_file`]: the archive format and its replay during a restore.
 
+pub mod anomalies;
 mod buffer;
 pub mod changes;
 mod directory;
@@ -34,6 +35,7 @@ use std::sync::{Arc, OnceLock};
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
 
+use self::anomalies::Anomalies;
 use self::buffer::Buffer;
 use self::directory::HistoryDirectory;
 use self::index::HistoryIndex;
@@ -59,8 +61,7 @@ pub struct History {
 #[derive(Clone, Copy, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct HistoryCheckpoint {
     pub last: Position,
-    /// The latest transaction whose changes were not captured for the feed.
-    pub last_uncaptured: u64,
+    pub anomalies: Anomalies,
     pub archived: Option<u64>,
 }
 
@@ -95,13 +96,19 @@ impl History {
     /// Returns the number after which every transaction is retained with its changes.
     pub fn feed_base(&self) -> u64 {
         let index = self.index.lock();
-        index.base().number.max(index.last_uncaptured)
+        index.base().number.max(index.anomalies.last_uncaptured)
+    }
+
+    pub fn anomalies(&self) -> Anomalies {
+        self.index.lock().anomalies
     }
 
     /// Adds the next transactions. Does no I/O.
-    pub(crate) fn append(self: &Arc<Self>, EntryRecords { bytes, last, last_uncaptured }: EntryRecords) {
+    pub(crate) fn append(self: &Arc<Self>, EntryRecords { bytes, last, anomalies }: EntryRecords) {
         let mut index = self.index.lock();
-        index.last_uncaptured = last_uncaptured.unwrap_or(index.last_uncaptured);
+        let oldest_us = index.base().commit_us;
+        index.anomalies.clock_step_us.take_if(|(_, until_us)| *until_us < oldest_us);
+        index.anomalies = index.anomalies.merge(anomalies);
         index.unflushed_bytes += bytes.len();
         index.buffer.append(bytes, last);
         if index.is_persistent {
@@ -117,15 +124,15 @@ impl History {
         index.buffer.seal();
         let last = index.buffer.last();
         index.checkpointed = last.number;
-        HistoryCheckpoint { last, last_uncaptured: index.last_uncaptured, archived: index.held_after() }
+        HistoryCheckpoint { last, anomalies: index.anomalies, archived: index.held_after() }
     }
 
     /// Continues after a snapshot. Earlier transactions stay readable as far as the files have no gap.
-    pub(crate) fn install(&self, HistoryCheckpoint { last, last_uncaptured, archived }: HistoryCheckpoint) {
+    pub(crate) fn install(&self, HistoryCheckpoint { last, anomalies, archived }: HistoryCheckpoint) {
         let mut index = self.index.lock();
         index.buffer = Buffer::starting_at(last);
         (index.flushed, index.checkpointed, index.unflushed_bytes) = (last.number, last.number, 0);
-        (index.last_uncaptured, index.archived) = (last_uncaptured, index.archived.max(archived));
+        (index.anomalies, index.archived) = (anomalies, index.archived.max(archived));
         index.next_expiry_us = 0;
         index.relink();
     }

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use samyama_api::{codes, gql};
 use samyama_exec::ExecError;
-use samyama_raft::disk::DiskFile;
+use samyama_raft::disk::{DiskFile, is_corruption};
 
 use super::History;
-use super::file::{Extent, HistoryFile, is_corruption};
+use super::file::{Extent, HistoryFile};
 use super::segment::{HistorySegment, Position};
 
 /// Whether the calling thread may read files.
@@ -81,6 +81,24 @@ impl History {
         };
         let rest = segment.map(|segment| segment.skip_while(|record| !is_reached(&record.position)));
         Ok(rest.and_then(|rest| Some((rest.base, rest.records().next()?.position))))
+    }
+
+    /// Reads and verifies all files, and returns their errors. Blocks, and calls `pace` for each segment.
+    pub fn scrub(&self, pace: &mut dyn FnMut()) -> Vec<String> {
+        let files = self.index.lock().files.clone();
+        let scrub = |file: HistoryFile| {
+            let error = self.scrub_file(file, pace).err()?;
+            let message = format!("history file {}: {error}", file.name());
+            drop(self.check_read::<()>(file, Err(error)));
+            Some(message)
+        };
+        files.into_iter().filter_map(scrub).collect()
+    }
+
+    fn scrub_file(&self, file: HistoryFile, pace: &mut dyn FnMut()) -> io::Result<()> {
+        let Some(content) = self.open_file(&file.name())? else { return Ok(()) };
+        let file = HistoryFile::read_header(&*content, &file.name())?;
+        file.extents(&*content)?.try_for_each(|extent| extent.verify(&*content, pace))
     }
 
     fn locate(&self, is_reached: &dyn Fn(&Position) -> bool, io: Io) -> Lookup<Location> {

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use samyama_base::clock::SKEW_MAX;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use samyama_graph::{Draft, Effect, Map, Value, decode_effect, decode_value, encode_value};
 
@@ -11,6 +12,11 @@ use super::segment::Position;
 
 /// Deeper parts of the metadata are recorded as null.
 const METADATA_DEPTH_MAX: usize = 16;
+
+/// Set in the capture mode's byte if the clock's reading follows.
+const HAS_CLOCK: u8 = 0x80;
+/// Two leaders that agree with the cluster's time can differ by this much.
+pub const CLOCK_SKEW_US_MAX: u64 = 2 * SKEW_MAX.as_micros() as u64;
 
 /// Who ran a transaction. The default denotes an internal transaction.
 #[derive(Clone, Debug, Default)]
@@ -132,6 +138,7 @@ fn count(effects: &[Effect]) -> [u64; COUNTER_NAMES.len()] {
 pub(crate) struct Description<'a> {
     /// The graph after the transaction, with its undo log.
     draft: &'a Draft,
+    clock_us: Option<u64>,
     commit_us: u64,
     origin: &'a Origin,
     mode: CaptureMode,
@@ -152,7 +159,12 @@ impl<'a> Description<'a> {
         let changes = undo_log.filter(|_| mode != CaptureMode::Off).and_then(|undo_log| {
             changes::encode(draft, undo_log, mode, &mut |bytes| admit(undo_log.len() + bytes))
         });
-        Self { draft, commit_us, origin, mode, undo_log, changes }
+        Self { draft, clock_us: None, commit_us, origin, mode, undo_log, changes }
+    }
+
+    /// See [`Record::clock_us`].
+    pub(crate) fn with_clock(self, clock_us: u64) -> Self {
+        Self { clock_us: (clock_us + CLOCK_SKEW_US_MAX < self.commit_us).then_some(clock_us), ..self }
     }
 
     /// Returns whether committing it would leave a gap in the change feed.
@@ -162,13 +174,14 @@ impl<'a> Description<'a> {
 
     /// Appends the bytes that [`Record::parse`] reads.
     pub(crate) fn write(&self, effects: &[Effect], out: &mut Vec<u8>) {
-        let Self { draft, commit_us, origin, mode, undo_log, ref changes } = *self;
+        let Self { draft, clock_us, commit_us, origin, mode, undo_log, ref changes } = *self;
         // One allocation, because growing a large buffer in steps copies it.
         let large_bytes = undo_log.map_or(0, <[u8]>::len) + changes.as_ref().map_or(0, Vec::len);
         out.reserve(large_bytes + large_bytes / 64);
         out.put_uint(commit_us);
         out.put_slice(&draft.fingerprint().to_le_bytes());
-        out.push(mode as u8);
+        out.push(mode as u8 | clock_us.map_or(0, |_| HAS_CLOCK));
+        clock_us.into_iter().for_each(|clock_us| out.put_uint(clock_us));
         count(effects).into_iter().for_each(|count| out.put_uint(count));
         put_optional(undo_log, out);
         put_optional(changes.as_deref(), out);
@@ -190,6 +203,8 @@ fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatErr
 pub struct Record<'a> {
     /// The state after it.
     pub position: Position,
+    /// The leader's clock, if it was far behind the previous commit time. Commit times never decrease.
+    pub clock_us: Option<u64>,
     pub mode: CaptureMode,
     /// How many of its effects are of each kind in [`COUNTER_NAMES`].
     pub counts: [u64; COUNTER_NAMES.len()],
@@ -208,7 +223,9 @@ impl<'a> Record<'a> {
             commit_us: bytes.take_uint()?,
             fingerprint: u128::from_le_bytes(bytes.take_array()?),
         };
-        let Some(&mode) = CaptureMode::ALL.get(usize::from(bytes.take_u8()?)) else {
+        let flags = bytes.take_u8()?;
+        let clock_us = (flags & HAS_CLOCK != 0).then(|| bytes.take_uint()).transpose()?;
+        let Some(&mode) = CaptureMode::ALL.get(usize::from(flags & !HAS_CLOCK)) else {
             return malformed("a transaction has an unknown capture mode");
         };
         let mut counts = [0; COUNTER_NAMES.len()];
@@ -216,7 +233,7 @@ impl<'a> Record<'a> {
             *count = bytes.take_uint()?;
         }
         let (undo_log, changes) = (take_optional(&mut bytes)?, take_optional(&mut bytes)?);
-        Ok(Self { position, mode, counts, effects, undo_log, changes, origin: bytes })
+        Ok(Self { position, clock_us, mode, counts, effects, undo_log, changes, origin: bytes })
     }
 
     pub fn origin(&self) -> Result<Origin, FormatError> {

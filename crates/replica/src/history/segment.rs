@@ -7,10 +7,11 @@ use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, to_borsh};
 use samyama_graph::Graph;
 
+use super::anomalies::Anomalies;
 use super::record::Record;
 
 /// The length and checksum of a block.
-const BLOCK_HEADER_BYTES: usize = 8;
+pub(super) const BLOCK_HEADER_BYTES: usize = 8;
 /// Two positions and the length of the records.
 const SEGMENT_HEADER_BYTES: usize = 68;
 
@@ -47,8 +48,7 @@ pub struct HistorySegment {
 pub struct EntryRecords {
     pub bytes: Vec<u8>,
     pub last: Position,
-    /// The last transaction whose changes were not captured for the feed.
-    pub last_uncaptured: Option<u64>,
+    pub anomalies: Anomalies,
 }
 
 /// Reads the record of transaction `number`, and moves `bytes` past it.

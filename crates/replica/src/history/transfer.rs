@@ -4,11 +4,12 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use samyama_raft::HistoryFiles;
-use samyama_raft::disk::{DiskFile, FileWriter};
+use samyama_raft::disk::{DiskFile, FileWriter, is_corruption};
 
 use super::History;
 use super::directory::HistoryDirectory;
-use super::file::{HistoryFile, is_corruption, parse_name};
+use super::file::{HistoryFile, parse_name};
+use super::index::HistoryIndex;
 
 const RECEIVING: &str = "receive.tmp";
 
@@ -28,13 +29,36 @@ impl HistoryFiles for History {
         needed.map(HistoryFile::name).collect()
     }
 
+    fn lost(&self) -> Option<String> {
+        let mut index = self.index.lock();
+        let mut lost = std::mem::take(&mut index.lost);
+        lost.retain(|name| parse_name(name).is_some_and(|range| index.lacks(range)));
+        // One file that no peer has must not block the others.
+        let shift = lost.len().min(1);
+        lost.rotate_left(shift);
+        index.lost = lost;
+        index.lost.first().cloned()
+    }
+
+    fn overlapping(&self, name: &str) -> Vec<String> {
+        let ((base, last), index) = (parse_name(name).unwrap_or_default(), self.index.lock());
+        index
+            .files
+            .iter()
+            .filter(|file| file.last.number > base && file.base.number < last)
+            .map(HistoryFile::name)
+            .collect()
+    }
+
     fn open(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>> {
         self.open_file(name)
     }
 
     fn receive(&self, name: &str, offset: u64, total: u64, data: &[u8]) -> io::Result<u64> {
         let range = parse_name(name).ok_or_else(|| io::Error::other("invalid history file name"))?;
-        let Some(directory) = self.directory.get().filter(|_| self.lacks(range)) else { return Ok(total) };
+        let Some(directory) = self.directory.get().filter(|_| self.index.lock().lacks(range)) else {
+            return Ok(total);
+        };
         let mut incoming = self.incoming.lock();
         let mut append = || {
             let mut file = match incoming.take() {
@@ -60,14 +84,15 @@ impl HistoryFiles for History {
     }
 }
 
-impl History {
+impl HistoryIndex {
     /// The buffer does not count, because it is lost if the node crashes once it has the snapshot.
     fn lacks(&self, (base, last): (u64, u64)) -> bool {
-        let index = self.index.lock();
-        let start = index.contiguous_from(last).map_or(last, |start| start.number);
-        index.is_persistent && start > base.max(index.expired.number)
+        let start = self.contiguous_from(last).map_or(last, |start| start.number);
+        self.is_persistent && start > base.max(self.expired.number)
     }
+}
 
+impl History {
     fn adopt(
         &self,
         directory: &HistoryDirectory,
@@ -81,7 +106,7 @@ impl History {
             }
             // A shorter history is better than a member that can never catch up.
             Err(error) if is_corruption(&error) => {
-                tracing::error!("the leader's history file {name} is corrupt: {error}");
+                tracing::error!("the received history file {name} is corrupt: {error}");
                 directory.remove(RECEIVING)
             }
             Err(error) => Err(error),

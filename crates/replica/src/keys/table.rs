@@ -185,7 +185,7 @@ impl KeyTable {
     /// Returns true if the oldest idempotency key is younger than `CLIENT_KEY_AGE_MS_MIN`.
     fn is_oldest_unexpired(&self, now_ms: u64) -> bool {
         let oldest = self.by_age.get_min().and_then(|(_, key)| self.clients.get(key));
-        oldest.is_some_and(|client| now_ms.saturating_sub(client.timestamp_ms) < CLIENT_KEY_AGE_MS_MIN)
+        oldest.is_some_and(|client| now_ms.abs_diff(client.timestamp_ms) < CLIENT_KEY_AGE_MS_MIN)
     }
 
     /// Returns a forwarding node's latest logged incarnation, or 0 if there is none.

@@ -234,6 +234,11 @@ impl Machine {
             "log entry {index} ends at transaction {number}, not {}",
             header.last()
         );
+        if let Some(records) =
+            self.records.last_mut().filter(|records| records.last.fingerprint != work.fingerprint())
+        {
+            records.anomalies.last_diverged = number;
+        }
         self.state.outcomes.record_applied(header, index);
     }
 

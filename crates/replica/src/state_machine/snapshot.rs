@@ -15,7 +15,7 @@ use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
 use crate::state::Outcomes;
 
 const MAGIC: &[u8; 4] = b"SMYC";
-const VERSION: u8 = 5;
+const VERSION: u8 = 6;
 /// A part of an entry, with its length, is the largest block before the keys.
 const BLOCK_BYTES_MAX: usize = PART_BYTES_MAX + 4;
 
@@ -59,7 +59,7 @@ pub fn read(input: &mut dyn Read) -> io::Result<Content> {
     read_with(input, samyama_graph::read_snapshot)
 }
 
-/// Verifies a snapshot's CRCs without building the graph.
+/// Verifies a snapshot's CRCs and fingerprint without building the graph.
 pub fn check(input: &mut dyn Read) -> io::Result<()> {
     read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
 }

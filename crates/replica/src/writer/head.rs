@@ -176,7 +176,8 @@ impl Head {
     ) -> Result<u64, HeadError> {
         let number = self.number() + 1;
         // The clock may have gone backward or lag the previous leader's.
-        let commit_us = microseconds(self.replica.host().now_ns()).max(self.last_commit_us + 1);
+        let clock_us = microseconds(self.replica.host().now_ns());
+        let commit_us = clock_us.max(self.last_commit_us + 1);
         let (mut reservation, mut transient_error) = (RecordReservation::default(), None);
         let mut admit = |bytes| {
             let Some(memory) = &self.record_memory else { return false };
@@ -187,7 +188,8 @@ impl Head {
             is_admitted
         };
         let description =
-            Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit);
+            Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit)
+                .with_clock(clock_us);
         let pushed = if self.record_memory.is_some() && description.lacks_changes() {
             Err(transient_error.map_or(HeadError::ChangesTooLarge, HeadError::NoMemory))
         } else {

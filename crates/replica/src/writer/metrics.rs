@@ -2,8 +2,12 @@
 
 use std::sync::atomic::AtomicU64;
 
+use samyama_base::activity::Activity;
+
 #[derive(Default)]
 pub struct WriterMetrics {
+    /// Each poll of the task is a step.
+    pub activity: Activity,
     pub statements: AtomicU64,
     pub transactions: AtomicU64,
     pub entries: AtomicU64,

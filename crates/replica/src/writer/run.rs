@@ -103,7 +103,10 @@ impl WriterHandle {
             consecutive_panics: 0,
             metrics: Arc::clone(&metrics),
         };
-        host.spawn(Box::pin(writer.run()));
+        let (mut task, watched) = (Box::pin(writer.run()), Arc::clone(&metrics));
+        host.spawn(Box::pin(std::future::poll_fn(move |cx| {
+            watched.activity.step(|| task.as_mut().poll(cx))
+        })));
         Self { sender, metrics }
     }
 

@@ -1,7 +1,7 @@
 //! Administration endpoints: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and `POST
 //! /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`), `POST
 //! /backup/DATABASE/GROUP` (`backup.rs`), `POST /archive` and `/history/DATABASE/GROUP/AFTER` (`archive.rs`),
-//! and `POST /rebuild/DATABASE`.
+//! `POST /rebuild/DATABASE` and `POST /scrub`.
 //!
 //! `access.rs` authorizes the caller, and does so again once the body arrives because the client can delay
 //! it. Requests also need the `X-Samyama-Request` header. A cross-origin page can only send it after a CORS
@@ -14,7 +14,7 @@ use http_body_util::{BodyExt, Either, Full};
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use samyama_base::failpoints;
-use samyama_raft::{GroupId, ReadError};
+use samyama_raft::{GroupId, Member, ReadError};
 use samyama_replica::catalog::SYSTEM;
 use samyama_session::database::Database;
 use serde_json::json;
@@ -41,13 +41,17 @@ pub async fn respond(
         return text(StatusCode::FORBIDDEN, reason.into()).map(Either::Left);
     }
     let response = match route {
-        Some(PostRoute::Backup) => match backup::respond(handlers, permission, parameter).await {
-            Ok(download) => {
-                return download
-                    .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
+        Some(PostRoute::Backup) => {
+            match backup::respond(handlers, permission, parameter, request.uri().query() == Some("stale"))
+                .await
+            {
+                Ok(download) => {
+                    return download
+                        .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
+                }
+                Err(rejection) => rejection,
             }
-            Err(rejection) => rejection,
-        },
+        }
         Some(PostRoute::History) => match archive::history(handlers, permission, parameter).await {
             Ok(download) => {
                 return download
@@ -58,6 +62,7 @@ pub async fn respond(
         Some(PostRoute::Archive) => archive::exchange(handlers, origin, request.into_body()).await,
         Some(PostRoute::Seed) => seed::respond(handlers, origin, request.into_body()).await,
         Some(PostRoute::Members) => members::respond(handlers, origin, parameter, request.into_body()).await,
+        Some(PostRoute::Scrub) => scrub(handlers, target_database(handlers, &request)).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, parameter),
         Some(PostRoute::TransferLeadership) if parameter.is_empty() => {
             transfer(target_database(handlers, &request), None).await
@@ -68,14 +73,22 @@ pub async fn respond(
         },
         // Only a process that was started with failpoints can arm one.
         Some(PostRoute::Failpoint) if failpoints::arm(parameter) => {
-            text(StatusCode::OK, format!("{parameter} will panic once\n"))
+            text(StatusCode::OK, format!("{parameter} is armed\n"))
         }
         Some(PostRoute::Failpoint) | None => {
-            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
+            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /scrub, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
             text(StatusCode::NOT_FOUND, format!("valid POST endpoints: {all}\n"))
         }
     };
     response.map(Either::Left)
+}
+
+async fn scrub(handlers: &Handlers, database: Option<Arc<Database>>) -> Response<Full<Bytes>> {
+    let Some(database) = database else { return backup::unavailable(NOT_SERVED.trim_end()) };
+    match Arc::clone(&handlers.scrubber).scrub_now(database).await {
+        Some(problems) => json(json!({ "problems": problems }).to_string()),
+        None => backup::unavailable("its replica is being loaded or closed"),
+    }
 }
 
 /// Discards the local quarantined replica of a database and rebuilds it in the background.
@@ -127,10 +140,15 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     }
     match raft.transfer_leadership(to, TRANSFER_TIMEOUT).await {
         Ok(leader) => json(json!({ "leader": leader }).to_string()),
+        Err(ReadError::Timeout) if raft.member().is_some_and(Member::is_leadership_pinned) => {
+            backup::unavailable(
+                "a transfer would abort a batched statement: wait for it, or use TERMINATE TRANSACTIONS",
+            )
+        }
         Err(ReadError::Timeout) => error_response(
             StatusCode::GATEWAY_TIMEOUT,
             &format!(
-                "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable or \
+                "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable, stalled or \
                  lagging"
             ),
             None,

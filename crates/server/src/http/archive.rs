@@ -74,7 +74,8 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
         .collect()
 }
 
-/// Takes the last archived transaction of each database, and responds with the range of each history.
+/// Takes the last archived transaction of each database and the age of its last verified restore point.
+/// Responds with the range of each history.
 pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
     let body = tokio::time::timeout(HEADER_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
     if let Err(rejection) = origin.check(handlers).await {
@@ -83,25 +84,27 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let archived = body
         .ok()
         .and_then(Result::ok)
-        .map(|body| serde_json::from_slice::<BTreeMap<String, u64>>(&body.to_bytes()));
+        .map(|body| serde_json::from_slice::<BTreeMap<String, (u64, Option<u64>)>>(&body.to_bytes()));
     let Some(Ok(archived)) = archived else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the body must be a JSON object with a transaction number for each database",
+            "the body must be a JSON object with a transaction number and an age for each database",
             None,
         );
     };
     for database in handlers.node_context.databases() {
-        archived
-            .get(&*database.bookmark_prefix)
-            .inspect(|number| database.archived.record(&database.replica.history, **number));
+        if let Some((number, verified_age_ms)) = archived.get(&*database.bookmark_prefix) {
+            database.replica.history.set_archived(*number);
+            verified_age_ms
+                .inspect(|age_ms| database.archived.record_verified(Duration::from_millis(*age_ms)));
+        }
     }
     let describe = |ArchiveSource { name, history, complete_us, .. }| {
         let (base, last) = (history.base().number, history.last());
-        let check = last.fingerprint as u32;
+        let (check, diverged) = (last.fingerprint as u32, history.anomalies().last_diverged);
         (
             name.to_string(),
-            json!({ "base": base, "last": last.number, "check": check, "complete_us": complete_us }),
+            json!({ "base": base, "last": last.number, "check": check, "diverged": diverged, "complete_us": complete_us }),
         )
     };
     let (now_us, cluster) = (microseconds(now_ns()), &handlers.node_context.system().uuid);

@@ -1,7 +1,8 @@
 //! `POST /backup/DATABASE/GROUP` streams the local replica of a database (`docs/format/cluster_backup.md`).
 //!
 //! A running database is backed up after a read index, so the backup includes every write acknowledged before
-//! the request. The Raft group in the path distinguishes databases that reuse a name.
+//! the request. The Raft group in the path distinguishes databases that reuse a name. With `?stale`, it has
+//! what this replica has applied, which needs no quorum.
 
 use std::convert::Infallible;
 use std::io::{self, Write};
@@ -50,9 +51,10 @@ pub async fn respond(
     handlers: &Handlers,
     permission: Permission,
     database_id: &str,
+    is_stale: bool,
 ) -> Result<Response<Download>, ErrorResponse> {
     let slot = slot(handlers)?;
-    let copy = find(&handlers.node_context, database_id).await?;
+    let copy = find(&handlers.node_context, database_id, is_stale).await?;
     let header = match &copy {
         DatabaseCopy::Stopped(StoppedCopy { last, .. }) => {
             (LAST_ENTRY, last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index)))
@@ -105,14 +107,18 @@ pub(super) fn send(
     Response::new(Download(chunks))
 }
 
-async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseCopy, ErrorResponse> {
+async fn find(
+    node_context: &NodeContext,
+    database_id: &str,
+    is_stale: bool,
+) -> Result<DatabaseCopy, ErrorResponse> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
         return Err(unavailable("this node cannot reach the leader of `system`"));
     }
     if let Some(database) =
         node_context.databases().into_iter().find(|database| *database.bookmark_prefix == *database_id)
     {
-        return newest_view(node_context, &database).await;
+        return newest_view(node_context, &database, is_stale).await;
     }
     let catalog = node_context.catalog();
     let record = catalog
@@ -129,8 +135,16 @@ async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseC
         .ok_or_else(|| error_response(StatusCode::NOT_FOUND, "this node has no replica", None))
 }
 
-async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
-    let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
+async fn newest_view(
+    node_context: &NodeContext,
+    database: &Database,
+    is_stale: bool,
+) -> Result<DatabaseCopy, ErrorResponse> {
+    let index = if is_stale {
+        0
+    } else {
+        database.read_index().await.map_err(|error| unavailable(&error.to_string()))?
+    };
     let published = database.published();
     if let Some(reason) = node_context.quarantined(database.group) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));

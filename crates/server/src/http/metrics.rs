@@ -8,7 +8,7 @@ use std::time::UNIX_EPOCH;
 use samyama_base::histogram::Histogram;
 use samyama_base::{log_queue, os_usage, panics};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
-use samyama_replica::history::Io;
+use samyama_replica::history::retention::HistoryUsage;
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
 use samyama_session::memory::MemoryManager;
@@ -23,6 +23,7 @@ struct DatabaseSample<'a> {
     database: &'a Database,
     status: RaftStatus,
     published: Arc<Published>,
+    history: HistoryUsage,
 }
 
 impl DatabaseSample<'_> {
@@ -96,10 +97,12 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
         database,
         status: database.raft.status(),
         published: database.published(),
+        history: database.replica.history.usage(),
     });
     let mut page = MetricsPage { exposition, databases: databases.collect() };
     raft(&mut page, handlers);
     quarantine(&mut page, handlers);
+    health(&mut page, handlers);
     writer(&mut page);
     graph_and_queries(&mut page, handlers);
     clients(&mut page, handlers);
@@ -170,6 +173,25 @@ fn quarantine(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.labelled("database_is_quarantined", "database", values);
 }
 
+fn health(page: &mut MetricsPage<'_>, Handlers { node_context, scrubber, .. }: &Handlers) {
+    let (catalog, replicas) = (node_context.catalog(), node_context.replicas());
+    let running = catalog.standard_databases().filter(|record| !record.desired.is_stopped);
+    let has_leader = |group| replicas.is_none_or(|replicas| replicas.reports().leader(group).is_some());
+    page.labelled(
+        "database_has_leader",
+        "database",
+        running.map(|record| (&*record.desired.name, has_leader(record.group).into())),
+    );
+    page.value("quarantines_total", replicas.map_or(0, |replicas| replicas.quarantines()));
+    page.value("scrub_problems_total", read(&scrubber.problems));
+    page.value("scrub_age_ms", scrubber.completed_at.lock().elapsed().as_millis() as u64);
+    page.value("node_is_stalled", u64::from(node_context.lifecycle.stall.load().is_some()));
+    page.value(
+        "clock_error_ms",
+        node_context.health().map_or(0, |health| health.clock_offset_ms().unsigned_abs()),
+    );
+}
+
 /// Returns the value for each follower that has one.
 fn followers(db: &DatabaseSample<'_>, value: fn(&MemberStatus) -> Option<u64>) -> Vec<(Option<Label>, u64)> {
     let sample = |member: &MemberStatus| Some((Some(("follower", member.id.to_string())), value(member)?));
@@ -193,12 +215,15 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.per_db("writer_entries_in_flight", |db| read(&db.database.commits.entries_in_flight));
     page.per_db("writer_bytes_in_flight", |db| read(&db.database.commits.bytes_in_flight));
     page.per_db_histogram("commit_seconds", |db| &db.database.commits.seconds);
-    page.per_db("history_bytes", |db| db.database.replica.history.usage().disk_bytes);
-    page.per_db("history_memory_bytes", |db| db.database.replica.history.usage().memory_bytes);
-    page.per_db("archive_backlog_bytes", |db| db.database.replica.history.usage().unarchived_bytes);
-    page.per_db("archive_backlog_bytes_max", |db| db.database.replica.history.usage().unarchived_bytes_max);
+    page.per_db("history_bytes", |db| db.history.disk_bytes);
+    page.per_db("history_memory_bytes", |db| db.history.memory_bytes);
+    page.per_db("archive_backlog_bytes", |db| db.history.unarchived_bytes);
+    page.per_db("archive_backlog_bytes_max", |db| db.history.unarchived_bytes_max);
     page.per_db_labelled("archive_lag_ms", |db| {
-        db.database.archived.lag_ms(&db.database.replica.history, Io::Forbidden).map(|ms| (None, ms))
+        db.database.archived.lag_ms(&db.database.replica.history).map(|ms| (None, ms))
+    });
+    page.per_db_labelled("archive_verified_age_ms", |db| {
+        db.database.archived.verified_age_ms().map(|ms| (None, ms))
     });
     page.per_db_labelled("keys_retained", |db| {
         let (members, clients) = db.database.replica.keys.lock().counts();

@@ -64,6 +64,7 @@ use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptError, AcceptedStream, Encryption, respond_and_close};
 use crate::keepalive::enable_keepalive;
 use crate::limits::HTTP_CONNECTIONS_MAX;
+use crate::scrub::Scrubber;
 use crate::startup::Startup;
 use crate::statements::StatementMetrics;
 
@@ -99,6 +100,7 @@ pub struct Handlers {
     /// The groups that existed at the first readiness probe, and on which the node has yet to catch up.
     pub recovering: OnceLock<Mutex<BTreeSet<GroupId>>>,
     pub audited: AuditedRequests,
+    pub scrubber: Arc<Scrubber>,
     pub queries: Queries,
 }
 
@@ -349,7 +351,10 @@ async fn get(
     };
     match route {
         GetRoute::Metrics => scrape(Arc::clone(http_state)).await,
-        GetRoute::Live => text(StatusCode::OK, "live\n".into()),
+        GetRoute::Live => match handlers.node_context.lifecycle.liveness_failure() {
+            None => text(StatusCode::OK, "live\n".into()),
+            Some(stall) => text(StatusCode::SERVICE_UNAVAILABLE, format!("stalled: {stall}\n")),
+        },
         GetRoute::Ready => match status::not_ready_reason(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),
             Some(reason) => text(StatusCode::SERVICE_UNAVAILABLE, format!("not ready: {reason}\n")),

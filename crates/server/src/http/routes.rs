@@ -69,6 +69,7 @@ pub enum PostRoute {
     Archive,
     History,
     Rebuild,
+    Scrub,
     Failpoint,
 }
 
@@ -128,6 +129,7 @@ static POST: LazyLock<Router<PostRoute>> = LazyLock::new(|| {
         ("/archive", PostRoute::Archive),
         ("/history/{*database}", PostRoute::History),
         ("/rebuild/{database}", PostRoute::Rebuild),
+        ("/scrub", PostRoute::Scrub),
         ("/failpoints/{name}", PostRoute::Failpoint),
     ])
 });

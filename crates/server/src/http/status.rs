@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
-use samyama_raft::replicas::ReplicaStatus;
-use samyama_raft::{GroupId, MemberStatus, MembershipState, RaftStatus};
+use samyama_raft::replicas::{ReplicaStatus, Replicas};
+use samyama_raft::{GroupId, MemberStatus, MembershipState, NodeHealth, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::consensus::role_name;
 use samyama_session::database::Database;
@@ -22,6 +22,13 @@ pub fn page(handlers: &Handlers) -> String {
     let status = database.raft.status();
     let mut others = handlers.node_context.databases();
     others.retain(|other| other.group != database.group && !other.is_composite());
+    let health = handlers.node_context.health();
+    let rolled_back: Vec<_> = status
+        .members
+        .iter()
+        .map(|member| member.id)
+        .filter(|id| health.is_some_and(|health| health.is_rolled_back(*id)))
+        .collect();
     let mut page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
@@ -29,6 +36,12 @@ pub fn page(handlers: &Handlers) -> String {
         "disk_full_reason": status.disk_full_reason,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
+        "seed_bytes_max": handlers.node_context.memory.seed_headroom(),
+        "stall": lifecycle.stall.load_full().map(|stall| stall.to_string()),
+        "clock_offset_ms": health.map_or(0, NodeHealth::clock_offset_ms),
+        "rolled_back_members": rolled_back,
+        "log_corruption": *handlers.scrubber.log_corruption.lock(),
+        "preserved_replicas": handlers.node_context.replicas().map(Replicas::preserved).unwrap_or_default(),
         "fatal": lifecycle.failure().map(|reason| reason.to_string()).or_else(|| status.fatal.clone()),
         "draining": lifecycle.is_draining(),
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
@@ -152,6 +165,7 @@ fn membership_state_name(membership_state: &MembershipState) -> &'static str {
 pub async fn not_ready_reason(handlers: &Handlers, only: Option<&str>) -> Option<String> {
     let (node_context, lifecycle) = (&handlers.node_context, &handlers.node_context.lifecycle);
     let failure = lifecycle.failure().map(|reason| format!("the node has failed: {reason}"));
+    let failure = failure.or_else(|| Some(format!("the node is stalled: {}", lifecycle.liveness_failure()?)));
     let stopping = || lifecycle.is_draining().then(|| "the node is stopping".to_owned());
     if let Some(reason) = failure.or_else(|| node_context.not_a_member()).or_else(stopping) {
         return Some(reason);

@@ -166,7 +166,7 @@ impl SessionDatabase {
 pub struct Databases {
     node_context: Arc<NodeContext>,
     current: CurrentTransaction,
-    pub(super) client: SessionClient,
+    pub(crate) client: SessionClient,
     /// The database of the last transaction. Most sessions use only one.
     last: Mutex<Option<Arc<SessionDatabase>>>,
 }

@@ -21,7 +21,7 @@ use samyama_exec::expression::map_bytes;
 use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
-use samyama_replica::catalog::SYSTEM;
+use samyama_replica::catalog::{DatabaseRecord, SYSTEM};
 use samyama_replica::keys::user_scoped_key;
 
 use self::client::ClientContext;
@@ -43,6 +43,8 @@ pub struct Admitted {
     pub security: SecurityContext,
     /// The memory of its text, parameters, options and plan.
     pub charge: Arc<Charge>,
+    /// The database after USE, if only other members serve it. `settings` are then those of the session's.
+    pub(crate) remote: Option<Arc<DatabaseRecord>>,
     /// The schema fingerprint before planning. Being private, it also prevents other modules from
     /// constructing this type.
     pub(crate) schema_fingerprint: u128,
@@ -65,6 +67,8 @@ pub enum Execution {
     /// Only its plan is shown.
     Explain,
     OnComposite,
+    /// Another member runs it.
+    Proxied,
     /// `CALL { } IN TRANSACTIONS`.
     InBatches,
     Read,
@@ -138,6 +142,8 @@ impl ClientContext {
             let message = format!("The query has {} bytes; {QUERY_BYTES_MAX} is the limit.", query.len());
             return Err(failures::invalid(message));
         }
+        // Read before the database is resolved, because the lease may be renewed in between.
+        let (is_catalog_current, mut remote) = (self.node_context.security.lease.is_catalog_current(), None);
         let requested = options.filter(|_| open.is_none());
         let (mut settings, mut options) = match (open, requested) {
             (Some(open), _) => (Arc::clone(open.settings), None),
@@ -174,23 +180,29 @@ impl ClientContext {
             if let Some(alias) = graph_names(&prepared.plan).find(|name| self.is_alias(name)) {
                 Box::pin(self.refresh_alias(alias, &settings, open)).await?;
             }
-            if let Some(name) = self.named_database(&prepared, &settings) {
+            let named = self.named_database(&prepared, &settings);
+            remote = named.as_ref().and_then(|name| databases::remote_record(&self.node_context, name));
+            if let Some(name) = named.filter(|_| remote.is_none()) {
                 let (retargeted, resolved) =
                     Box::pin(self.settings_in(name, &settings, options, open)).await?;
                 (settings, options, is_final) = (retargeted, Some(resolved), false);
             }
         }
-        if !is_final {
+        if !is_final && remote.is_none() {
             schema_fingerprint = settings.database.schema_fingerprint();
             prepared = Box::pin(self.prepare(&settings, query, parameters)).await?;
         }
-        if !self.identity.is_forwarded() {
+        if !self.identity.is_forwarded() && remote.is_none() {
             self.check_graphs(&prepared, &settings)?;
         }
         if prepared.plan.reads_system() || changes_system(&prepared.plan) {
             Box::pin(self.wait_for_system(&prepared.plan, &settings)).await?;
         }
-        let checked = self.authorize(|| check(&prepared, parameters, &settings, self));
+        let checked = self.authorize(|| match &remote {
+            Some(record) => check_parameter_names(parameters)
+                .and_then(|()| self.check_proxied(record, &prepared, &settings)),
+            None => check(&prepared, parameters, &settings, self),
+        });
         let security = checked.await?;
         // An open result keeps its plan after the cache has dropped it.
         if open.is_some() || prepared.memory_bytes > PLAN_BYTES_FREE {
@@ -201,11 +213,17 @@ impl ClientContext {
         if open.is_none() && prepared.plan.is_node_local() && !settings.has_explicit_level() {
             Arc::make_mut(&mut settings).level = ReadLevel::Stale;
         }
+        let is_stale_read = prepared.plan.kind() == PlanKind::Read && settings.level.allows_stale_data();
+        if !is_catalog_current && !is_stale_read && prepared.plan.mode() != PlanMode::Explain {
+            Box::pin(self.require_running(&settings.database)).await?;
+        }
         let charge = Arc::new(charge);
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
         let mut admitted =
-            Admitted { prepared, query, parameters, settings, security, charge, schema_fingerprint };
-        admitted.check_history_request(open.is_some())?;
+            Admitted { prepared, query, parameters, settings, security, charge, remote, schema_fingerprint };
+        if admitted.remote.is_none() {
+            admitted.check_history_request(open.is_some())?;
+        }
         if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
@@ -261,11 +279,8 @@ fn check(
     if writes && settings.read_only {
         return Err(failures::write_in_read_mode());
     }
-    if !identity.is_forwarded()
-        && !settings.is_subquery
-        && parameters.iter().any(|(name, _)| is_from_session(name))
-    {
-        return Err(failures::invalid("A parameter name must not begin with U+0000."));
+    if !identity.is_forwarded() && !settings.is_subquery {
+        check_parameter_names(parameters)?;
     }
     let mut security = client.security_context(settings)?;
     let rejected = |error| failures::from_exec_error(&error, false);
@@ -290,6 +305,13 @@ fn check(
     Ok(security)
 }
 
+fn check_parameter_names(parameters: &Map) -> Result<(), Failure> {
+    if parameters.iter().any(|(name, _)| is_from_session(name)) {
+        return Err(failures::invalid("A parameter name must not begin with U+0000."));
+    }
+    Ok(())
+}
+
 /// Returns the names in a statement's USE clauses.
 fn graph_names(plan: &Plan) -> impl Iterator<Item = &Arc<str>> {
     plan.database().into_iter().chain(plan.graphs().iter().map(|graph| &graph.name))
@@ -309,6 +331,7 @@ impl Admitted {
     pub(crate) fn execution(&self) -> Execution {
         let plan = &self.prepared.plan;
         match plan.kind() {
+            _ if self.remote.is_some() => Execution::Proxied,
             _ if plan.mode() == PlanMode::Explain => Execution::Explain,
             _ if self.settings.database.is_composite() => Execution::OnComposite,
             _ if plan.is_batched() => Execution::InBatches,

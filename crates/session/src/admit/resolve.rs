@@ -7,16 +7,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions, codes, gql};
-use samyama_exec::ExecError;
 use samyama_exec::plan::{Administration, UsedGraph};
+use samyama_exec::{ExecError, SecurityContext};
 use samyama_graph::Value;
-use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
+use samyama_replica::catalog::{DEFAULT_DATABASE, DatabaseRecord, SYSTEM};
 
 use super::client::ClientContext;
 use super::databases::{self, remote_record};
 use super::options::{self, TransactionSettings};
 use super::{Admitted, TransactionScope, changes_system};
 use crate::compile::plan_cache::Prepared;
+use crate::database::Database;
 use crate::database::bookmark::{newer_incarnation, obsolete_bookmark};
 use crate::failures::{self, from_read_error};
 use crate::node::databases::DatabaseLookup;
@@ -144,6 +145,38 @@ impl ClientContext {
         };
         let is_applied = self.interrupt.guard(system.replica.wait_for(index, timeout)).await?;
         if is_applied { Ok(()) } else { Err(failures::stale_catalog()) }
+    }
+
+    /// Fails if a database was stopped, dropped or replaced, even if this node has not been told.
+    pub(crate) async fn require_running(&self, database: &Database) -> Result<(), Failure> {
+        let (lease, timeout) = (&self.node_context.security.lease, self.node_context.settings.read_timeout);
+        if !lease.is_catalog_current() && !self.interrupt.guard(Box::pin(lease.catch_up(timeout))).await? {
+            return Err(failures::catalog_lease_expired());
+        }
+        if databases::is_closed(&self.node_context, database) {
+            Err(databases::closed(&database.name))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Checks what the member that runs a proxied statement takes on trust. It checks the other privileges.
+    pub(super) fn check_proxied(
+        &self,
+        record: &DatabaseRecord,
+        prepared: &Prepared,
+        settings: &TransactionSettings,
+    ) -> Result<SecurityContext, Failure> {
+        let (name, catalog) = (&record.desired.name, self.node_context.catalog());
+        match prepared
+            .plan
+            .graphs()
+            .iter()
+            .find(|graph| graph.is_dynamic || *catalog.resolve(&graph.name.to_lowercase()) != **name)
+        {
+            Some(graph) => Err(failures::multiple_graphs(&graph.name, graph.is_dynamic)),
+            None => self.identity.security_context(name, settings.impersonated.as_ref()),
+        }
     }
 
     /// Returns the effective user name, taking impersonation into account.

@@ -89,7 +89,7 @@ fn member_addresses<'a>(
             let config = &node_context.settings.advertised_address;
             return (!is_leaving).then(|| (member, config.for_client(recorded, is_standalone, client)));
         }
-        (is_routable(recorded) && !node_context.is_rejected(member.id)).then_some((member, recorded))
+        (is_routable(recorded) && !node_context.is_unfit(member.id)).then_some((member, recorded))
     };
     status.members.iter().filter_map(address).collect()
 }

@@ -1,45 +1,58 @@
-//! Archive progress, as reported by `samyama archive` since the database was opened.
+//! How far the archive of a database is behind.
+
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_replica::history::{History, Io};
 
+/// An age that grows with the monotonic clock, so that a step of the wall clock cannot hide it.
 #[derive(Clone, Copy)]
-struct Report {
-    /// The last archived transaction.
-    number: u64,
-    /// When the next one was committed, or else when `number` was first reported.
-    since_us: u64,
-    is_exact: bool,
+struct Age(Instant, Duration);
+
+impl Age {
+    fn ms(self) -> u64 {
+        self.0.elapsed().saturating_add(self.1).as_millis() as u64
+    }
 }
 
 #[derive(Default)]
-pub struct ArchiveProgress(Mutex<Option<Report>>);
+pub struct ArchiveProgress {
+    /// The last archived transaction, and the age of the next one.
+    pending: Mutex<Option<(u64, Age)>>,
+    verified: Mutex<Option<Age>>,
+}
 
 impl ArchiveProgress {
-    pub fn record(&self, history: &History, number: u64) {
-        history.set_archived(number);
-        let mut last = self.0.lock();
-        if last.is_none_or(|last| last.number != number) {
-            *last = Some(Report { number, since_us: microseconds(now_ns()), is_exact: false });
-        }
+    pub fn record_verified(&self, age: Duration) {
+        *self.verified.lock() = Some(Age(Instant::now(), age));
     }
 
-    /// Returns the age of the first unarchived transaction, or 0 if there is none. The age keeps growing if the
-    /// archiver stops.
-    pub fn lag_ms(&self, history: &History, io: Io) -> Option<u64> {
-        let Report { number, mut since_us, is_exact } = (*self.0.lock())?;
-        if history.last().number <= number {
-            return Some(0);
+    /// Returns the age of the last restore point that an archiver has verified.
+    pub fn verified_age_ms(&self) -> Option<u64> {
+        self.verified.lock().map(Age::ms)
+    }
+
+    /// Finds the first unarchived transaction. Blocks.
+    pub(crate) fn update(&self, history: &History) {
+        let archived = history.archived().filter(|number| *number < history.last().number);
+        if archived == self.pending.lock().map(|(number, _)| number) {
+            return;
         }
-        if !is_exact && let Ok(next) = history.position(number + 1, io) {
+        let pending = archived.map(|number| {
+            let next =
+                history.position(number + 1, Io::Allowed).ok().flatten().unwrap_or_else(|| history.base());
             // A database's initial graph has no commit time.
-            let next_us = next.map_or_else(|| since_us.min(history.base().commit_us), |next| next.commit_us);
-            since_us = if next_us == 0 { since_us } else { next_us };
-            if let Some(report) = self.0.lock().as_mut().filter(|report| report.number == number) {
-                *report = Report { number, since_us, is_exact: true };
-            }
-        }
-        Some(microseconds(now_ns()).saturating_sub(since_us) / 1_000)
+            let age_us =
+                if next.commit_us == 0 { 0 } else { microseconds(now_ns()).saturating_sub(next.commit_us) };
+            (number, Age(Instant::now(), Duration::from_micros(age_us)))
+        });
+        *self.pending.lock() = pending;
+    }
+
+    /// Returns the age of the first unarchived transaction, 0 if there is none, or None without an archiver.
+    pub fn lag_ms(&self, history: &History) -> Option<u64> {
+        let is_behind = history.archived()? < history.last().number;
+        Some(self.pending.lock().filter(|_| is_behind).map_or(0, |(_, age)| age.ms()))
     }
 }

@@ -304,13 +304,15 @@ impl ForwardConnection {
         ForwardError::Remote(failure)
     }
 
-    async fn reset(&mut self) -> Result<bool, ClientError> {
+    /// Ends any transaction, and numbers statements from 0 again. Returns whether the member has confirmed that.
+    pub async fn reset(&mut self) -> Result<bool, ClientError> {
         self.state = ExchangeState::AwaitingResponse;
         self.pending_responses.clear();
+        (self.qids, self.statements) = (Vec::new(), 0);
         self.client.send_reset();
         self.client.flush().await?;
         loop {
-            match self.client.response().await? {
+            match await_response(self.client.response(), &mut self.leader, self.key.node).await? {
                 Response::Ignored => {}
                 Response::Success(_) => break,
                 _ => return Ok(false),

@@ -3,11 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_base::clock::{microseconds, now_ns};
+use samyama_base::clock::{microseconds, now_ns, since_boot};
 use samyama_base::os_usage::file_system;
 use samyama_base::panics;
 use samyama_config::Config;
-use samyama_replica::history::Io;
 use samyama_replica::history::memory::{NodeMemory, RecordMemory};
 use samyama_replica::history::retention::{DiskShare, HistoryLimits, HistoryUsage};
 
@@ -55,15 +54,20 @@ pub fn limits(config: &Config, memory: &Arc<MemoryManager>) -> HistoryLimits {
 
 /// Runs until the node stops.
 pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration) {
+    let (mut time_ns, mut uptime) = (now_ns(), since_boot());
     loop {
         tokio::time::sleep(INTERVAL).await;
+        // A clock that jumps ahead must not expire the history. If it stays there, this catches up gradually.
+        let previous = std::mem::replace(&mut uptime, since_boot());
+        time_ns = now_ns().min(time_ns + 2 * (uptime - previous).as_nanos().cast_signed()).max(time_ns);
+        let oldest_us = microseconds(time_ns.min(now_ns()) - retention.as_nanos().cast_signed());
         let node_context = Arc::clone(&node_context);
-        let round = panics::with_current_handler(move || enforce(&node_context, retention));
+        let round = panics::with_current_handler(move || enforce(&node_context, oldest_us));
         drop(tokio::task::spawn_blocking(round).await);
     }
 }
 
-fn enforce(node_context: &NodeContext, retention: Duration) {
+fn enforce(node_context: &NodeContext, oldest_us: u64) {
     let mut histories = node_context.closed_histories.evict_expired();
     let has_archiver = node_context.system().replica.history.archived().is_some();
     for database in node_context.databases() {
@@ -72,8 +76,7 @@ fn enforce(node_context: &NodeContext, retention: Duration) {
             database.replica.history.set_archived(0);
         }
         database.historical_graphs.drop_unused();
-        // This caches what a metrics request could not read.
-        database.archived.lag_ms(&database.replica.history, Io::Allowed);
+        database.archived.update(&database.replica.history);
         histories.push(Arc::clone(&database.replica.history));
     }
     let usage: Vec<_> = histories.iter().map(|history| history.usage()).collect();
@@ -83,7 +86,6 @@ fn enforce(node_context: &NodeContext, retention: Duration) {
     let memory_share = fair_share(budget, usage.iter().map(|usage| usage.memory_bytes));
     let space = node_context.settings.data_directory.as_deref().and_then(file_system);
     let free_bytes = space.map_or(u64::MAX, |space| space.free_bytes);
-    let oldest_us = microseconds(now_ns() - retention.as_nanos().cast_signed());
     for (history, disk_share) in histories.iter().zip(disk_shares(free_bytes, &usage)) {
         history.enforce_retention(oldest_us, memory_share, disk_share);
     }

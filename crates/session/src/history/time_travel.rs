@@ -10,6 +10,8 @@ use samyama_base::clock::{microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::{ExecError, Reservation, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
+use samyama_replica::history::record::CLOCK_SKEW_US_MAX;
+use samyama_replica::history::segment::Position;
 use samyama_replica::history::time_travel::{TimeTravelError, graph_after};
 use samyama_replica::history::{History, Io};
 
@@ -24,8 +26,6 @@ use crate::shares::memory::{Charge, TenantMemory};
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// The limits on time and memory are checked after this many effects, or this many bytes.
 const STEP: (u32, isize) = (256, 256 << 10);
-/// How far a requested time may be ahead of the node's clock.
-const CLOCK_SKEW_US_MAX: u64 = 1_000_000;
 
 /// Returns whether this node is certain to have applied every transaction up to a point in time.
 pub fn is_applied(database: &Database, point_in_time: PointInTime) -> bool {
@@ -65,11 +65,36 @@ pub fn resolve_transaction(
                 Some(position) if position.commit_us == 0 && time_us < created_us => {
                     Err(invalid(format!("The database was created later, at {}.", format_time(created_us))))
                 }
-                Some(position) => Ok(position.number.min(last)),
+                Some(position) => {
+                    check_unambiguous(history, position, io).map(|()| position.number.min(last))
+                }
                 None => Err(history_expired(history)),
             }
         }
     }
+}
+
+/// Fails if the time of the last transaction before a target, or of the next one, is unreliable.
+fn check_unambiguous(history: &History, before: Position, io: Io) -> Result<(), ExecError> {
+    let (now_us, last) = (microseconds(now_ns()), history.last());
+    let future = (last.commit_us > now_us + CLOCK_SKEW_US_MAX).then_some((now_us, last.commit_us));
+    for (from_us, until_us) in history.anomalies().clock_step_us.into_iter().chain(future) {
+        let after = history.position(before.number + 1, io)?.unwrap_or(before);
+        if after.commit_us > from_us && before.commit_us <= until_us {
+            let number_at = |time_us| {
+                Ok::<_, ExecError>(history.position_at(time_us, io)?.unwrap_or_else(|| history.base()).number)
+            };
+            return Err(invalid(format!(
+                "That time is ambiguous, because the clock went back from {} to {}. The candidates are the \
+                 transactions {} to {}: choose one by its number from samyama.history.transactions().",
+                format_time(until_us),
+                format_time(from_us),
+                number_at(from_us)?,
+                number_at(until_us)?
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns the graph after transaction `number`, which must not be after `current`. Blocks this thread until

@@ -27,6 +27,8 @@ const GROWTH_PERCENT: u64 = 90;
 /// returned to the system, so measured usage does not fall. The allocator reuses it for new data, so usage
 /// does not rise either.
 const REFILL_PERCENT: u64 = 96;
+/// The share of the limit that a restore or import leaves below the growth threshold.
+const SEED_RESERVE_PERCENT: u64 = 5;
 /// Deletions are only tracked while more than this share is used. Below it, the graph may grow anyway.
 const DELETIONS_PERCENT: u64 = 70;
 /// A statement that has added less than this to the graph relies on the last measurement.
@@ -231,6 +233,11 @@ impl MemoryManager {
     /// Returns the bytes left below the growth threshold, as of the last measurement. May be negative.
     pub fn headroom(&self) -> i64 {
         self.headroom.load(Ordering::Relaxed)
+    }
+
+    /// Returns how much a new database may take. The existing ones must still be able to grow.
+    pub fn seed_headroom(&self) -> u64 {
+        (self.headroom().max(0).cast_unsigned()).saturating_sub(self.bytes_max / 100 * SEED_RESERVE_PERCENT)
     }
 
     /// Returns the headroom once all reservations are released.

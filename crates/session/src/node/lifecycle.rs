@@ -4,13 +4,31 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use arc_swap::ArcSwapOption;
 use samyama_base::panics::{Fatal, FatalHandler};
 use tokio::sync::watch;
+
+/// A part of the node that makes no progress.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub enum Stall {
+    #[error("a write to its log has not completed")]
+    Disk,
+    #[error("its consensus thread is stuck")]
+    Consensus,
+    #[error("its serving threads are stuck")]
+    Serving,
+    #[error("applying an entry of {0} has not completed")]
+    Apply(Arc<str>),
+    #[error("the writer of {0} is stuck")]
+    Writer(Arc<str>),
+}
 
 /// The lifecycle state, observed by `Node::wait`, HTTP handlers and sessions.
 pub struct Lifecycle {
     /// The wall-clock start time, for display only.
     pub started_at: SystemTime,
+    /// Set by the watchdog.
+    pub stall: ArcSwapOption<Stall>,
     /// Whether shutdown was requested.
     draining: AtomicBool,
     /// Whether `exit_status` holds an error. Stored separately so that it can be read without the lock.
@@ -28,6 +46,7 @@ impl Default for Lifecycle {
     fn default() -> Self {
         Self {
             started_at: SystemTime::now(),
+            stall: ArcSwapOption::empty(),
             draining: AtomicBool::default(),
             has_failed: AtomicBool::default(),
             exit_status: Mutex::default(),
@@ -40,6 +59,11 @@ impl Default for Lifecycle {
 impl Lifecycle {
     fn lock(&self) -> MutexGuard<'_, Option<Result<(), Fatal>>> {
         self.exit_status.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns why the process should be restarted. That would not help with a stalled disk.
+    pub fn liveness_failure(&self) -> Option<Arc<Stall>> {
+        self.stall.load_full().filter(|stall| **stall != Stall::Disk)
     }
 
     pub fn start_draining(&self) {

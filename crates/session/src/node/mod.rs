@@ -24,7 +24,9 @@ use samyama_config::{Config, ReadLevel};
 use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
-use samyama_raft::{GroupId, LogIndex, MemberId, MembershipState, RaftProcess, RaftStatus, Tokio};
+use samyama_raft::{
+    GroupId, LogIndex, MemberId, MembershipState, NodeHealth, RaftProcess, RaftStatus, Tokio,
+};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
 use tokio::sync::futures::Notified;
@@ -39,6 +41,7 @@ use self::sessions::SessionRegistry;
 use self::slow_statements::SlowStatements;
 use crate::compile::planner::Planner;
 use crate::database::Database;
+use crate::limits::CATALOG_LEASE;
 use crate::memory::MemoryManager;
 use crate::security::Security;
 use crate::shares::Shares;
@@ -192,7 +195,10 @@ impl NodeContext {
     }
 
     /// Waits until all members have applied `system` up to `index`. Returns those that have not confirmed that in time.
-    pub async fn announce_catalog(&self, index: LogIndex) -> Vec<MemberId> {
+    /// With `changes_databases`, also waits until their catalog leases have expired.
+    pub async fn announce_catalog(&self, index: LogIndex, changes_databases: bool) -> Vec<MemberId> {
+        // The margin allows for clock drift.
+        let leases_end = tokio::time::Instant::now() + CATALOG_LEASE + CATALOG_LEASE / 16;
         let Some(replicas) = self.replicas() else { return Vec::new() };
         let is_applied = self.system().wait_for_bookmark(index, self.settings.read_timeout).await;
         let mut members = replicas.announce(index).await;
@@ -203,8 +209,16 @@ impl NodeContext {
                 index,
                 "some members have not confirmed a change to users, privileges or databases"
             );
+            if changes_databases {
+                tokio::time::sleep_until(leases_end).await;
+            }
         }
         members
+    }
+
+    /// Returns None for an in-memory node.
+    pub fn health(&self) -> Option<&NodeHealth> {
+        self.raft.as_ref().map(RaftProcess::health)
     }
 
     /// Returns the latest replica reports from all nodes.
@@ -286,9 +300,9 @@ impl NodeContext {
         }
     }
 
-    /// Returns whether a member was rejected because it rejoined with a different disk.
-    pub fn is_rejected(&self, member: MemberId) -> bool {
-        self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member))
+    /// Returns whether another member is stalled, or has a different or rolled-back disk.
+    pub fn is_unfit(&self, member: MemberId) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member) || raft.health().is_unfit(member))
     }
 
     /// Returns the log fsync latencies, or None for an in-memory node.

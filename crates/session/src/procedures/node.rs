@@ -14,7 +14,6 @@ use samyama_procedures::native::{OpenResult, rows};
 use samyama_raft::{MembershipState, Reason};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
-use samyama_replica::history::Io;
 
 use super::privileges::CallerPrivileges;
 use super::{number, to_cursor};
@@ -225,7 +224,7 @@ fn archive(database: &Arc<Database>) -> Vec<Row> {
     let row =
         |(archived, lag_ms)| vec![name, ("archivedTxId", number(archived)), ("lagMillis", number(lag_ms))];
     let history = &database.replica.history;
-    history.archived().zip(database.archived.lag_ms(history, Io::Forbidden)).map(row).into_iter().collect()
+    history.archived().zip(database.archived.lag_ms(history)).map(row).into_iter().collect()
 }
 
 fn elections(database: &Arc<Database>) -> Vec<Row> {

@@ -45,7 +45,7 @@ pub const PROCEDURES: &[SessionNative] = &[
     },
     SessionNative {
         signature: "engine.members() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
-                    http :: STRING, lag :: INTEGER)",
+                    http :: STRING, lag :: INTEGER, isDown :: BOOLEAN)",
         ..SessionNative::internal(members)
     },
     SessionNative {
@@ -143,7 +143,14 @@ fn member_row(member: &MemberStatus, status: &RaftStatus) -> Vec<Value> {
 
 fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
     let status = session.node_context.system().raft.status();
-    rows(status.members.iter().map(|member| member_row(member, &status)).collect())
+    let is_down = |id| session.node_context.health().is_some_and(|health| health.is_down(id));
+    rows(
+        status
+            .members
+            .iter()
+            .map(|member| [member_row(member, &status), vec![is_down(member.id).into()]].concat())
+            .collect(),
+    )
 }
 
 /// Collects replica reports from all nodes, waiting up to a second. Only Python calls this, so the thread may

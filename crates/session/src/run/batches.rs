@@ -24,7 +24,7 @@ use samyama_exec::{
     Parameters, Plan, PlanKind, Resources,
 };
 use samyama_graph::{Map, Value, View};
-use samyama_raft::{Leadership, LogIndex, MemberId};
+use samyama_raft::{Leadership, LogIndex, Member, MemberId};
 use samyama_replica::engine::{Program, Statement, WriteResult};
 use samyama_replica::submit::{AttemptError, Completion, interpret};
 use samyama_replica::writer::{JobKind, JobResponse};
@@ -128,6 +128,7 @@ fn as_value(rows: BatchRows) -> Value {
 impl ClientSession {
     /// Runs the batches in the writer of this node.
     async fn run_batches(&self, pending: &Pending) -> Result<Running, AttemptError<Failure>> {
+        let _pin = pending.admitted.settings.database.raft.member().map(Member::pin_leadership);
         let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
         let mut progress = BatchProgress {
             rows: Vec::new(),
@@ -341,6 +342,7 @@ impl ClientSession {
         // ON ERROR CONTINUE must stop if the user loses privileges.
         statement.security.check_current().map_err(|error| from_exec_error(&error, false))?;
         self.client.throttle(&pending.admitted.settings.database).await?;
+        self.client.require_running(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
         let outcome = match interpret(reply) {
             Ok(Completion::Executed(response)) => {
@@ -539,6 +541,11 @@ impl ClientSession {
     ) -> Result<ForwardConnection, AttemptError<Failure>> {
         let opened = self.open_forward(node, &pending.admitted.settings.database).await;
         let mut forward = opened.map_err(|error| Self::connect_error(node, error))?;
+        // The statement cannot be retried once it is sent, and a pooled connection may be dead.
+        if !forward.reset().await.unwrap_or(false) {
+            self.forwarder.evict_idle(node);
+            return Err(AttemptError::NoEffect);
+        }
         let options = pending.options.clone().unwrap_or_default();
         let Admitted { query, parameters, .. } = &pending.admitted;
         let sent = forward.run(query, parameters, Some(&options));

@@ -20,6 +20,7 @@ const COMMAND_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 /// State captured before a command runs.
 pub(super) struct StartedCommand {
     wait_for: Option<WaitTarget>,
+    changes_databases: bool,
     lock: Option<OwnedMutexGuard<()>>,
 }
 
@@ -35,7 +36,9 @@ impl ClientSession {
             lock = self.client.interrupt.guard(locking).await?.ok();
         }
         let wait_for = self.client.wait_target(admitted).map_err(|error| from_exec_error(&error, false))?;
-        Ok(Box::new(StartedCommand { wait_for, lock }))
+        let changes_databases =
+            admitted.prepared.plan.administration().is_some_and(|command| command.database.is_some());
+        Ok(Box::new(StartedCommand { wait_for, changes_databases, lock }))
     }
 
     /// The member that ran a command announces it. In a transaction, the announcement and WAIT follow its
@@ -45,14 +48,16 @@ impl ClientSession {
         command: Box<StartedCommand>,
         state: &mut ResultState,
     ) -> Result<(), Failure> {
-        let StartedCommand { wait_for, lock } = *command;
+        let StartedCommand { wait_for, changes_databases, lock } = *command;
         drop(lock);
+        self.open.iter_mut().for_each(|open| open.changes_databases |= changes_databases);
         let client = &self.client;
         if let ResultState::Running(running) = state {
             // A no-op command may be a retry of one that was never announced.
             if self.open.is_none() {
-                running.warning =
-                    unconfirmed_warning(&client.node_context.announce_catalog(running.index).await);
+                running.warning = unconfirmed_warning(
+                    &client.node_context.announce_catalog(running.index, changes_databases).await,
+                );
             }
         } else {
             self.has_forwarded_command = self.open.is_none();

@@ -44,6 +44,9 @@ impl ClientSession {
         let failure = self.results.iter().find_map(|(_, result)| match result {
             _ if self.open.is_some() => None,
             ResultState::Running(running) if !running.read => Some(failures::terminated_after_commit()),
+            ResultState::Proxied { auto_commit: Some(remote), .. } if remote.commits_on_pull() => {
+                Some(failures::terminated_in_flight())
+            }
             ResultState::Forwarded(_) => Some(failures::terminated_in_flight()),
             ResultState::Pending(pending) if pending.submitted.is_some() => {
                 Some(failures::terminated_in_flight())

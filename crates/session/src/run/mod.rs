@@ -16,6 +16,7 @@
 //!      Otherwise they run on the leader, which may be another member (`remote.rs`).
 //!    - On a composite database, each subquery that runs on a graph gets a separate session
 //!      (`composite`).
+//!    - After USE of a database that this node does not serve, another member runs it (`proxy.rs`).
 //! 4. Each PULL sends rows (`result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
 //!    response contains the summary (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
 //!
@@ -47,6 +48,7 @@ mod forwarded;
 mod idle;
 mod leader;
 mod pipeline;
+mod proxy;
 mod read;
 mod remote;
 mod result;
@@ -195,6 +197,7 @@ impl Session for ClientSession {
             self.move_transaction(&admitted.settings, options)?;
         }
         if let Some(open) = &mut self.open {
+            open.check_remote(&admitted)?;
             open.changes_system |= crate::admit::changes_system(&admitted.prepared.plan);
         }
         Ok(self.open_result(Pending::new(admitted, options, started)))
@@ -244,6 +247,9 @@ impl Session for ClientSession {
             ResultState::Pending(pending) => pending.submitted.is_some(),
             ResultState::Running(running) => !running.read,
             ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
+            ResultState::Proxied { auto_commit, .. } => {
+                auto_commit.as_ref().is_some_and(|remote| remote.commits_on_pull())
+            }
         };
         // Work terminated between requests leaves a failure, which may indicate that it committed.
         self.ended.as_ref().is_some_and(|reason| !reason.is_terminated())
@@ -270,6 +276,11 @@ impl Session for ClientSession {
         if self.client.needs_login(&open.settings) {
             return Err(failures::privileges_changed());
         }
+        if let Mode::Proxied(_, remote) = &mut open.mode {
+            let bookmark = Box::pin(remote.commit()).await;
+            self.client.registration.end(true);
+            return Ok(CommitReply { bookmark: bookmark?, members_not_reached: Vec::new() });
+        }
         if let Mode::Composite(transaction) = &open.mode {
             // Each subquery checks privileges on its own database.
             self.client.security_context(&open.settings)?;
@@ -283,7 +294,8 @@ impl Session for ClientSession {
         let settings = Arc::clone(&open.settings);
         // If another member has forwarded the transaction, that member announces its commands and waits.
         let wait_for = if forwarding.is_none() { std::mem::take(&mut open.wait_for) } else { Vec::new() };
-        let announces = forwarding.is_none() && open.changes_system;
+        let (announces, changes_databases) =
+            (forwarding.is_none() && open.changes_system, open.changes_databases);
         let index = Box::pin(self.commit_open(open, forwarding)).await;
         let index = index
             .map_err(|failure| explain_if_closed(&self.client.node_context, &settings.database, failure));
@@ -292,7 +304,8 @@ impl Session for ClientSession {
         self.client.registration.end(true);
         let (index, mut members_not_reached) = (index?, Vec::new());
         if announces {
-            members_not_reached = Box::pin(self.client.node_context.announce_catalog(index)).await;
+            members_not_reached =
+                Box::pin(self.client.node_context.announce_catalog(index, changes_databases)).await;
         }
         for wait_for in &wait_for {
             Box::pin(self.client.wait_for_target(wait_for)).await?;
@@ -374,6 +387,9 @@ impl ClientSession {
             ResultState::Pending(pending) => pending.admitted.prepared.plan.kind() != PlanKind::Read,
             ResultState::Running(running) => !running.read,
             ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
+            ResultState::Proxied { auto_commit, .. } => {
+                auto_commit.as_ref().is_some_and(|remote| remote.commits_on_pull())
+            }
         };
         self.open.is_none()
             && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| writes(result)))
@@ -452,6 +468,9 @@ impl ClientSession {
                 let statement = *statement;
                 Box::pin(self.pull_remote(statement, n, discard, records, retry_until)).await
             }
+            Some(ResultState::Proxied { .. }) => {
+                Box::pin(self.pull_proxied(qid, n, discard, records)).await.map(PullAttempt::Replied)
+            }
             Some(ResultState::Forwarded(_)) => {
                 let Some(ResultState::Forwarded(forwarded)) = self.results.remove(&qid) else {
                     return Ok(PullAttempt::Retry);
@@ -496,6 +515,7 @@ impl ClientSession {
                 // After a failure the transaction is dropped, with all its subtransactions.
                 Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
             }
+            Execution::Proxied => Box::pin(self.start_proxied(&pending)).await?,
             Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
             Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
             _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
@@ -533,8 +553,10 @@ impl ClientSession {
         if !matches!(&finished, Some(ResultState::Running(running)) if running.read) {
             self.client.last_write_at = Instant::now();
         }
-        if let Some(ResultState::Forwarded(forwarded)) = finished {
-            self.forwarder.release(forwarded.into_forward());
+        match finished {
+            Some(ResultState::Forwarded(forwarded)) => self.forwarder.release(forwarded.into_forward()),
+            Some(ResultState::Proxied { auto_commit: Some(remote), .. }) => remote.release(),
+            _ => {}
         }
         if self.open.is_none() {
             self.client.registration.end(false);

@@ -75,7 +75,7 @@ pub(super) enum ReplayTarget {
 }
 
 /// Ignores records. The connection compares them before it passes them on.
-struct DiscardRecords;
+pub(super) struct DiscardRecords;
 
 impl RecordSink for DiscardRecords {
     fn record(&mut self, _: &[Value], _: &dyn Entities) {}

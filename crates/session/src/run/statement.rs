@@ -24,6 +24,7 @@ use tokio::sync::oneshot;
 use super::ClientSession;
 use super::batches::after_committed_batches;
 use super::composite::CompositeTransaction;
+use super::composite::location::Remote;
 use super::forwarded::Forwarded;
 use super::result::Rows;
 use super::summary::Summary;
@@ -82,7 +83,7 @@ pub struct Running {
 }
 
 /// An open result.
-pub enum ResultState {
+pub(super) enum ResultState {
     Pending(Box<Pending>),
     Running(Box<Running>),
     /// An auto-commit statement that another member runs.
@@ -90,6 +91,11 @@ pub enum ResultState {
     /// A statement of a forwarded explicit transaction, by its position in the transcript.
     Remote {
         statement: usize,
+    },
+    /// A statement on a remote database, with its connection unless an explicit transaction has that.
+    Proxied {
+        qid: i64,
+        auto_commit: Option<Box<Remote>>,
     },
 }
 

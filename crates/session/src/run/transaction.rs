@@ -7,6 +7,7 @@ use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_graph::ReadScope;
 use samyama_raft::{LogIndex, MemberId};
+use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::keys::ForwardKey;
 use samyama_replica::limits::ENTRY_BYTES_TARGET;
 use samyama_replica::state::{Published, ReplicaState};
@@ -17,6 +18,7 @@ use samyama_replica::submit::{
 use samyama_replica::writer::{HeldTransaction, JobKind, JobResponse, Rejection};
 
 use super::composite::CompositeTransaction;
+use super::composite::location::Remote;
 use super::duplicate::DuplicateTransaction;
 use super::leader::{LeaderLocator, WriteTarget};
 use super::remote::{RemoteTransaction, ReplayTarget, Transcript};
@@ -30,7 +32,7 @@ use crate::node::databases::waiting::WaitTarget;
 use crate::shares::memory::Charge;
 use crate::shares::quota::{Permit, Quota};
 
-pub struct ExplicitTransaction {
+pub(super) struct ExplicitTransaction {
     pub settings: Arc<TransactionSettings>,
     /// The client's options, needed for forwarding.
     pub options: TransactionOptions,
@@ -41,6 +43,8 @@ pub struct ExplicitTransaction {
     pub wait_for: Vec<WaitTarget>,
     /// Whether an administration command was admitted.
     pub changes_system: bool,
+    /// Whether one of them names a database.
+    pub changes_databases: bool,
     /// Whether a statement of this read transaction saw a graph filtered by privileges.
     was_restricted: bool,
     /// The scope of its first read, and whether a later read had a different one.
@@ -53,11 +57,13 @@ pub struct ExplicitTransaction {
 }
 
 /// The access mode of a transaction, with its state.
-pub enum Mode {
+pub(super) enum Mode {
     /// The access mode is READ. All statements see the same view, which is None before the first one.
     Reading(Option<Arc<Published>>),
     Writing(Writing),
     Composite(Arc<CompositeTransaction>),
+    /// Its statements USE a database that only other members serve.
+    Proxied(Arc<DatabaseRecord>, Box<Remote>),
 }
 
 /// The location of a write transaction.
@@ -101,6 +107,7 @@ impl ExplicitTransaction {
             mode,
             wait_for: Vec::new(),
             changes_system: false,
+            changes_databases: false,
             was_restricted: false,
             first_scope: None,
             has_scope_changed: false,
@@ -114,6 +121,7 @@ impl ExplicitTransaction {
             Mode::Reading(published) => published.is_none(),
             Mode::Writing(writing) => matches!(writing, Writing::NotStarted),
             Mode::Composite(transaction) => transaction.is_unused(),
+            Mode::Proxied(..) => false,
         }
     }
 
@@ -179,10 +187,11 @@ impl ClientSession {
             Mode::Reading(None) | Mode::Writing(Writing::NotStarted) => database.published().index,
             Mode::Writing(Writing::Duplicate(duplicate)) => duplicate.commit()?,
             Mode::Writing(Writing::Local(held)) => {
+                self.client.require_running(&database).await?;
                 commit_locally(&database, held, forwarding.map(|forwarding| forwarding.key)).await?
             }
-            Mode::Composite(_) => {
-                return Err(failures::invalid("A composite database has no log of its own."));
+            Mode::Composite(_) | Mode::Proxied(..) => {
+                return Err(failures::invalid("The database has no log on this node."));
             }
             Mode::Writing(Writing::Remote(_) | Writing::Lost(_)) => {
                 let mut transaction = OpenTransaction { session: self, open: &mut open };
@@ -224,7 +233,9 @@ impl ClientSession {
         let state = match &open.mode {
             Mode::Reading(_) => self.read_in_transaction(&mut open, pending).await,
             Mode::Writing(_) => self.write_in_transaction(&mut open, &mut pending).await,
-            Mode::Composite(_) => Err(failures::invalid("A composite database has no graph of its own.")),
+            Mode::Composite(_) | Mode::Proxied(..) => {
+                Err(failures::invalid("The database has no graph on this node."))
+            }
         };
         // After a failure the transaction is dropped, which releases everything that it holds.
         if state.is_ok() {

@@ -112,6 +112,12 @@ impl Runtime for Simulated {
         Duration::from_secs(1_000) + (now() - *BASE).mul_f64(rate)
     }
 
+    fn system_time() -> Duration {
+        now() - *BASE
+    }
+
+    fn set_cluster_epoch(_: Option<i64>) {}
+
     fn offload(work: Box<dyn FnOnce() + Send>) {
         drop(process::spawn(async move {
             if let Some(process) = process::current() {

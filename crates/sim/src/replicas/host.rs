@@ -109,6 +109,16 @@ impl GroupDisks for Host {
         Ok(directory(&self.process.drive, group, Some(&self.process)))
     }
 
+    /// Simulated directories cannot be renamed, so only the reason and the log are kept.
+    fn preserve(&self, _: GroupId, name: &str) -> io::Result<Arc<dyn Disk>> {
+        self.process.world.count("replicas rebuilt");
+        Ok(self.process.drive.directory(format!("quarantine-{name}").leak(), Some(&self.process)))
+    }
+
+    fn preserved(&self) -> io::Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     fn remove(&self, group: GroupId) -> io::Result<()> {
         self.process.world.trace(|| format!("node {}: deletes group {group}", self.process.node));
         self.process.world.count("replicas deleted");

@@ -75,6 +75,9 @@ spec:
           args:
             - server
             - --config=/etc/samyama/settings/$(POD_NAME).toml
+            {{- if and (eq (int .Values.replicas) 1) (eq (int .Values.initialMembers) 1) (not .Values.clusterId) }}
+            - --bootstrap
+            {{- end }}
             {{- with .Values.arguments }}{{ toYaml . | nindent 12 }}{{ end }}
           env:
             - name: POD_NAME

@@ -1,10 +1,10 @@
 """The cluster's databases, as loaded, modified and saved by one command."""
 
-import time
 from uuid import uuid4
 
 import msgspec
 
+from samyama._core import now_us
 from samyama._engine.admin.command import nodes
 from samyama._engine.admin.placement import Placement, PlacementRequest, place
 from samyama._engine.procedures import Context
@@ -15,7 +15,7 @@ _SAVE = """
 
 
 def now_ms() -> int:
-    return time.time_ns() // 1_000_000
+    return now_us() // 1_000
 
 
 class DatabaseNode(msgspec.Struct, rename="camel"):
@@ -114,7 +114,8 @@ class Cluster:
         by_age = sorted((db.group, db) for db in self.databases.values() if db.group)
         requests = [db.placement_request() for _, db in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}
-        placements = place(requests, votes, set(self.voters) - self._placed_voters)
+        down = {id for id, member in self.members.items() if member["isDown"]}
+        placements = place(requests, votes, set(self.voters) - self._placed_voters, down)
         for (_, db), new in zip(by_age, placements, strict=True):
             db.primaries, db.secondaries, db.leader = new.primaries, new.secondaries, new.leader
             if db.initial_members is None:

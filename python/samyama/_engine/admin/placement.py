@@ -30,11 +30,12 @@ def place(
     requests: Sequence[PlacementRequest],
     members: Mapping[int, bool],
     new_voters: Set[int] = frozenset(),
+    down: Set[int] = frozenset(),
 ) -> list[Placement]:
     """Returns a placement for each database, given oldest first. ``members`` maps each id to whether it votes.
 
     A replica stays where it is unless its member cannot host it, or one of ``new_voters`` has less than its share. A
-    new replica goes to the member with the fewest.
+    new replica goes to the member with the fewest, and to one that is ``down`` only if there is no other.
 
     Examples:
         >>> place([PlacementRequest(2, 0, Placement([1, 3]))], {1: True, 2: True, 3: False})
@@ -49,7 +50,8 @@ def place(
         candidates: Iterable[int], count: int | None, first: list[int], then: list[int]
     ) -> list[int]:
         ranked = sorted(
-            candidates, key=lambda id: (id not in first, id not in then, replica_counts[id], id)
+            candidates,
+            key=lambda id: (id not in first, id not in then, id in down, replica_counts[id], id),
         )
         return sorted(ranked[:count])
 

@@ -204,6 +204,15 @@ class Raft(_Section, frozen=True):
             description="Heartbeat interval and response timeout. Must exceed the network round-trip time."
         ),
     ] = 50
+    stall_timeout_ms: Annotated[
+        int,
+        Meta(
+            ge=100,
+            le=3_600_000,
+            description="A node that cannot serve, apply or write its log for this long gives up leadership. Steps that"
+            " grow with a transaction may take 15 times as long.",
+        ),
+    ] = 2_000
     snapshot_log_bytes: Annotated[
         Bytes, Meta(description="Log growth that triggers a snapshot.")
     ] = 64 * 1024 * 1024
@@ -238,6 +247,14 @@ class Storage(_Section, frozen=True):
     segment_bytes: Annotated[
         int, Meta(ge=4096, le=1 << 30, description="Size of a log segment.")
     ] = 64 * 1024 * 1024
+    scrub_interval_ms: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=1 << 40,
+            description="Pause between scrubs, which verify all graphs and files on 2 % of a core. 0 disables them.",
+        ),
+    ] = 3_600_000
     entity_id_min: Annotated[
         int,
         Meta(

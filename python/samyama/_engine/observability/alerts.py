@@ -96,7 +96,8 @@ ALERTS = (
         "SamyamaNoLeader",
         "critical",
         10,
-        "max by (job, database) (samyama_raft_is_leader) == 0",
+        "max by (job, database) (samyama_raft_is_leader) == 0"
+        " or max by (job, database) (samyama_database_has_leader) == 0",
         "{{ $labels.database }} in {{ $labels.job }} has no leader and cannot accept writes.",
         "The database has had no leader for longer than an election takes. If the database is "
         "`system`, users, databases and members cannot be changed.",
@@ -107,6 +108,7 @@ ALERTS = (
         ),
         (
             "Restore the network between the nodes, or bring nodes back until a majority is up.",
+            "If its primaries are lost for good, [promote a surviving replica](../replicas.md#losing-the-primaries).",
             "If elections keep failing, check for CPU starvation or flushes slower than the election timeout.",
         ),
     ),
@@ -197,15 +199,10 @@ ALERTS = (
         5,
         "samyama_log_sync_pending_ms > 5000",
         "A log sync on {{ $labels.instance }} has not returned for {{ $value }} ms.",
-        "The disk is unresponsive, so the node cannot flush or vote. Writes to the databases that it "
-        "leads may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync "
-        "only when it has ended.",
+        "The disk is unresponsive, so the node cannot flush or vote, and gives up leadership. "
+        "[SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.",
         (_STATUS, "`dmesg` and `iostat -x 1` on the machine; the state of a network volume."),
-        (
-            "If the other nodes are healthy, kill this one: they elect new leaders immediately, and nothing "
-            "acknowledged is lost.",
-            "Repair the disk and start the node again, or replace the node.",
-        ),
+        ("Repair the disk and start the node again, or replace the node.",),
     ),
     Alert(
         "SamyamaSlowDisk",
@@ -373,11 +370,47 @@ ALERTS = (
         "this database and keeps its files. Its other databases are unaffected.",
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
-            "Copy the node's data directory, and report it: graphs must never differ.",
-            "`samyama cluster rebuild DATABASE NODE` replaces the replica "
-            "([quarantine](../replicas.md#quarantine)).",
+            "It is rebuilt automatically once a majority of the other primaries is up. After three rebuilds, use "
+            "`samyama cluster rebuild DATABASE NODE` ([quarantine](../replicas.md#quarantine)).",
             "If the database is `system`, [replace the node](../membership.md) instead.",
         ),
+    ),
+    Alert(
+        "SamyamaCorruptionFound",
+        "critical",
+        0,
+        "increase(samyama_scrub_problems_total[2h]) + increase(samyama_quarantines_total[2h]) > 0",
+        "{{ $labels.instance }} has found a corrupt graph or file.",
+        "Most corruption is [repaired automatically](../corruption.md), but its cause remains.",
+        (
+            _STATUS,
+            "The errors in the node's log.",
+            "The machine's memory and disk (`dmesg`, `smartctl`).",
+        ),
+        (
+            "Replace faulty hardware. Otherwise report a bug, with the node's `quarantine` directory.",
+        ),
+    ),
+    Alert(
+        "SamyamaNodeStalled",
+        "critical",
+        10,
+        "samyama_node_is_stalled == 1",
+        "{{ $labels.instance }} is running, but cannot serve, apply or write its log.",
+        "The node has given up leadership and left the routing tables. Unless the disk is the cause, it fails its"
+        " liveness probe, so that systemd or Kubernetes restarts it.",
+        ("`samyama cluster status` and the node's log name the part that is stuck.",),
+        ("Restart the node. SIGABRT first writes a crash report to its log.",),
+    ),
+    Alert(
+        "SamyamaClockWrong",
+        "warning",
+        60,
+        "samyama_clock_error_ms > 0",
+        "The clock of {{ $labels.instance }} is off by {{ $value }} ms.",
+        "The node uses the cluster's time instead. If a majority of the clocks goes wrong together, commit times will be wrong.",
+        ("`timedatectl` or `chronyc tracking` on the machine.",),
+        ("Fix time synchronization. The node needs no restart.",),
     ),
     Alert(
         "SamyamaCertificateExpiring",
@@ -534,6 +567,19 @@ ALERTS = (
             " `history.unarchived_bytes_max`.",
             "If you have stopped archiving permanently, set that to 0.",
         ),
+    ),
+    Alert(
+        "SamyamaArchiveUnverified",
+        "warning",
+        60,
+        "min by (job, database) (samyama_archive_verified_age_ms) > 21600000",
+        "No restore point of {{ $labels.database }} in {{ $labels.job }} was verified for six hours.",
+        "`samyama archive` restores each database in its own memory every `--verify-every`. That has not succeeded.",
+        (
+            "The archiver's log, and whether it has memory for the largest database.",
+            "`samyama backup verify ARCHIVE`.",
+        ),
+        ("Restart the [archiver](../../howto/point_in_time_recovery.md) or fix the store.",),
     ),
     Alert(
         "SamyamaArchiveMissing",

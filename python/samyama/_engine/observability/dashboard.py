@@ -183,6 +183,25 @@ PANELS = (
         "ops",
         (_rate("samyama_transactions_total", "{{instance}} {{outcome}}", "instance, outcome"),),
     ),
+    Panel(
+        "Integrity",
+        "Archive",
+        "ms",
+        (
+            _gauge("samyama_archive_lag_ms", f"{_NODE} lag"),
+            _gauge("samyama_archive_verified_age_ms", f"{_NODE} last verified"),
+        ),
+    ),
+    Panel(
+        "Integrity",
+        "Corruption found",
+        "none",
+        (
+            _gauge("samyama_scrub_problems_total", f"{_NODE} scrub"),
+            _gauge("samyama_quarantines_total", f"{_NODE} quarantines"),
+        ),
+    ),
+    Panel("Integrity", "Clock error", "ms", (_gauge("samyama_clock_error_ms"),)),
     Panel("Node", "Memory", "bytes", (_gauge("samyama_process_resident_memory_bytes"),)),
     Panel("Node", "Free space on the disk", "bytes", (_gauge("samyama_disk_free_bytes"),)),
     Panel("Node", "CPU", "none", (_rate("samyama_process_cpu_seconds_total"),)),

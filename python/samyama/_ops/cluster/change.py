@@ -7,6 +7,7 @@ leader of ``system``, so an interrupted command resumes when it is run again.
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Container, Iterator, Sequence
 from typing import TypeVar
 
@@ -24,6 +25,8 @@ __all__ = ["Members", "Progress", "add_member", "remove_member"]
 
 #: A learner within this lag counts as caught up. The leader still decides whether to promote it.
 _MAX_LAG_ENTRIES = 1_000
+#: The reason for a wait is reported once it has lasted this long.
+_QUIET_WAIT_S = 2
 
 
 class Progress(msgspec.Struct, frozen=True, kw_only=True):
@@ -36,7 +39,7 @@ class Progress(msgspec.Struct, frozen=True, kw_only=True):
     snapshot_bytes: tuple[int, int] | None
 
 
-OnProgress = Callable[[Progress], None]
+OnProgress = Callable[[Progress | str], None]
 T = TypeVar("T")
 
 
@@ -47,7 +50,7 @@ class Members:
         addresses: The HTTP address of at least one member.
         login: Used for every request.
         timeout_s: The limit for each step. It restarts whenever a new replica makes progress.
-        on_progress: Receives that progress.
+        on_progress: Receives that progress, or the reason for waiting without any.
     """
 
     def __init__(
@@ -75,6 +78,7 @@ class Members:
         """Apply one membership step. Raises: Rejected, TimeoutError."""
 
         def request(state: ClusterState, leader: NodeStatus) -> None:
+            _check_movable(state, body["id"] if name == "remove" else body.get("instead_of"))
             Admin(state.addresses[leader.id], self.login).change_membership(name, body)
 
         self.wait_for(request)
@@ -90,6 +94,7 @@ class Members:
     ) -> T:
         """Call ``work`` with fresh cluster state until it stops raising Unavailable. Raises: TimeoutError."""
         best: dict[tuple[str, int], tuple[int, int]] = {}
+        progressed_at = time.monotonic()
         for _ in (poll := Poll(self._timeout_s)):
             try:
                 state, leader = self.state()
@@ -101,10 +106,13 @@ class Members:
                     if reached > best.get((replica.database, replica.id), (-1, -1)):
                         best[replica.database, replica.id] = reached
                         poll.reset()
+                        progressed_at = time.monotonic()
                         self._on_progress(replica)
                 return work(state, leader)
             except Unavailable as error:
                 reason = str(error)
+            if time.monotonic() - progressed_at > _QUIET_WAIT_S:
+                self._on_progress(f"waiting: {reason}")
         raise TimeoutError(f"not done within {self._timeout_s:g} s: {reason}. {advice}")
 
 
@@ -175,6 +183,20 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
             f"member {node.id} already exists, and {address} is a different node: start it with an empty"
             f" directory and an id of {leader.next_id} or higher"
         )
+
+
+def _check_movable(state: ClusterState, leaving: object) -> None:
+    for database in by_database(state):
+        if (
+            leaving in database.voters
+            and not database.is_stopped
+            and not database.has_quorum
+            and leaving not in state.addresses
+        ):
+            raise Unavailable(
+                f"{database.name} has lost its quorum, so it cannot move off node {leaving}: restart its primaries,"
+                f" run `samyama cluster promote {database.name}`, or drop it"
+            )
 
 
 def _lagging_replicas(state: ClusterState) -> Iterator[Progress]:

@@ -68,6 +68,11 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
         return [member.id for member in self.members if member.voter]
 
     @property
+    def has_quorum(self) -> bool:
+        """Whether a majority of the voters serves the database."""
+        return 2 * len(self.replicas.keys() & self.voters) > len(self.voters)
+
+    @property
     def is_moving(self) -> bool:
         """True while the voters differ from the intended primaries, or a membership change is in progress."""
         is_changing = self.leader is not None and self.replicas[self.leader].change is not None
@@ -136,7 +141,9 @@ class Blocker(msgspec.Struct, frozen=True, kw_only=True):
 
 def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
     """Return the running databases that would lose quorum if a node stopped now."""
-    unhealthy = {s.id for s in state.statuses if s.draining or s.fatal or s.disk_full_reason}
+    unhealthy = {
+        s.id for s in state.statuses if s.draining or s.fatal or s.disk_full_reason or s.stall
+    }
     found = []
     for database in by_database(state):
         voters = database.voters
@@ -155,6 +162,9 @@ def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
             others = " and ".join(str(id) for id in voters if id != node and id not in remaining)
             text = f"it needs {needed} of its {len(voters)} primaries, and node {others} is down or behind"
             found.append(Blocker(database=database.name, text=text))
+    if any(status.id == node and status.log_corruption for status in state.statuses):
+        text = f"the log of node {node} is corrupt, so it could not restart: replace it instead"
+        found.append(Blocker(database=SYSTEM_DATABASE, text=text))
     return found
 
 

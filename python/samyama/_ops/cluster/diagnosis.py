@@ -43,6 +43,7 @@ def diagnose(state: ClusterState) -> list[Finding]:
     found = [
         *_unreachable(state),
         *_failures(state),
+        *_integrity(state),
         *_membership(state),
         *_databases(state),
         *_versions(state),
@@ -129,13 +130,48 @@ def _failures(state: ClusterState) -> Iterator[Finding]:
                 severity="critical" if leads else "warning",
                 text=f"the disk of node {status.id}{', a leader,' * leads} has not completed a log sync for"
                 f" {status.sync_pending_ms / 1000:.0f} s",
-                advice="check its disk (dmesg, iostat); if the other nodes are healthy, kill it to force a failover",
+                advice="check its disk (dmesg, iostat)",
+            )
+        elif status.stall is not None:
+            yield Finding(
+                severity="critical" if leads else "warning",
+                text=f"node {status.id}{', a leader,' * leads} is stalled: {status.stall}",
+                advice="it gives up leadership; restart it if this persists",
             )
         if status.draining:
             yield Finding(
                 severity="note",
                 text=f"node {status.id} is stopping",
                 advice="it will transfer leadership and exit",
+            )
+
+
+def _integrity(state: ClusterState) -> Iterator[Finding]:
+    for id in sorted({id for status in state.statuses for id in status.rolled_back_members}):
+        yield Finding(
+            severity="critical",
+            text=f"the disk of node {id} was rolled back to an older copy, so it cannot rejoin",
+            advice=f"start a new node, and run `samyama cluster replace {id} NEW`",
+        )
+    for status in state.statuses:
+        if status.log_corruption is not None:
+            yield Finding(
+                severity="critical",
+                text=f"node {status.id} could not restart, because its log is corrupt: {status.log_corruption}",
+                advice=f"keep it running, take a backup, and run `samyama cluster replace {status.id} NEW`",
+            )
+        if offset_ms := status.clock_offset_ms:
+            yield Finding(
+                severity="warning",
+                text=f"the clock of node {status.id} is {abs(offset_ms) / 1000:,.1f} s"
+                f" {'ahead' if offset_ms > 0 else 'behind'}",
+                advice="fix its time synchronization; until then it uses the cluster's time",
+            )
+        for name in status.preserved_replicas:
+            yield Finding(
+                severity="note",
+                text=f"node {status.id} has rebuilt a damaged replica, and kept its files in quarantine/{name}",
+                advice="check the machine's memory and disk, or report a bug; then delete that directory",
             )
 
 
@@ -181,11 +217,15 @@ def _databases(state: ClusterState) -> Iterator[Finding]:
 def _contents(database: DatabaseState) -> Iterator[Finding]:
     name = database.name
     for node, reason in database.quarantined.items():
-        remedy = f"rebuild {name} {node}" if name != SYSTEM_DATABASE else f"replace {node} NEW"
+        advice = (
+            f"run `samyama cluster replace {node} NEW`, and keep its files for a bug report"
+            if name == SYSTEM_DATABASE
+            else f"it is normally repaired automatically; if this persists, run `samyama cluster rebuild {name} {node}`"
+        )
         yield Finding(
             severity="critical",
             text=f"the replica of {name} on node {node} is quarantined, because {reason}",
-            advice=f"its files are kept: save them and report a bug; then run `samyama cluster {remedy}`",
+            advice=advice,
         )
     by_index: dict[int, dict[int, str]] = {}
     for node, replica in database.replicas.items():
@@ -207,11 +247,15 @@ def _leadership(database: DatabaseState, responding: set[int]) -> Iterator[Findi
     leading = database.replicas[leader] if leader is not None else None
     if leading is None or (len(voters) > 1 and (leading.quorum_acked_ms_ago or 0) > SILENCE_MS_MAX):
         down = [str(node) for node in voters if node not in responding]
+        can_promote = (
+            name != SYSTEM_DATABASE and bool(database.replicas) and not database.has_quorum
+        )
         yield Finding(
             severity="critical",
             text=f"database {name} has no leader with a quorum, so writes fail;"
             f" {len(serving)} of its {len(voters)} primaries serve it",
             advice=f"restart node {' and '.join(down)}"
+            + f"; if that is impossible, see `samyama cluster promote {name}`" * can_promote
             if down
             else "an election takes a second, and opening a large database longer; if this persists,"
             " check the nodes' logs, and that they can reach each other's peer ports (listen.peer)",

@@ -1,4 +1,4 @@
-"""Prepares a joining node's first start: discovers the cluster id and validates the node id."""
+"""Prepares a node's first start: it either joins a cluster, or may bootstrap one."""
 
 from __future__ import annotations
 
@@ -7,13 +7,33 @@ from pathlib import Path
 
 import msgspec
 
+from samyama._base.directory import is_data_directory
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
 from samyama._engine.config.schema import Settings
 from samyama.errors import Rejected, Unavailable
 
-__all__ = ["resolve_join"]
+__all__ = ["check_bootstrap", "resolve_join"]
+
+
+def check_bootstrap(settings: Settings, *, is_requested: bool) -> None:
+    """Keep a wiped first node from serving an empty database. Only a node with a secret can have added members.
+
+    Raises: Rejected: ``--bootstrap`` is required and missing, or must not be given.
+    """
+    cluster, directory = settings.cluster, Path(settings.node.data_directory)
+    starts_alone = len(cluster.members) <= 1 and not cluster.join and not cluster.id
+    if is_requested and (not starts_alone or (directory / "PEERS").exists()):
+        raise Rejected(
+            "remove --bootstrap: it creates a single-node cluster, and this node has peers"
+        )
+    is_empty = bool(settings.node.data_directory) and not is_data_directory(directory)
+    if starts_alone and cluster.secret_file and is_empty and not is_requested:
+        raise Rejected(
+            f"{directory} has no database. To create a new cluster, start once with --bootstrap. If this node"
+            " belonged to a cluster, mount its disk, or replace it with a new node (samyama cluster replace)"
+        )
 
 
 def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:

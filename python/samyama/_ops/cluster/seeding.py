@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from contextlib import suppress
+from collections.abc import Callable, Container, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -13,11 +12,12 @@ from samyama._client.admin import CHUNK_BYTES, Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
-from samyama.errors import OutcomeUnknown, Rejected, Unavailable
+from samyama._core import LoadedGraph
+from samyama.errors import OutcomeUnknown, Rejected, Unavailable, Unreachable
 
 __all__ = ["GraphSeed", "Seed", "Seeder", "Unfinished", "check_database_name"]
 
-STATUS_TIMEOUT_S = 30
+STATUS_TIMEOUT_S = 10
 
 
 class Unfinished(OutcomeUnknown):
@@ -57,21 +57,60 @@ def check_database_name(name: str) -> None:
 class Seeder:
     """Uploads seeds to one member, and waits for them to replicate.
 
-    Raises: Unreachable: a member is down. Rejected: the user lacks the privilege.
+    Raises: Unreachable: half of the voters are down. Rejected: the user lacks the privilege.
     """
 
     def __init__(self, client: Client, timeout_s: float) -> None:
         self._timeout_s = timeout_s
+        #: The members that have not responded, with their errors. They get their replicas when they return.
+        self.down: dict[Member, str] = {}
         self.members = list_members(client)
-        for member in self.members:
-            member.admin.status(STATUS_TIMEOUT_S)
-        self._receiver = next(member for member in self.members if member.is_voter)
+        voters = [member for member in self._statuses() if member.is_voter]
+        if 2 * len(voters) <= sum(member.is_voter for member in self.members):
+            raise Unreachable(
+                "\n".join([*self.down.values(), "a majority of the voters must be reachable"])
+            )
+        self.members.sort(key=self.down.__contains__)
+        self._receiver = voters[0]
         self._receiver.admin.send_seed([], 0, self._timeout_s)
+
+    def _statuses(self) -> dict[Member, NodeStatus]:
+        statuses = {}
+        for member in self.members:
+            try:
+                statuses[member] = member.admin.status(
+                    1 if member in self.down else STATUS_TIMEOUT_S
+                )
+                self.down.pop(member, None)
+            except Unavailable as error:
+                self.down[member] = str(error)
+        return statuses
+
+    def describe_down(self) -> list[str]:
+        return [
+            f"Node {member.id} is down ({error}). It gets its replicas when it returns."
+            for member, error in self.down.items()
+        ]
+
+    def check_memory(self, seed: Seed, hosts: Container[int] | None = None) -> None:
+        """Raise Rejected unless these members, or all, can load a seed while their other databases keep growing."""
+        needed_bytes = LoadedGraph.estimate_memory(seed.chunks())
+        short = [
+            f"node {status.id} can spare {status.seed_bytes_max / 1e6:,.0f} MB"
+            for status in self._statuses().values()
+            if status.seed_bytes_max < needed_bytes and (hosts is None or status.id in hosts)
+        ]
+        if short:
+            raise Rejected(
+                f"the database needs about {needed_bytes / 1e6:,.0f} MB of memory, but {', and '.join(short)}."
+                " Nothing was changed. Raise limits.memory_bytes_max, stop a database, or use another cluster"
+            )
 
     def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
         """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
         self._receiver = next(
-            (member for member in self.members if member.id == to), self._receiver
+            (member for member in self.members if member.id == to and member not in self.down),
+            self._receiver,
         )
 
         def chunks() -> Iterator[bytes]:
@@ -85,41 +124,43 @@ class Seeder:
 
     def has_copy(self, name: str, fingerprint: str) -> bool:
         """Return whether any member has a database with this content."""
-        statuses = (member.admin.status(STATUS_TIMEOUT_S) for member in self.members)
+        statuses = self._statuses().values()
         return any(status.for_database(name).fingerprint == fingerprint for status in statuses)
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""
-        return [
-            status.id for status in map(_status, self.members) if status and status.memory_is_full
-        ]
+        return [status.id for status in self._statuses().values() if status.memory_is_full]
 
     def wait_for_replicas(
         self, name: str, fingerprint: str, progress: Callable[[str], None]
     ) -> None:
-        """Wait until every member that should host a new database has it. Raises: Unfinished, TimeoutError."""
+        """Wait until a majority of its primaries and all its reachable hosts have a new database.
+
+        Raises: Unfinished, TimeoutError.
+        """
         for _ in Poll(self._timeout_s):
-            statuses = {member: _status(member) for member in self.members}
+            statuses = self._statuses()
             self._check_not_lost(name, statuses)
             missing = [
                 member.http
                 for member, status in statuses.items()
-                if status is None or not _is_complete(status, name, fingerprint)
+                if not _is_complete(status, name, fingerprint)
             ]
+            if not _has_quorum(list(statuses.values()), name):
+                missing += [member.http for member in self.down]
             if not missing:
                 return
             progress(f"waiting for {', '.join(missing)}")
         raise TimeoutError(f"still waiting for {', '.join(missing)}")
 
-    def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus | None]) -> None:
+    def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus]) -> None:
         """A receiver that has lost its seed opens an empty replica, as the others do."""
-        receiver_status = statuses[self._receiver]
+        receiver_status = statuses.get(self._receiver)
         is_empty = receiver_status is not None and any(
             entry.name == name and entry.is_empty for entry in receiver_status.placements
         )
         if is_empty and all(
-            status is None or status.for_database(name).role == "none"
-            for status in statuses.values()
+            status.for_database(name).role == "none" for status in statuses.values()
         ):
             raise Unfinished(
                 f"{self._receiver.http} has lost the graph before persisting it; check its log."
@@ -127,10 +168,13 @@ class Seeder:
             )
 
 
-def _status(member: Member) -> NodeStatus | None:
-    with suppress(Unavailable):
-        return member.admin.status()
-    return None
+def _has_quorum(statuses: list[NodeStatus], name: str) -> bool:
+    """Return whether these members are a majority of a database's primaries."""
+    ids = {status.id for status in statuses}
+    placements = (entry for status in statuses for entry in status.placements if entry.name == name)
+    return any(
+        2 * len(ids.intersection(entry.primaries)) > len(entry.primaries) for entry in placements
+    )
 
 
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:

@@ -1,8 +1,9 @@
-"""Compares replicas online, by their fingerprints at the latest log index that all of them retain."""
+"""Verifies replicas online: each against its own fingerprint, and the fingerprints against each other."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
 
@@ -12,7 +13,10 @@ from samyama._client.retry import Poll
 from samyama._client.status import Fingerprints
 from samyama.errors import Unavailable
 
-__all__ = ["VerifyResult", "compare", "verify"]
+__all__ = ["VerifyResult", "compare", "scrub", "verify"]
+
+#: A scrub reads all of a replica, and sends nothing until it is done.
+SCRUB_TIMEOUT_S = 3_600
 
 
 class VerifyResult(msgspec.Struct, frozen=True, kw_only=True):
@@ -49,6 +53,23 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
         return None
     index = max(common)
     return index, {id: table[index] for id, table in tables.items()}
+
+
+def scrub(addresses: dict[int, str], login: Login, database: str) -> dict[int, list[str]]:
+    """Make these nodes recompute their fingerprints and read their files. Returns the problems by node id."""
+
+    def problems(address: str) -> list[str]:
+        try:
+            return [
+                f"CORRUPT: {problem}"
+                for problem in Admin(address, login).scrub(database, SCRUB_TIMEOUT_S)
+            ]
+        except Unavailable as error:
+            return [f"not scrubbed: {error}"]
+
+    with ThreadPoolExecutor() as threads:
+        results = zip(addresses, threads.map(problems, addresses.values()), strict=True)
+        return {id: found for id, found in results if found}
 
 
 def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: str) -> VerifyResult:

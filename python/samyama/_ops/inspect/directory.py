@@ -13,7 +13,13 @@ from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.entry import read_proposal
 from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.history import verify_history_file
-from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
+from samyama._ops.inspect.identity import (
+    Identity,
+    read_generations,
+    read_identity,
+    read_peers,
+    read_replicas,
+)
 from samyama._ops.inspect.keys import KeyTable
 from samyama._ops.inspect.log import Log, read_log
 from samyama._ops.inspect.parts import PartStatus, Reassembler
@@ -137,6 +143,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
         report.identity = read_identity(report.directory)
         report.peers = read_peers(report.directory)
         read_replicas(report.directory)
+        read_generations(report.directory)
     except Corruption as corruption:
         report.corruptions.append(corruption)
     except FileNotFoundError:
@@ -199,21 +206,23 @@ def _verify_snapshots(report: Report, progress: Progress | None) -> None:
             )
         for file in snapshot_files(directory):
             try:
-                report.snapshots[file] = _verify_snapshot(report, file, progress)
+                report.snapshots[file] = _verify_snapshot(report, group, file, progress)
             except Corruption as corruption:
                 report.corruptions.append(corruption)
 
 
-def _verify_snapshot(report: Report, file: Path, progress: Progress | None) -> Content:
-
+def _verify_snapshot(report: Report, group: int, file: Path, progress: Progress | None) -> Content:
     with open_snapshot(file) as snapshot:
         if report.identity and snapshot.file_header.cluster != report.identity.cluster:
             raise Corruption(file, 17, "it belongs to another cluster")
+        if (owner := snapshot.file_header.group) != group:
+            raise Corruption(file, 33, f"it belongs to another database, Raft group {owner}")
         return snapshot.scan(None if progress is None else partial(progress, file.name))
 
 
 def _verify_histories(report: Report) -> None:
-    for file in sorted(report.directory.glob("**/history/*.history")):
+    roots = [report.directory, *report.directory.glob("groups/*")]
+    for file in sorted(file for root in roots for file in root.glob("history/*.history")):
         try:
             # A running node may have evicted it.
             with suppress(FileNotFoundError):

@@ -1,4 +1,4 @@
-"""Reads the files ``IDENTITY``, ``PEERS`` and ``REPLICAS``, which ``docs/format/identity.md`` describes."""
+"""Reads ``IDENTITY``, ``PEERS``, ``GENERATIONS`` and ``REPLICAS`` (``docs/format/identity.md``)."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
 
-__all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
+__all__ = ["Identity", "read_generations", "read_identity", "read_peers", "read_replicas"]
 
-IDENTITY_VERSION = 7
+IDENTITY_VERSION = 8
 _TOMBSTONE_BYTES = 40
-_PHASES = ("initial_member", "member", "removed", "quarantined")
+_PHASES = ("initial_member", "member", "removed", "quarantined", "discarded")
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -67,15 +67,23 @@ def read_identity(directory: Path) -> Identity:
 
 def read_peers(directory: Path) -> dict[int, int]:
     """Return the node's known peers, as node ids with their incarnations. May be empty."""
-    file = directory / "PEERS"
+    return _read_by_node(directory / "PEERS", b"SAMYKNWN", IDENTITY_VERSION)
+
+
+def read_generations(directory: Path) -> dict[int, int]:
+    """Return the highest known generation of each node's disk. May be empty."""
+    return _read_by_node(directory / "GENERATIONS", b"SAMYGENS", 1)
+
+
+def _read_by_node(file: Path, magic: bytes, version: int) -> dict[int, int]:
     if not file.exists():
         return {}
-    with _open_checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
+    with _open_checked(file, magic, version) as cursor:
         return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
 
 
 def read_replicas(directory: Path) -> dict[int, str]:
-    """Return the phase of the node's replica of each group: initial member, member, removed or quarantined.
+    """Return the phase of the node's replica of each group, such as member or quarantined.
 
     Raises: Corruption.
     """
@@ -90,7 +98,7 @@ def read_replicas(directory: Path) -> dict[int, str]:
         for _ in range(cursor.u32()):
             group = cursor.u32()
             phases[group] = cursor.variant(_PHASES, "replica phase")
-            if phases[group] == "quarantined":
+            if phases[group] in ("quarantined", "discarded"):
                 cursor.take(cursor.u32())
             if cursor.flag():
                 cursor.take(_TOMBSTONE_BYTES)

@@ -50,7 +50,7 @@ __all__ = [
 
 _NAME = re.compile(r"snap-[0-9a-f]{16}-[0-9a-f]{16}")
 HEADER_BYTES_MAX, EPOCHS_MAX, SECTION_BYTES_MAX = 1 << 20, 64, 1 << 30
-STATE_VERSION, PART_BYTES_MAX = 5, 768 * 1024
+STATE_VERSION, PART_BYTES_MAX = 6, 768 * 1024
 IDS_MAX = 1 << 52
 HEADER, TOKENS, NODES, RELATIONSHIPS, SCHEMA, END = range(1, 7)
 
@@ -58,9 +58,10 @@ Progress = Callable[[int, int], None]
 
 
 class SnapshotHeader(msgspec.Struct, frozen=True):
-    """The cluster and the log position that a snapshot belongs to."""
+    """The cluster, the Raft group and the log position that a snapshot belongs to."""
 
     cluster: bytes
+    group: int
     #: The last entry whose effects are in the snapshot.
     last: LogId | None
     membership_id: LogId | None
@@ -318,13 +319,10 @@ class Snapshot(GraphFile):
             raise Corruption(self.file, 0, "bad magic number for a snapshot")
         cursor = self._read_block("the header", HEADER_BYTES_MAX)
         offset = cursor.offset
-        if (version := cursor.u8()) != 2:
-            raise Corruption(self.file, offset, f"format version {version}; this program reads 2")
-        cluster, last, membership_id = (
-            cursor.take(16),
-            read_optional_id(cursor),
-            read_optional_id(cursor),
-        )
+        if (version := cursor.u8()) != 3:
+            raise Corruption(self.file, offset, f"format version {version}; this program reads 3")
+        cluster, group = cursor.take(16), cursor.u32()
+        last, membership_id = read_optional_id(cursor), read_optional_id(cursor)
         count = cursor.u32()
         membership_offset = cursor.offset
         membership = read_membership(cursor.take(count), self.file, membership_offset)
@@ -334,7 +332,7 @@ class Snapshot(GraphFile):
             raise Corruption(
                 self.file, offset, f"it was renamed: its header identifies it as {name}"
             )
-        return SnapshotHeader(cluster, last, membership_id, membership, ids_max)
+        return SnapshotHeader(cluster, group, last, membership_id, membership, ids_max)
 
     def _read_state(self) -> SnapshotState:
         offset, fixed = self._take(5, "the state before the graph")

@@ -7,7 +7,6 @@ archiver has no state but the archive: it can be killed at any time, and two can
 
 from __future__ import annotations
 
-import bisect
 import logging
 import threading
 import time
@@ -23,10 +22,12 @@ from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive import layout, retention
+from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.sources import Report, Source, request_report
 from samyama._transfer.archive.store import Store
+from samyama._transfer.archive.verifier import Verifier, check_stored
 from samyama._transfer.backup.cluster.download import Download, download_catalog
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import (
@@ -53,20 +54,6 @@ SNAPSHOT_PAUSE_ROUNDS = 2
 log = logging.getLogger("samyama.archive")
 
 
-def _in_background(work: Callable[[], T]) -> Future[T]:
-    """Run ``work`` on a daemon thread."""
-    future: Future[T] = Future()
-
-    def run() -> None:
-        try:
-            future.set_result(work())
-        except Exception as error:
-            future.set_exception(error)
-
-    threading.Thread(target=run, daemon=True).start()
-    return future
-
-
 class Archiver:
     """Raises: SamyamaError, OSError: startup failed.
 
@@ -81,6 +68,9 @@ class Archiver:
         first = self._first_report()
         #: The id of the cluster, and its clock when the archiver began.
         self._id, self._began_us = first.cluster, first.now_us
+        #: The cluster's clock at the last round, and the times from which expiry counts.
+        self._now_us, self._started_at = first.now_us, (first.now_us, time.monotonic())
+        self._verifier = Verifier(store, policy.verify_every_s)
         layout.claim(store, self._id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
@@ -90,7 +80,7 @@ class Archiver:
         self._listed_at = -1
         self._catalog: tuple[int, Future[dict[Database, int | None]]] | None = None
         self._lookup: Future[list[Member]] | None = None
-        self._snapshot: tuple[Database, Future[SnapshotFile]] | None = None
+        self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
         self._written: dict[Database, int] = {}
         self._system_last = 0
         #: When each periodic task last ran, and when each current problem was last logged.
@@ -115,6 +105,8 @@ class Archiver:
         With ``until_complete_s``, stop as soon as it is, or after that many seconds of errors.
         """
         healthy_at = time.monotonic()
+        if until_complete_s is not None:
+            self._verifier.due_until_us = self._began_us
         with ThreadPoolExecutor(8) as pool:
             while True:
                 began, is_last = time.monotonic(), stop.is_set()
@@ -126,13 +118,17 @@ class Archiver:
                 if not self.problems or is_first_try:
                     healthy_at = began
                 is_done = until_complete_s is not None and (
-                    self._is_complete()
+                    (self._is_complete() and self._is_verified())
                     or (began - healthy_at > until_complete_s and not is_in_progress)
                 )
                 if is_last or is_done:
                     return self._is_complete()
                 pause_s = began + self._policy.interval_s - time.monotonic()
-                stop.wait(pause_s if self._is_complete() else min(pause_s, 0.1))
+                stop.wait(
+                    pause_s
+                    if self._is_complete() and until_complete_s is None
+                    else min(pause_s, 0.1)
+                )
 
     @property
     def status(self) -> dict[Database, Progress]:
@@ -146,8 +142,17 @@ class Archiver:
     def _is_complete(self) -> bool:
         status = self.status
         return self._listed_at >= 0 and all(
-            database in status and status[database].complete_us >= self._began_us
+            database in status
+            and status[database].complete_us >= self._began_us
+            and not self._follower(database).needs_base
             for database in self._listed
+        )
+
+    def _is_verified(self) -> bool:
+        """Return whether all due verifications are done, and recorded in ``STATUS``."""
+        return self._verifier.is_idle and all(
+            progress.verified_us == self._follower(database).verified_us
+            for database, progress in self.status.items()
         )
 
     def _attempt(self, task: str, work: Callable[[], T]) -> T | None:
@@ -173,12 +178,11 @@ class Archiver:
             self._done_at[task] = time.monotonic()
         return is_due
 
-    def _round(self, pool: ThreadPoolExecutor) -> None:
-        self._collect()
-        self._login_error = None
+    def _positions(self) -> dict[Database, tuple[int, int | None]]:
+        """Return what the members are told. A position of 0 raises their alert."""
         archived = {
             database: 0
-            if follower.has_diverged or database not in self._written
+            if follower.has_diverged or follower.needs_base or database not in self._written
             else self._written[database]
             for database, follower in self._followers.items()
         }
@@ -188,6 +192,16 @@ class Archiver:
         if any(f"the snapshot of {name}" in self.problems for name in stopped):
             # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
+        ages_ms = {
+            database: abs(self._now_us - follower.verified_us) // 1_000
+            for database, follower in self._followers.items()
+            if follower.verified_us
+        }
+        return {database: (number, ages_ms.get(database)) for database, number in archived.items()}
+
+    def _round(self, pool: ThreadPoolExecutor) -> None:
+        self._collect()
+        self._login_error, archived = None, self._positions()
         reports = pool.map(
             lambda member: self._attempt(
                 f"node {member.id}", lambda: request_report(member, archived)
@@ -215,9 +229,11 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        now_us = min(report.now_us for report in valid)
+        self._now_us = now_us = min(report.now_us for report in valid)
+        self._began_us = min(self._began_us, now_us)
         self._start_snapshot(now_us)
         self._attempt("the store", lambda: self._maintain(now_us))
+        self._verifier.step([self._follower(database) for database in self._listed], now_us)
 
     def _follower(self, database: Database) -> Follower:
         return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))
@@ -225,10 +241,10 @@ class Archiver:
     def _refresh(self) -> None:
         """Begin to fetch the lists of members and of databases, if they may have changed."""
         if self._lookup is None and self._is_due("members", MEMBERS_EVERY_S):
-            self._lookup = _in_background(self._look_up_members)
+            self._lookup = in_background(self._look_up_members)
         if self._catalog is None and self._listed_at < self._system_last:
             self._done_at.pop("members", None)
-            self._catalog = (self._system_last, _in_background(self._databases))
+            self._catalog = (self._system_last, in_background(self._databases))
 
     def _databases(self) -> dict[Database, int | None]:
         standard = download_catalog(self._members, self._timeout_s).standard.values()
@@ -256,13 +272,13 @@ class Archiver:
             if listed := self._attempt("the databases", self._catalog[1].result):
                 self._listed_at, self._listed = self._catalog[0], listed
             self._catalog = None
-        if self._snapshot is not None and self._snapshot[1].done():
-            (database, future), self._snapshot = self._snapshot, None
+        if self._snapshot is not None and self._snapshot[2].done():
+            (database, began_us, future), self._snapshot = self._snapshot, None
             self._done_at[database] = time.monotonic()
             if isinstance(future.exception(), Diverged):
                 self._follower(database).has_diverged = True
             if file := self._attempt(f"the snapshot of {database.name}", future.result):
-                bisect.insort(self._follower(database).timeline.snapshots, file)
+                self._follower(database).add_snapshot(file, began_us)
                 log.info(
                     "%s: snapshot at transaction %d, %s bytes",
                     database.name,
@@ -290,7 +306,7 @@ class Archiver:
             if self._is_due(
                 database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s
             ):
-                self._snapshot = (database, self._snapshot_in_background(database))
+                self._snapshot = (database, now_us, self._snapshot_in_background(database))
                 return
 
     def _snapshot_in_background(self, database: Database) -> Future[SnapshotFile]:
@@ -302,10 +318,10 @@ class Archiver:
             failed: Future[SnapshotFile] = Future()
             failed.set_exception(error)
             return failed
-        return _in_background(lambda: self._take_snapshot(database, stopped_us, end))
+        return in_background(lambda: self._take_snapshot(database, stopped_us, end))
 
     def _take_snapshot(
-        self, database: Database, stopped_us: int | None, end: tuple[int, int] | None
+        self, database: Database, stopped_us: int | None, end: tuple[int, int | None] | None
     ) -> SnapshotFile:
         """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
         with scratch_directory() as directory:
@@ -337,6 +353,7 @@ class Archiver:
                     )
                     check_snapshot(end, file.number, fingerprint)
             self._store.write(file.name(database), download.path)
+        check_stored(self._store, database, file)
         return file
 
     def _list(self) -> None:
@@ -359,7 +376,9 @@ class Archiver:
             self._done_at["expire"] = time.monotonic()
             # Another archiver may have been given a new retention.
             self._keep_s = retention.read(self._store)
-            self._expire(now_us - int(self._keep_s * 1e6))
+            # A clock that jumps ahead must not expire the archive. If it stays there, this catches up gradually.
+            slewed_us = self._started_at[0] + 2e6 * (time.monotonic() - self._started_at[1])
+            self._expire(int(min(now_us, slewed_us) - self._keep_s * 1e6))
         status = {
             database: follower.progress
             for database, follower in self._followers.items()
@@ -370,6 +389,7 @@ class Archiver:
             self._is_due("status", STATUS_EVERY_S)
             or written != self._written
             or not self._is_complete()
+            or (self._verifier.is_idle and not self._is_verified())
         ):
             layout.write_status(self._store, status)
             self._written, self._stored_status = written, status
@@ -385,4 +405,4 @@ class Archiver:
                 follower.delete_all()
                 del self._followers[database]
             else:
-                follower.expire(before_us)
+                self._verifier.request_expiry(follower, before_us)

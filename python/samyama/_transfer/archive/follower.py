@@ -37,6 +37,8 @@ class Policy:
     snapshot_every_s: float = 86_400
     #: The pause between two rounds.
     interval_s: float = 1.0
+    #: How often each database is restored in memory.
+    verify_every_s: float = 3_600
 
 
 class Diverged(Rejected):
@@ -52,11 +54,13 @@ def _mismatch(number: int) -> Diverged:
     return Diverged(f"transaction {number} differs from the archived one")
 
 
-def check_snapshot(end: tuple[int, int], number: int, fingerprint: int | None) -> None:
+def check_snapshot(end: tuple[int, int | None], number: int, fingerprint: int | None) -> None:
     """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its fingerprint at
     ``end``.
     """
-    if number < end[0] or (fingerprint is not None and short_fingerprint(fingerprint) != end[1]):
+    if number < end[0] or (
+        fingerprint is not None and end[1] not in (None, short_fingerprint(fingerprint))
+    ):
         raise _mismatch(end[0])
 
 
@@ -71,6 +75,11 @@ class Follower:
         self._small: list[tuple[LogFile, bytes]] = []
         #: Whether the cluster and the archive have different transactions with the same numbers.
         self.has_diverged = False
+        #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
+        self._untrusted_until = -1
+        #: Whether the latest state cannot be restored until there is a new snapshot.
+        self.needs_base = False
+        self.verified_us = progress.verified_us if progress else 0
 
     def step(self, sources: list[Source]) -> None:
         """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
@@ -81,6 +90,7 @@ class Follower:
             raise
 
     def _catch_up(self, sources: list[Source]) -> None:
+        self._note_divergence(max(source.diverged for source in sources))
         self._end = self._end or self._stored_end() or self._resume_point(sources[0])
         leader = max(sources, key=lambda source: source.complete_us or 0)
         if sources[0].last < self._end[0]:
@@ -91,16 +101,44 @@ class Follower:
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
-        if end == sources[0].last and self._end[1] not in (None, sources[0].checksum):
+        if end == sources[0].last and self._trusted(self._end)[1] not in (
+            None,
+            sources[0].checksum,
+        ):
             raise _mismatch(end)
         self.has_diverged = False
         self._mark_complete(leader)
 
-    def committed_end(self) -> tuple[int, int] | None:
-        """Return the last archived transaction that is certainly committed, with its short fingerprint."""
-        if self._end is not None and self._end[1] is not None and self.timeline.newest_base():
-            return self._end[0], self._end[1]
-        return self._stored_end()
+    def _note_divergence(self, number: int) -> None:
+        self._untrusted_until = max(self._untrusted_until, number or -1)
+        if (base := self.timeline.newest_base()) and base.number < self._untrusted_until:
+            self.require_base(
+                f"the members' graphs differed after transaction {self._untrusted_until}"
+            )
+
+    def require_base(self, reason: str) -> None:
+        if not self.needs_base:
+            log.error(
+                "%s: %s. The archive is incomplete until a new snapshot is stored",
+                self.timeline.database.name,
+                reason,
+            )
+        self.needs_base = True
+
+    def add_snapshot(self, file: SnapshotFile, verified_us: int) -> None:
+        self.timeline.snapshots = sorted({*self.timeline.snapshots, file})
+        self.needs_base, self.verified_us = False, verified_us
+
+    def _trusted(self, end: tuple[int, int | None]) -> tuple[int, int | None]:
+        return end if end[0] > self._untrusted_until else (end[0], None)
+
+    def committed_end(self) -> tuple[int, int | None] | None:
+        """Return the last archived transaction that is certainly committed, with its short fingerprint if known."""
+        is_known = (
+            self._end is not None and self._end[1] is not None and self.timeline.newest_base()
+        )
+        end = self._end if is_known else self._stored_end()
+        return end and self._trusted(end)
 
     def _stored_end(self) -> tuple[int, int] | None:
         wal = max(self.timeline.logs, key=lambda wal: wal.last, default=None)
@@ -142,10 +180,10 @@ class Follower:
 
     def _store_log(self, wal: HistoryLog, content: bytes) -> None:
         assert self._end is not None
-        (base, _, before), (last, time_us, fingerprint) = wal.base, wal.last
-        if self._end not in ((base, None), (base, short_fingerprint(before))):
+        (base, _, before), (last, _, fingerprint) = wal.base, wal.last
+        if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        file = LogFile(base + 1, last, time_us, len(content))
+        file = LogFile.of(wal, len(content))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if len(content) >= MERGED_BYTES_MAX // 2:
@@ -155,8 +193,8 @@ class Follower:
         small_bytes = sum(part.size_bytes for part, _ in self._small)
         if len(self._small) >= MERGED_FILES_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
-            merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
-            self._add_log(merged, b"".join(content for _, content in small))
+            merged = b"".join(content for _, content in small)
+            self._add_log(LogFile.of(HistoryLog(merged), len(merged)), merged)
             for part, _ in small:
                 self._delete(part)
 
@@ -173,14 +211,14 @@ class Follower:
 
     def _mark_complete(self, leader: Source) -> None:
         """Record how far the database can be restored."""
-        if (last := self.timeline.restorable()) is not None:
+        if (last := self.timeline.restorable()) is not None and not self.needs_base:
             before = self.progress or Progress(0, 0)
             complete_us = (leader.complete_us or 0) if leader.last <= last else 0
-            self.progress = Progress(last, max(complete_us, before.complete_us))
+            self.progress = Progress(last, complete_us or before.complete_us, self.verified_us)
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
-        is_archived = any(
+        is_archived = not self.needs_base and any(
             snapshot.is_stopped and snapshot.time_us == stopped_us
             for snapshot in self.timeline.snapshots
         )
@@ -190,22 +228,24 @@ class Follower:
                 for snapshot in self.timeline.snapshots
                 if snapshot.time_us == stopped_us
             ]
-            self.progress = Progress(max(*numbers, self.timeline.restorable() or 0), now_us)
+            self.progress = Progress(
+                max(*numbers, self.timeline.restorable() or 0), now_us, self.verified_us
+            )
         return is_archived
 
     def needs_snapshot(self, policy: Policy, now_us: int) -> bool:
         base, last = self.timeline.newest_base(), self.timeline.restorable()
         if self._end is None or self.has_diverged:
             return False
-        if base is None or last is None or last < self._end[0]:
+        if base is None or last is None or last < self._end[0] or self.needs_base:
             return True
         later = [wal for wal in self.timeline.logs if wal.last > base.number]
         is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
         return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)
 
-    def expire(self, before_us: int) -> None:
-        """Delete objects that are not needed to restore to ``before_us`` or later."""
-        for file in self.timeline.expired(before_us):
+    def expire(self, base: SnapshotFile) -> None:
+        """Delete the objects before a snapshot, which must have just been verified."""
+        for file in self.timeline.superseded_by(base):
             self._delete(file)
 
     def delete_all(self) -> None:

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._core import HistoryLog
 from samyama._transfer.archive.store import MARKER, Store
 from samyama._transfer.backup.cluster.directory import dump_checked, load_checked
 from samyama._transfer.errors import CorruptBackup
@@ -34,7 +35,7 @@ __all__ = [
 ]
 
 STATUS = "STATUS"
-FORMAT, STATUS_FORMAT = ("samyama-archive", 2), ("samyama-archive-status", 1)
+FORMAT, STATUS_FORMAT = ("samyama-archive", 3), ("samyama-archive-status", 2)
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NAME = re.compile(
@@ -105,9 +106,16 @@ class LogFile(NamedTuple):
     last: int
     time_us: int
     size_bytes: int
+    #: If the clock went back: the range of commit times that are unreliable.
+    clock_step_us: tuple[int, ...] = ()
+
+    @classmethod
+    def of(cls, wal: HistoryLog, size_bytes: int) -> LogFile:
+        return cls(wal.base[0] + 1, wal.last[0], wal.last[1], size_bytes, wal.clock_step_us or ())
 
     def name(self, database: Database) -> str:
-        return f"{database.folder}/{self.first:020}-{self.last:020}-{self.time_us}.run"
+        times = "-".join(map(str, (self.time_us, *self.clock_step_us)))
+        return f"{database.folder}/{self.first:020}-{self.last:020}-{times}.run"
 
 
 @dataclass
@@ -133,16 +141,19 @@ class Timeline:
                 number = wal.last
         return number
 
-    def expired(self, before_us: int) -> list[SnapshotFile | LogFile]:
-        """Return the objects not needed to restore to ``before_us`` or later. Snapshots come first to avoid gaps."""
-        bases = [
-            snapshot.number
+    def base_at(self, time_us: int) -> SnapshotFile | None:
+        """Return the snapshot from which a restore to this time starts."""
+        bases = (
+            snapshot
             for snapshot in self.snapshots
-            if not snapshot.is_stopped and snapshot.time_us <= before_us
-        ]
-        number = max(bases, default=-1)
-        snapshots = [snapshot for snapshot in self.snapshots if snapshot.number < number]
-        return [*snapshots, *(wal for wal in self.logs if wal.last <= number)]
+            if not snapshot.is_stopped and snapshot.time_us <= time_us
+        )
+        return max(bases, default=None)
+
+    def superseded_by(self, base: SnapshotFile) -> list[SnapshotFile | LogFile]:
+        """Return the objects before a snapshot. Snapshots come first, so that deleting them in order leaves no gap."""
+        snapshots = [snapshot for snapshot in self.snapshots if snapshot.number < base.number]
+        return [*snapshots, *(wal for wal in self.logs if wal.last <= base.number)]
 
 
 def list_timelines(store: Store) -> dict[Database, Timeline]:
@@ -153,8 +164,8 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             database = Database(match[1], int(match[2]))
             timeline = timelines.setdefault(database, Timeline(database))
             match [int(number) for number in match[3].split("-")], match[4]:
-                case [first, last, time_us], "run":
-                    timeline.logs.append(LogFile(first, last, time_us, size))
+                case [first, last, time_us, *step_us], "run" if len(step_us) in (0, 2):
+                    timeline.logs.append(LogFile(first, last, time_us, size, tuple(step_us)))
                 case [number, time_us, checksum], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
                         SnapshotFile(number, time_us, checksum, kind == "stopped", size)
@@ -196,6 +207,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     last: int
     complete_us: int
+    #: The time of the last restore point that was read back and verified.
+    verified_us: int = 0
 
 
 class _Status(msgspec.Struct, forbid_unknown_fields=True):

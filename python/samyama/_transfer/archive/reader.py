@@ -12,6 +12,7 @@ from typing import Any
 from samyama import __version__
 from samyama._base.directory import create_private, scratch_directory
 from samyama._transfer.archive import layout, retention
+from samyama._transfer.archive.clock_steps import describe_ambiguity
 from samyama._transfer.archive.layout import (
     SYSTEM,
     Database,
@@ -129,6 +130,11 @@ class Archive:
         """Write a point-in-time backup into an empty directory: of all databases, or of the one with this name."""
         if name is not None and until.time_us is None:
             return self._backup_database(directory, until, self._find_database(name))
+        if ambiguity := self._ambiguity(SYSTEM, until):
+            # For one database, `system` only provides the options and DENYs.
+            if name is None:
+                raise Rejected(ambiguity)
+            self.notes.append(ambiguity)
         catalog, time_us = self._catalog(until, directory)
         listed = _listed_databases(catalog)
         if name is not None and name not in listed:
@@ -136,6 +142,10 @@ class Archive:
                 f"there was no database `{name}` at {until}; available: {', '.join(listed)}"
             )
         selected = [database for database in listed.values() if name in (None, database.name)]
+        if ambiguities := [
+            text for database in selected if (text := self._ambiguity(database, until))
+        ]:
+            raise Rejected("\n".join(ambiguities))
         if until.time_us is None:
             self.notes += filter(None, map(self._describe_lag, selected))
         if name is None:
@@ -165,6 +175,13 @@ class Archive:
             except CorruptBackup as corruption:
                 self.notes.append(f"Later DENYs on `{name}` are not known: {corruption}")
         return backup
+
+    def _ambiguity(self, database: Database, until: Target) -> str | None:
+        return (
+            None
+            if until.time_us is None
+            else describe_ambiguity(self._replay(database), until.time_us)
+        )
 
     def _backup_database(
         self, directory: Path, until: Target, database: Database

@@ -8,7 +8,7 @@ from typing import NamedTuple
 import msgspec
 
 from samyama._client.admin import Member
-from samyama._core import HistoryLog
+from samyama._core import HistoryLog, now_us
 from samyama._transfer.archive.layout import Database
 from samyama.errors import Unavailable, Unreachable
 
@@ -26,6 +26,7 @@ class _Range(msgspec.Struct):
     base: int
     last: int
     check: int
+    diverged: int
     complete_us: int | None
 
 
@@ -39,6 +40,8 @@ class Source(NamedTuple):
     checksum: int
     #: No later transaction had been acknowledged by this time. Only a leader knows that.
     complete_us: int | None
+    #: The last transaction after which this member's graph differed from its leader's.
+    diverged: int
 
 
 class Report(NamedTuple):
@@ -56,18 +59,30 @@ class _Response(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_Response)
 
 
-def request_report(member: Member, archived: dict[Database, int]) -> Report:
-    """Send a member the last archived transaction of each database. Raises: Rejected, Unavailable, Unreachable."""
-    positions = {str(database): number for database, number in archived.items()}
+def request_report(member: Member, archived: dict[Database, tuple[int, int | None]]) -> Report:
+    """Send a member each database's last archived transaction, and the age of its last verified one in ms.
+
+    Times are capped at the local clock, so that a member cannot declare the future complete, or expire the past.
+
+    Raises: Rejected, Unavailable, Unreachable.
+    """
+    positions = {str(database): position for database, position in archived.items()}
     try:
         response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
         raise Unreachable(f"{member.http}: invalid response: {error}") from None
     sources = {
-        Database.parse(name): Source(member, span.base, span.last, span.check, span.complete_us)
+        Database.parse(name): Source(
+            member,
+            span.base,
+            span.last,
+            span.check,
+            span.complete_us and min(span.complete_us, now_us()),
+            span.diverged,
+        )
         for name, span in response.databases.items()
     }
-    return Report(response.cluster, response.now_us, sources)
+    return Report(response.cluster, min(response.now_us, now_us()), sources)
 
 
 def fetch_log(database: Database, after: int, sources: list[Source]) -> tuple[HistoryLog, bytes]:

@@ -10,26 +10,13 @@ from __future__ import annotations
 import errno
 import functools
 import os
-import shutil
 import subprocess
 import tempfile
-from pathlib import Path
 
+from samyama.testing.faults.preload import has_compiler, preload, unload
 from samyama.testing.node import Node
 
 __all__ = ["FailingDisk", "SmallDisk", "has_compiler", "can_mount"]
-
-_SOURCE = Path(__file__).with_name("failing_disk.c")
-_COMPILERS = ("cc", "gcc", "clang")
-
-
-def _compiler() -> str | None:
-    return next((found for name in _COMPILERS if (found := shutil.which(name))), None)
-
-
-def has_compiler() -> bool:
-    """Return True if there is a C compiler, so that :class:`FailingDisk` can be used."""
-    return _compiler() is not None
 
 
 @functools.cache
@@ -63,16 +50,9 @@ class FailingDisk:
         self._node = node
         self._directory = node.directory / "failing-disk"
         self._directory.mkdir(exist_ok=True)
-        library = self._directory / "failing_disk.so"
-        compiler = _compiler()
-        assert compiler is not None, "a C compiler is needed: " + ", ".join(_COMPILERS)
-        subprocess.run(
-            [compiler, "-shared", "-fPIC", "-O1", "-o", str(library), str(_SOURCE), "-ldl"],
-            check=True,
-        )
+        preload(node, "failing_disk")
         self._control_file, self._report = self._directory / "orders", self._directory / "report"
         self._environment = {
-            "LD_PRELOAD": str(library),
             "FAILING_DISK_BELOW": str((node.directory / "data").resolve()) + "/",
             "FAILING_DISK_CONTROL": str(self._control_file),
             "FAILING_DISK_REPORT": str(self._report),
@@ -104,6 +84,7 @@ class FailingDisk:
     def remove(self) -> None:
         """Stop preloading the library, from the node's next start."""
         self.heal()
+        unload(self._node, "failing_disk")
         for name in self._environment:
             self._node.environment.pop(name, None)
 

@@ -48,9 +48,11 @@ class State:
     mirrors: dict[Database, tuple[Mirror, str, int]] = field(default_factory=dict)
     archiver: ExitStack = field(default_factory=ExitStack)
     process: subprocess.Popen[bytes] | None = None
+    #: Its transactions cannot be verified, so the archive has points that cannot be restored.
+    had_corrupt_leader: bool = False
 
 
-def _state(run: Run) -> State:
+def history_state(run: Run) -> State:
     """The first operation of this kind starts an archiver, which runs to the end."""
     if "history" not in run.state:
         run.state["history"] = state = State()
@@ -71,6 +73,8 @@ def _start_archiver(run: Run, state: State) -> None:
         "200ms",
         "--snapshot-every",
         "10s",
+        "--verify-every",
+        "5s",
     )
     state.process = state.archiver.enter_context(
         background("archive", *arguments, out=log, password=ADMIN.password)
@@ -89,7 +93,7 @@ def _may_be_evicted(run: Run) -> bool:
     return bool(LIMITS & run.settings.keys())
 
 
-def _archive_may_have_gaps(run: Run) -> bool:
+def archive_may_have_gaps(run: Run) -> bool:
     is_bounded = "history.unarchived_bytes_max" in run.settings
     return run.settings.get("history.bytes_max") == 0 or (is_bounded and _may_be_evicted(run))
 
@@ -97,7 +101,7 @@ def _archive_may_have_gaps(run: Run) -> bool:
 def _live_checkpoints(run: Run) -> list[Checkpoint]:
     return [
         checkpoint
-        for checkpoint in _state(run).checkpoints
+        for checkpoint in history_state(run).checkpoints
         if checkpoint.database in run.model.databases.values()
     ]
 
@@ -122,7 +126,7 @@ def _restorable(run: Run) -> list[Checkpoint]:
     }
     return [
         checkpoint
-        for checkpoint in _state(run).checkpoints
+        for checkpoint in history_state(run).checkpoints
         if checkpoint.archived
         and (
             checkpoint.database in run.model.databases.values()
@@ -133,7 +137,7 @@ def _restorable(run: Run) -> list[Checkpoint]:
 
 @operation(5)
 def record_a_checkpoint(run: Run) -> None:
-    state, database = _state(run), run.pick(run.model.started())
+    state, database = history_state(run), run.pick(run.model.started())
     progress: dict[layout.Database, layout.Progress] = {}
     with suppress(SamyamaError, OSError):
         groups = {
@@ -286,7 +290,7 @@ def copy_a_checkpoint(run: Run) -> None:
 
 @operation(2)
 def restore_a_checkpoint(run: Run) -> None:
-    run.pick(checkpoint for checkpoint in _state(run).checkpoints if checkpoint.archived)
+    run.pick(checkpoint for checkpoint in history_state(run).checkpoints if checkpoint.archived)
     _archive_all(run)
     checkpoint, name = run.pick(_restorable(run)), f"pitr{run.model.number()}"
     run.command("history", ARCHIVE, "--database", checkpoint.database.name)
@@ -306,7 +310,7 @@ def restore_a_checkpoint(run: Run) -> None:
         *arguments,
         "--timeout-s",
         int(run.timeout_s),
-        may_reject=_archive_may_have_gaps(run) or "limits.memory_bytes_max" in run.settings,
+        may_reject=archive_may_have_gaps(run) or "limits.memory_bytes_max" in run.settings,
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=name)
         raise Skip
@@ -315,7 +319,7 @@ def restore_a_checkpoint(run: Run) -> None:
 
 @operation()
 def kill_the_archiver(run: Run) -> None:
-    state = _state(run)
+    state = history_state(run)
     state.archiver.close()
     state.process = None
     run.keep_active(
@@ -339,7 +343,7 @@ class _AnyMember:
 
 def _follow(run: Run, database: Database) -> None:
     """Apply the changes so far, and compare the mirror with the graph at its last transaction."""
-    mirrors = _state(run).mirrors
+    mirrors = history_state(run).mirrors
     mirror, position, number = mirrors.pop(database, (Mirror(), "snapshot", -1))
     with ExitStack() as stack:
         try:
@@ -389,7 +393,7 @@ def _apply(mirror: Mirror, changes: list[Change], number: int) -> int:
 
 @operation(5)
 def follow_changes(run: Run) -> None:
-    state, database = _state(run), run.pick(run.model.started())
+    state, database = history_state(run), run.pick(run.model.started())
     if database not in state.mirrors:
         run.recover()
         mode = run.pick(["FULL", "DIFF"])
@@ -401,7 +405,7 @@ def follow_changes(run: Run) -> None:
 
 @operation()
 def print_changes(run: Run) -> None:
-    database = run.pick(db for db in _state(run).mirrors if db in run.model.started())
+    database = run.pick(db for db in history_state(run).mirrors if db in run.model.started())
     run.recover()
     arguments = (
         "--database",
@@ -419,13 +423,15 @@ def print_changes(run: Run) -> None:
 
 def _check_all(run: Run) -> None:
     """The archive has the fingerprint of every checkpoint, and every feed mirror is up to date."""
-    state = _state(run)
+    state = history_state(run)
     if state.process is not None and state.process.poll() == 70:
         raise Finding("archiver exited", (run.directory / "archiver.log").read_text()[-2_000:])
     state.archiver.close()
     run.last_checks = []
     _archive_all(run)
-    run.command("backup verify", ARCHIVE, may_reject=_archive_may_have_gaps(run))
+    run.command(
+        "backup verify", ARCHIVE, may_reject=archive_may_have_gaps(run) or state.had_corrupt_leader
+    )
     archive = Archive(_store(run), lambda _: None)
     for checkpoint in (checkpoint for checkpoint in _restorable(run) if checkpoint.fingerprint):
         with tempfile.TemporaryDirectory() as directory:
@@ -434,7 +440,7 @@ def _check_all(run: Run) -> None:
                     Path(directory), Target(checkpoint.number + 1), checkpoint.database.name
                 )
             except (CorruptBackup, Rejected) as error:
-                if _archive_may_have_gaps(run):
+                if archive_may_have_gaps(run):
                     continue
                 raise Finding("checkpoint missing from the archive", str(error)) from None
             if saved.graphs[checkpoint.database.name].fingerprint != checkpoint.fingerprint:

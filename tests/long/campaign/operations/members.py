@@ -9,7 +9,10 @@ from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
+from samyama._base.exit_codes import Exit
+from samyama._ops.inspect.identity import read_generations
 from samyama.testing import Node
+from samyama.testing.faults import RolledBackDisk
 
 
 def _addresses(run: Run) -> list[str]:
@@ -70,23 +73,66 @@ def _has_quorum_without(run: Run, node: Node) -> bool:
     return True
 
 
+def _pick_replaceable(run: Run) -> tuple[Node, Node]:
+    """Return a member that the cluster can lose, and a running spare."""
+    check_all(run)
+    old = run.pick(run.cluster)
+    if (
+        _has_stopped(run)
+        or (old.directory / "data").is_mount()
+        or not _has_quorum_without(run, old)
+    ):
+        raise Skip
+    return old, _start_spare(run)
+
+
+def _replace_lost(run: Run, old: Node, new: Node) -> None:
+    run.command("cluster replace", old.id, new.http, *_options(run))
+    _refresh_members(run)
+    run.may_be_down.clear()
+
+
+@operation(2)
+def roll_back_a_disk(run: Run) -> None:
+    """The node restarts from an older copy of its disk. It must exit, and is then replaced."""
+    old, new = _pick_replaceable(run)
+    (fault := RolledBackDisk(lambda *_: [old])).begin(run.cluster, run.random)
+    copied = read_generations(old.directory / "data-copy").get(old.id, 0)
+    for command in ("CREATE OR REPLACE ROLE lost", "DROP ROLE lost IF EXISTS"):
+        run.administer(command, may_be_done=True)
+    peers = [node.directory / "data" for node in run.cluster if node is not old]
+    run.wait(
+        "no new generation",
+        lambda: (
+            None
+            if all(read_generations(data).get(old.id, 0) > copied for data in peers)
+            else str(copied)
+        ),
+    )
+    run.may_be_down.add(old.id)
+    fault.end()
+    run.wait(
+        "rollback not detected",
+        lambda: None if old.exit_code == Exit.DISK_FAILED else f"{old}: {old.log_tail()}",
+    )
+    if run.command("cluster status", *_addresses(run), may_reject=True):
+        raise Finding("wrong verdict", "healthy with a rolled-back member")
+    _replace_lost(run, old, new)
+
+
 @operation()
 def wipe_member(run: Run) -> None:
     """The node is started under its old id on an empty disk. It must be rejected, and is then replaced."""
-    check_all(run)
-    old = run.pick(run.cluster)
-    data = old.directory / "data"
-    if _has_stopped(run) or data.is_mount() or not _has_quorum_without(run, old):
-        raise Skip
-    new = _start_spare(run)
+    old, new = _pick_replaceable(run)
     run.trace(f"the disk of node {old.id} is wiped")
     run.may_be_down.add(old.id)
     old.kill()
-    shutil.rmtree(data)
+    shutil.rmtree(old.directory / "data")
     old.start()
     rejections = (
         f"node {old.id} previously connected with a different disk",
         "ids cannot be reused",
+        "has no database",
     )
     run.wait(
         "wiped node not rejected",
@@ -94,9 +140,7 @@ def wipe_member(run: Run) -> None:
             None if any(message in old.log_text() for message in rejections) else old.log_tail()
         ),
     )
-    run.command("cluster replace", old.id, new.http, *_options(run))
-    _refresh_members(run)
-    run.may_be_down.clear()
+    _replace_lost(run, old, new)
 
 
 @operation()
@@ -132,7 +176,7 @@ def restart_if_it_can_stop(run: Run) -> None:
 
 @operation(0.3)
 def rebuild_a_healthy_replica(run: Run) -> None:
-    """Only a quarantined replica may be discarded, and nothing in the campaign causes a quarantine."""
+    """Only a quarantined replica may be discarded."""
     name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)
     if run.command("cluster rebuild", name, node.id, *_addresses(run), may_reject=True):
         raise Finding("no error", f"the replica of {name} on node {node.id} was rebuilt")

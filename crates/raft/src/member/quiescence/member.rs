@@ -66,6 +66,9 @@ pub(crate) trait QuiescentMember: Send + Sync {
 
     /// Campaigns if the node `silent` leads the group.
     fn on_leader_timeout(self: Arc<Self>, silent: MemberId);
+
+    /// Tries for a limited time to transfer leadership, if this node leads.
+    fn resign(self: Arc<Self>, timeout: Duration);
 }
 
 impl<T: Runtime> QuiescentMember for MemberState<T> {
@@ -103,6 +106,12 @@ impl<T: Runtime> QuiescentMember for MemberState<T> {
             return None;
         }
         Some(members(&metrics(self)))
+    }
+
+    fn resign(self: Arc<Self>, timeout: Duration) {
+        if *self.watched.leader.borrow() == Some(self.id) {
+            drop(T::Rt::spawn(async move { self.transfer_leadership(None, timeout).await }));
+        }
     }
 
     fn on_leader_timeout(self: Arc<Self>, silent: MemberId) {

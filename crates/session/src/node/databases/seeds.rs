@@ -75,7 +75,7 @@ struct MemoryLimitedReader<'a, R> {
 impl<R> MemoryLimitedReader<'_, R> {
     fn measure(&mut self) -> io::Result<()> {
         self.unmeasured_bytes = 0;
-        if self.memory.may_grow(MEASURE_INTERVAL_BYTES) {
+        if self.memory.may_grow(MEASURE_INTERVAL_BYTES) && self.memory.seed_headroom() > 0 {
             return Ok(());
         }
         self.memory.record_growth_rejection();

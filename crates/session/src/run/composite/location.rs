@@ -8,10 +8,15 @@ use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, Trans
 use samyama_base::watch;
 use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
+use samyama_replica::catalog::DatabaseRecord;
 
+use crate::database::bookmark_prefix;
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest};
+use crate::node::NodeContext;
+use crate::node::resources::SessionClient;
 use crate::run::ContainedSession;
+use crate::run::remote::DiscardRecords;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
@@ -94,7 +99,7 @@ impl SubtxLocation {
 }
 
 /// A transaction on another member.
-pub(super) struct Remote {
+pub(in crate::run) struct Remote {
     pub forwarder: Arc<Forwarder>,
     pub info: Arc<ConnectionInfo>,
     pub principal: Principal,
@@ -105,16 +110,61 @@ pub(super) struct Remote {
     pub open: Option<OpenForward>,
 }
 
-pub(super) struct OpenForward {
+pub(in crate::run) struct OpenForward {
     forward: ForwardConnection,
     /// A forwarding connection aborts when the leader changes. A subtransaction stays on its member, so this channel's
     /// value is constant.
     _location: watch::Sender<Option<MemberId>>,
     statements: usize,
     is_read_only: bool,
+    /// The options of the statement, if there is no explicit transaction.
+    auto_commit: Option<TransactionOptions>,
 }
 
 impl Remote {
+    pub fn new(
+        node_context: &NodeContext,
+        record: &DatabaseRecord,
+        client: SessionClient,
+        memory: Arc<TenantMemory>,
+    ) -> Self {
+        let (status, SessionClient { forwarder, info, principal }) = (node_context.locate(record), client);
+        let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
+        members.sort_by_key(|id| Some(*id) != status.leader);
+        let bookmark_prefix = bookmark_prefix(&record.desired.name, record.group);
+        Self { forwarder, info, principal, memory, members, bookmark_prefix, open: None }
+    }
+
+    /// Finds a member that would accept a transaction with these options. Unless `is_auto_commit`, also begins it.
+    pub async fn connect(
+        &mut self,
+        options: &TransactionOptions,
+        is_auto_commit: bool,
+    ) -> Result<(), Failure> {
+        // The probe must not count as a statement under the client's idempotency key.
+        self.begin(&TransactionOptions { metadata: Arc::default(), ..options.clone() }, &mut DiscardRecords)
+            .await?;
+        let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
+        if !open.forward.reset().await.unwrap_or(false) {
+            return Err(failures::leader_lost());
+        }
+        (open.statements, open.auto_commit) = (0, is_auto_commit.then(|| options.clone()));
+        if is_auto_commit {
+            return Ok(());
+        }
+        open.forward.begin(options).map_err(|error| error.into_failure(open.forward.node()))
+    }
+
+    /// Returns the connection to the pool after an auto-commit statement.
+    pub fn release(self) {
+        self.open.into_iter().for_each(|open| self.forwarder.release(open.forward));
+    }
+
+    /// Returns whether a statement may commit without a COMMIT.
+    pub fn commits_on_pull(&self) -> bool {
+        self.open.as_ref().is_some_and(|open| open.auto_commit.is_some() && !open.is_read_only)
+    }
+
     /// Opens the transaction on the first member that accepts it. A write transaction requires the leader.
     async fn begin<R: RecordSink>(
         &mut self,
@@ -162,18 +212,26 @@ impl Remote {
         // The member only checks the database and its leadership on the first statement.
         forward.run("RETURN 1", &Map::new(), None)?;
         forward.pull(0, None, true, records, &mut RecordDigest::default(), RecordDigest::default()).await?;
-        Ok(OpenForward { forward, _location: location, statements: 1, is_read_only: options.read_only })
+        Ok(OpenForward {
+            forward,
+            _location: location,
+            statements: 1,
+            is_read_only: options.read_only,
+            auto_commit: None,
+        })
     }
 
-    fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
+    pub fn run(&mut self, text: &str, parameters: &Map) -> Result<i64, Failure> {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
         let node = open.forward.node();
-        open.forward.run(text, parameters, None).map_err(|error| error.into_failure(node))?;
+        open.forward
+            .run(text, parameters, open.auto_commit.as_ref())
+            .map_err(|error| error.into_failure(node))?;
         open.statements += 1;
         Ok(open.statements as i64 - 1)
     }
 
-    async fn pull<R: RecordSink>(
+    pub async fn pull<R: RecordSink>(
         &mut self,
         qid: i64,
         n: Option<u64>,
@@ -187,10 +245,14 @@ impl Remote {
             .forward
             .pull(statement, n, discard, records, &mut RecordDigest::default(), RecordDigest::default())
             .await;
+        if self.commits_on_pull() && matches!(pulled, Err(ForwardError::Lost(_) | ForwardError::NoMemory(_)))
+        {
+            return Err(failures::unknown());
+        }
         pulled.or_else(|error| self.forwarder.check_retry(node, sent_at).and(Err(error.into_failure(node))))
     }
 
-    async fn commit(&mut self) -> Result<Arc<str>, Failure> {
+    pub async fn commit(&mut self) -> Result<Arc<str>, Failure> {
         let mut open = self.open.take().ok_or_else(failures::leader_lost)?;
         match open.forward.commit_unkeyed().await {
             Ok(bookmark) => {

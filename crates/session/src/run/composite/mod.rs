@@ -4,7 +4,7 @@
 
 mod copies;
 mod graphs;
-mod location;
+pub(super) mod location;
 pub mod relay;
 mod subtransaction;
 mod transaction;

@@ -18,7 +18,6 @@ use super::graphs;
 use super::location::{Remote, SubtxLocation};
 use super::subtransaction::{Subtx, SubtxQuery};
 use crate::database::bookmark::merge_bookmarks;
-use crate::database::bookmark_prefix;
 use crate::failures;
 use crate::limits::GRAPH_IMPORT_BYTES_FREE;
 use crate::node::NodeContext;
@@ -92,20 +91,9 @@ impl CompositeTransaction {
             (Arc::clone(node_context), Arc::clone(forwarder), Arc::clone(info));
         let location = match node_context.database(database) {
             DatabaseLookup::Remote(record) | DatabaseLookup::Quarantined(record, _) => {
-                let principal = principal.clone();
-                let bookmark_prefix = bookmark_prefix(database, record.group);
-                let status = node_context.locate(&record);
-                let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
-                members.sort_by_key(|id| Some(*id) != status.leader);
-                SubtxLocation::Remote(Box::new(Remote {
-                    forwarder,
-                    info,
-                    principal,
-                    memory: Arc::clone(memory),
-                    members,
-                    bookmark_prefix,
-                    open: None,
-                }))
+                let remote =
+                    Remote::new(&node_context, &record, self.client.caller.clone(), Arc::clone(memory));
+                SubtxLocation::Remote(Box::new(remote))
             }
             _ => {
                 let backend = SessionFactory { node_context, forwarder };

@@ -24,6 +24,7 @@ __all__ = [
     "expected_privileges",
     "has_built_in_roles",
     "nested_composites",
+    "replacement_commands",
     "without",
 ]
 
@@ -52,6 +53,16 @@ def _role_privileges(privileges: Iterable[dict[str, Any]]) -> set[tuple[str, str
 
 def _grants(privileges: set[tuple[str, str]]) -> list[str]:
     return [f"{command} TO {quoted_name(role)}" for command, role in sorted(privileges)]
+
+
+def replacement_commands(catalog: Catalog, name: str, create: Command) -> Iterator[Command]:
+    """Yield the commands of a transaction that recreates a database with the same aliases and privileges."""
+    yield "DROP DATABASE $name CASCADE ALIASES", {"name": name}
+    yield create
+    yield from _aliases(alias for alias in catalog.aliases if alias["database"] == name)
+    privileges = (privilege for privilege in catalog.privileges if privilege["graph"] == name)
+    for grant in _grants(_role_privileges(privileges)):
+        yield grant, {}
 
 
 def _built_in() -> list[dict[str, Any]]:
@@ -207,7 +218,11 @@ def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
     for name in sorted(saved.databases.keys() - saved.standard.keys()):
         yield "CREATE COMPOSITE DATABASE $name", {"name": name}
     nested = nested_composites(saved)
-    for alias in (alias for alias in saved.aliases if alias not in nested):
+    yield from _aliases(alias for alias in saved.aliases if alias not in nested)
+
+
+def _aliases(aliases: Iterable[dict[str, Any]]) -> Iterator[Command]:
+    for alias in aliases:
         properties = {
             key.removeprefix(ALIAS_PROPERTY): value
             for key, value in alias.items()

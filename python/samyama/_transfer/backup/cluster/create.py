@@ -15,7 +15,7 @@ from samyama._client.client import Client
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
-from samyama._transfer.backup.cluster.download import Download
+from samyama._transfer.backup.cluster.download import Download, NoReplica
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected
 
@@ -31,19 +31,21 @@ def create_backup(
     names: Sequence[str],
     progress: Progress,
     timeout_s: float,
-) -> BackupDirectory:
+) -> tuple[BackupDirectory, list[str]]:
     """Copy ``system``, and the databases with these names or else all, into a new directory.
 
-    The directory appears atomically.
+    The directory appears atomically. It omits the databases that no member can send, whose errors are returned.
 
-    Raises: FileExistsError: ``target`` exists. Rejected: a database cannot be copied. SamyamaError, OSError.
+    Raises: FileExistsError: ``target`` exists. Rejected: no database can be copied. SamyamaError, OSError.
     """
     began = datetime.now(UTC)
     with staged_directory(target) as directory:
-        databases = _copy_all(client, directory, names, progress, timeout_s)
+        databases, errors = _copy_all(client, directory, names, progress, timeout_s)
+        if errors and not databases:
+            raise Rejected("\n".join(errors))
         progress("syncing the files")
         write_manifest(directory, [SYSTEM_DATABASE, *databases], f"samyama {__version__}", began)
-    return BackupDirectory(target)
+    return BackupDirectory(target), errors
 
 
 def _copy_all(
@@ -52,12 +54,13 @@ def _copy_all(
     names: Sequence[str],
     progress: Progress,
     timeout_s: float,
-) -> list[str]:
-    """Copy the databases, and last a ``system`` that lists exactly these. Returns their names."""
+) -> tuple[list[str], list[str]]:
+    """Copy the databases, and last a ``system`` that lists them. Returns the names of the copies, and the errors."""
     system = graph_path(directory, SYSTEM_DATABASE)
     # A database is copied again if it was replaced, started or stopped, because its replicas may have moved meanwhile.
     copied: dict[str, tuple[int | None, int]] = {}
     members: list[Member] = []
+    errors: dict[str, str] = {}
     for _ in range(ROUNDS_MAX):
         if set(current := list_members(client)) != set(members):
             members = current
@@ -69,9 +72,10 @@ def _copy_all(
             if copied.get(database.name) != (database.group, database.changed_millis)
         ]
         if not missing:
-            for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *selected}:
+            saved = [name for name in selected if name not in errors]
+            for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *saved}:
                 graph_path(directory, name).unlink()
-            return list(selected)
+            return saved, [errors[name] for name in selected if name in errors]
         for database in missing:
             if not {*database.primaries, *database.secondaries} <= {
                 member.id for member in members
@@ -79,7 +83,13 @@ def _copy_all(
                 continue  # The members have changed, and the next round knows the new ones.
             with suppress(DatabaseGone):
                 path = graph_path(directory, database.name)
-                Download(database.name, database.group or 0, path, timeout_s, progress).run(members)
+                try:
+                    Download(database.name, database.group or 0, path, timeout_s, progress).run(
+                        members
+                    )
+                    errors.pop(database.name, None)
+                except NoReplica as error:
+                    errors[database.name] = error.message
                 copied[database.name] = (database.group, database.changed_millis)
     raise Rejected(
         "databases or members change faster than they are copied: select some with --database"

@@ -15,10 +15,14 @@ from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, Unavailable
 
-__all__ = ["Download", "download_catalog"]
+__all__ = ["Download", "NoReplica", "download_catalog"]
 
 #: One sync at the end would stall the commits of a node that shares the disk.
 UNSYNCED_BYTES_MAX = 4 << 20
+
+
+class NoReplica(Rejected):
+    """No member could send a database."""
 
 
 @dataclass
@@ -35,13 +39,15 @@ class Download:
     earlier_fingerprint: int | None = None
     #: Set by ``run``: the time of the last commit, in microseconds. None if the database is stopped.
     commit_us: int | None = None
+    #: Accept a replica without a quorum, which may lack acknowledged writes.
+    is_stale: bool = False
 
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Try each member until one sends the graph, retrying for ``timeout_s``.
 
         Moves a member that fails to the end of ``members``, so that later downloads do not wait for it again.
 
-        Raises: Rejected: with each member's error. DatabaseGone. OSError: the file cannot be written.
+        Raises: NoReplica: with each member's error. DatabaseGone. OSError: the file cannot be written.
         """
 
         def attempt() -> None:
@@ -54,7 +60,7 @@ class Download:
         try:
             RetryPolicy(self.timeout_s if retries else 0).call(attempt)
         except Unavailable as error:
-            raise Rejected(error.message) from None
+            raise NoReplica(error.message) from None
 
     def _try_members(self, members: list[Member]) -> list[str]:
         """Return the errors, or an empty list on success."""
@@ -63,7 +69,7 @@ class Download:
         for member in list(members):
             try:
                 with member.admin.open_replica(
-                    self.database, self.group, self.timeout_s
+                    self.database, self.group, self.timeout_s, is_stale=self.is_stale
                 ) as replica:
                     if replica is not None and replica.last_entry is not None:
                         stopped[member] = replica.last_entry

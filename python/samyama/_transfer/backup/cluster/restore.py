@@ -6,7 +6,7 @@ accepted no writes, and running it again continues with the missing databases.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
@@ -14,7 +14,7 @@ from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.client import Client
 from samyama._client.session import Transaction
 from samyama._engine.admin.cluster import DatabaseNode
-from samyama._engine.admin.placement import place
+from samyama._engine.admin.placement import Placement, place
 from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.commands import (
@@ -25,6 +25,7 @@ from samyama._transfer.backup.cluster.commands import (
     expected_privileges,
     has_built_in_roles,
     nested_composites,
+    replacement_commands,
     without,
 )
 from samyama._transfer.backup.cluster.directory import BackupDirectory
@@ -37,7 +38,7 @@ __all__ = ["Restore"]
 
 
 class Restore:
-    """One restore into a running cluster, all of whose members must be reachable.
+    """One restore into a running cluster, a majority of which must be reachable.
 
     The constructor and the methods raise CorruptBackup, SamyamaError or OSError if nothing
     was changed, and Unfinished otherwise.
@@ -73,7 +74,7 @@ class Restore:
             # Placement balances by count, so large databases are only spread out if they are created first.
             for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
                 if name not in unfinished:
-                    self._create(name, saved.databases[name], seed, keeps_uuid=True)
+                    self._commit([self._upload(name, saved.databases[name], seed, keeps_uuid=True)])
                 self._wait(name, seed)
             self._progress("users, roles and privileges")
             current = self._current_catalog()
@@ -112,14 +113,39 @@ class Restore:
                 is_free = all(
                     database.uuid != saved.uuid for database in current.databases.values()
                 )
-                self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
-            self._wait(name, seed)
-            self._warn_about_capacity(self._current_catalog(), {name: saved})
-            access = "ONLY" if saved.read_only else "WRITE"
-            self._run_system(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
+                self._check_memory(name, saved, seed)
+                create = self._upload(name, saved, seed, keeps_uuid=is_free and name == source)
+                self._commit([create, *((denial, {}) for denial in denied)])
+            self._finish(name, saved, seed)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
         self.notes += [f"Skipped, because the role does not exist: {denial}" for denial in skipped]
+
+    def replace(self, name: str, last_check: Callable[[], None]) -> None:
+        """Replace a database with its saved graph, unless ``last_check`` raises. Privileges and aliases stay."""
+        seed, saved = self._checked_seed(name), self._saved.databases[name]
+        self._check_memory(name, saved, seed)
+        create = self._upload(name, saved, seed, keeps_uuid=False)
+        commands = replacement_commands(self._current_catalog(), name, create)
+        last_check()
+        with self._report_unfinished(
+            f"`samyama restore {self._backup.location} --to URI --database {name}`"
+        ):
+            self._commit(commands)
+            self._finish(name, saved, seed)
+
+    def _check_memory(self, name: str, saved: DatabaseNode, seed: Seed) -> None:
+        self._progress(f"{name}: estimating its memory")
+        placement = self._future_placement(self._fit_topology(name, saved))
+        self._seeder.check_memory(seed, placement.primaries + placement.secondaries)
+
+    def _finish(self, name: str, saved: DatabaseNode, seed: Seed) -> None:
+        self._wait(name, seed)
+        self._warn_about_capacity(self._current_catalog(), {name: saved})
+        self._run_system(
+            f"ALTER DATABASE $name SET ACCESS READ {'ONLY' if saved.read_only else 'WRITE'}",
+            name=name,
+        )
 
     def _checked_seed(self, name: str) -> Seed:
         self._progress(f"checking the file of {name}")
@@ -174,7 +200,7 @@ class Restore:
     def _drop_default(self) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
         self._has_changed = True
-        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
+        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY", name=DEFAULT_DATABASE)
         try:
             self._check_default_is_empty()
         except Rejected:
@@ -183,19 +209,11 @@ class Restore:
             raise
         self._run_system("DROP DATABASE $name", name=DEFAULT_DATABASE)
 
-    def _create(
-        self,
-        name: str,
-        saved: DatabaseNode,
-        seed: Seed,
-        denied: Iterable[str] = (),
-        *,
-        keeps_uuid: bool,
-    ) -> None:
-        new = self._fit_topology(name, saved)
-        id = self._seeder.send(
-            seed, lambda text: self._progress(f"{name}: {text}"), self._future_host(new)
-        )
+    def _upload(self, name: str, saved: DatabaseNode, seed: Seed, *, keeps_uuid: bool) -> Command:
+        """Send a seed to a future host, so that no other member needs memory for it. Returns its command."""
+        new, down = self._fit_topology(name, saved), {member.id for member in self._seeder.down}
+        host = min({*self._future_placement(new).primaries} - down, default=None)
+        id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"), host)
         options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
         options += ", uuid: $uuid" * keeps_uuid
         language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
@@ -207,7 +225,7 @@ class Restore:
             "mode": saved.tx_log_enrichment or "OFF",
             "isolation": saved.default_isolation or "serializable",
         }
-        self._commit([(statement, parameters), *((denial, {}) for denial in denied)])
+        return statement, parameters
 
     def _fit_topology(self, name: str, saved: DatabaseNode) -> DatabaseNode:
         """Return a new database with the saved topology, reduced if this cluster is too small."""
@@ -218,16 +236,13 @@ class Restore:
         secondaries = min(saved.secondaries_count or 0, len(members) - primaries)
         return DatabaseNode(name, primaries_count=primaries, secondaries_count=secondaries)
 
-    def _future_host(self, new: DatabaseNode) -> int | None:
-        """Return a member on which the cluster will place a new database, so that no other needs memory for it."""
-        by_age = sorted(
-            self._current_catalog().standard.values(), key=lambda database: database.group or 0
-        )
+    def _future_placement(self, new: DatabaseNode) -> Placement:
+        """Return where the cluster will place a new database."""
+        others = without(self._current_catalog(), [new.name]).standard.values()
+        by_age = sorted(others, key=lambda database: database.group or 0)
         votes = {member.id: member.is_voter for member in self._seeder.members}
-        placement = place(
-            [database.placement_request() for database in (*by_age, new)], votes, set()
-        )[-1]
-        return next(iter(placement.primaries), None)
+        requests = [database.placement_request() for database in (*by_age, new)]
+        return place(requests, votes, down={member.id for member in self._seeder.down})[-1]
 
     def _warn_about_capacity(self, current: Catalog, saved: dict[str, DatabaseNode]) -> None:
         """Warn if the cluster has too few members or too little memory. ``saved`` is keyed by the new names."""
@@ -240,6 +255,7 @@ class Restore:
             f"The memory of node {id} is full, so its databases reject writes. Raise limits.memory_bytes_max."
             for id in self._seeder.full_members()
         ]
+        self.notes += self._seeder.describe_down()
 
     def _wait(self, name: str, seed: Seed) -> None:
         self._has_changed = True
@@ -270,7 +286,7 @@ class Restore:
             transaction.commit()
 
     @contextmanager
-    def _report_unfinished(self) -> Iterator[None]:
+    def _report_unfinished(self, command: str = "the same command again") -> Iterator[None]:
         """Turn a failure after the first change into Unfinished."""
         try:
             yield
@@ -279,7 +295,7 @@ class Restore:
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
-                " its last step. Run the same command again to resume."
+                f" its last step. Run {command} to resume."
             ) from None
 
 

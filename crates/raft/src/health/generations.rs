@@ -1,0 +1,36 @@
+//! The file `GENERATIONS`, with which members detect a disk that was restored from an older copy.
+//!
+//! A node increments its own generation while its log is written, and announces it once it is durable. It also
+//! stores the highest generation of each peer. A peer can know a higher generation than the node itself only if
+//! the node's disk went backwards.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use samyama_bytes::{envelope, open_envelope, to_borsh};
+
+use crate::MemberId;
+use crate::disk::{Disk, read_file, write_atomically};
+
+const NAME: &str = "GENERATIONS";
+const MAGIC: &[u8; 8] = b"SAMYGENS";
+const VERSION: u16 = 1;
+
+pub(super) type Generations = BTreeMap<MemberId, u64>;
+
+pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
+    if !disk.list()?.iter().any(|name| name == NAME) {
+        return Ok(Generations::new());
+    }
+    let bytes = read_file(disk, NAME)?;
+    let decoded =
+        open_envelope(MAGIC, VERSION, &bytes).ok().and_then(|content| borsh::from_slice(content).ok());
+    decoded.ok_or_else(|| {
+        let reason = format!("{}: corrupt. Replace the node (samyama cluster replace)", disk.describe(NAME));
+        io::Error::new(io::ErrorKind::InvalidData, reason)
+    })
+}
+
+pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()> {
+    write_atomically(disk, NAME, &envelope(MAGIC, VERSION, &to_borsh(generations)))
+}

@@ -1,0 +1,131 @@
+//! The tasks that exchange health reports ([`crate::health`]), and act on a stall or a rollback.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use openraft::AsyncRuntime;
+use samyama_base::panics::Fatal;
+
+use super::state::{MemberState, metrics};
+use crate::MemberId;
+use crate::consensus::convert::vote;
+use crate::identity::mark_rejected;
+use crate::messages::reports::HealthReport;
+use crate::messages::{Request, Response};
+use crate::network::{CallError, Channel};
+use crate::runtime::{Runtime, offloaded};
+
+const INTERVAL: Duration = Duration::from_millis(250);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
+const GENERATION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Checks all peers periodically. `system` is the member of the system group.
+pub(super) async fn check_peers<T: Runtime>(system: Arc<MemberState<T>>) {
+    let (health, mut leader, mut was_stalled) = (&system.health, system.watched.leader.subscribe(), false);
+    let evidence = loop {
+        if let Some(evidence) = health.rollback.get() {
+            break evidence;
+        }
+        let others = system.cluster_membership.others();
+        health.compare_clocks::<T>(&others);
+        for node in others {
+            drop(T::Rt::spawn(Arc::clone(&system).check_peer(node)));
+        }
+        // Waiting one round shows whether the peers have stalled too, as on shared storage.
+        if std::mem::replace(&mut was_stalled, health.is_stalled()) && was_stalled {
+            system.heartbeats.members().into_iter().for_each(|member| member.resign(INTERVAL));
+        }
+        leader.mark_seen();
+        drop(T::Rt::timeout(INTERVAL, leader.changed()).await);
+    };
+    let reason = format!(
+        "the disk of this node was rolled back: {evidence}. It has lost votes or acknowledged entries, and \
+         cannot rejoin under its id: replace it with a new node (samyama cluster replace)"
+    );
+    let message = health.disk.as_ref().map_or(reason.clone(), |disk| mark_rejected(&**disk, &reason));
+    join_all(system.cluster_membership.others().into_iter().map(|node| Arc::clone(&system).check_peer(node)))
+        .await;
+    system.fail(Fatal::Disk(message));
+}
+
+/// Advances this node's generation while its log is written, and stores those of its peers.
+pub(super) async fn store_generations<T: Runtime>(system: Arc<MemberState<T>>) {
+    let (mut stored, mut stored_bytes) = (system.health.generations(), 0);
+    loop {
+        T::Rt::sleep(GENERATION_INTERVAL).await;
+        let (health, me, bytes) = (Arc::clone(&system.health), system.id, system.log.status().bytes_written);
+        // An isolated node must not count its way past the generation that it has lost.
+        let is_checked =
+            system.cluster_membership.others().into_iter().any(|node| health.may_vote_with(node));
+        if is_checked && (bytes != stored_bytes || health.generations() != stored) {
+            let increment = u64::from(bytes != stored_bytes);
+            match offloaded::<T, _>(move || health.store_generations(me, increment)).await.flatten() {
+                Ok(generations) => (stored, stored_bytes) = (generations, bytes),
+                // The log reports a full or failed disk.
+                Err(error) => tracing::debug!("could not store the generations: {error}"),
+            }
+        }
+    }
+}
+
+/// Asks the leader once how much this replica has acknowledged. This finds a rollback within one generation,
+/// or of the log alone. openraft would never send the lost entries again.
+pub(super) async fn check_log<T: Runtime>(inner: Arc<MemberState<T>>) {
+    let mut leaders = inner.watched.leader.subscribe();
+    while let Ok(Some(node)) = leaders.wait_for(Option::is_some).await
+        && node != inner.id
+    {
+        let reply = inner.call(node, Channel::Read, &Request::Matched, RESPONSE_TIMEOUT).await;
+        // A later leader may have truncated the log.
+        if let Ok(Ok(Response::Matched { leader, index })) = reply.map(Response::decode)
+            && inner.log.vote().is_some_and(|vote| vote.leader == leader)
+        {
+            let last = inner.log.bounds().1.map_or(0, |id| id.index).max(*inner.watched.applied.borrow());
+            if last < index {
+                inner.health.rollback.get_or_init(|| {
+                    format!(
+                        "it acknowledged entry {index} of group {}, but its log ends at {last}",
+                        inner.group
+                    )
+                });
+            }
+            return;
+        }
+        T::Rt::sleep(RESPONSE_TIMEOUT).await;
+    }
+}
+
+impl<T: Runtime> MemberState<T> {
+    async fn check_peer(self: Arc<Self>, node: MemberId) {
+        let (request, requested_at) =
+            (Request::Health(self.health.report::<T>(self.id, node)), T::lease_clock());
+        match self.call(node, Channel::Read, &request, RESPONSE_TIMEOUT).await.map(Response::decode) {
+            Ok(Ok(Response::Health(report))) => {
+                self.health.record::<T>(self.id, node, &report, Some(requested_at));
+                self.health.compare_clocks::<T>(&self.cluster_membership.others());
+            }
+            Err(CallError::Unreachable(_) | CallError::Timeout) => self.health.record_down(node),
+            // A broken connection may be one to the peer's previous process.
+            Ok(_) | Err(CallError::Broken(_)) => {}
+        }
+    }
+
+    /// Handles [`Request::Health`]. A node whose addition is not known here yet needs a response before it votes.
+    pub(super) fn handle_health(&self, from: MemberId, report: &HealthReport) -> Response {
+        if self.cluster_membership.is_member(from) {
+            self.health.record::<T>(self.id, from, report, None);
+        }
+        Response::Health(self.health.report::<T>(self.id, from))
+    }
+
+    /// Handles [`Request::Matched`].
+    pub(super) fn handle_matched(&self, from: MemberId) -> Response {
+        let current = metrics(self);
+        let leader = vote::<T>(&current.vote).leader;
+        match current.replication.as_ref().and_then(|all| all.get(&from)).filter(|_| leader.node == self.id) {
+            Some(matched) => Response::Matched { leader, index: matched.map_or(0, |id| id.index()) },
+            None => Response::Rejected("this node is not the leader".into()),
+        }
+    }
+}

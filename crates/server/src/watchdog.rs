@@ -1,0 +1,99 @@
+//! Detects a node that sends heartbeats but cannot serve, apply or write its log. Such a node transfers its
+//! leaderships, leaves the routing tables, and fails its liveness probe.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_base::ticks::Ticker;
+use samyama_raft::RaftProcess;
+use samyama_session::node::NodeContext;
+use samyama_session::node::lifecycle::Stall;
+use tokio::runtime::Handle;
+use tokio::task::JoinHandle;
+
+/// Time is counted in rounds, so a pause of the whole process is not a stall.
+const ROUNDS_PER_TIMEOUT: u32 = 8;
+/// The limit for steps that grow with a transaction. A new leader would take just as long.
+const LONG_STEP_ROUNDS: u32 = 15 * ROUNDS_PER_TIMEOUT;
+
+/// An empty task, which shows whether a runtime runs tasks.
+struct RuntimeProbe {
+    runtime: Handle,
+    task: JoinHandle<()>,
+}
+
+impl RuntimeProbe {
+    fn new(runtime: Handle) -> Self {
+        Self { task: runtime.spawn(async {}), runtime }
+    }
+
+    fn pending(&mut self) -> Option<u64> {
+        if !self.task.is_finished() {
+            return Some(0);
+        }
+        self.task = self.runtime.spawn(async {});
+        None
+    }
+}
+
+struct Watchdog {
+    probes: Vec<(Stall, RuntimeProbe)>,
+    /// The step that each busy part was in at the last round, and the rounds that it has left.
+    steps: BTreeMap<Stall, (u64, u32)>,
+}
+
+/// Runs until the result is dropped.
+pub fn start(
+    node_context: Arc<NodeContext>,
+    serving: Handle,
+    raft: Option<&RaftProcess>,
+    timeout: Duration,
+) -> io::Result<Ticker> {
+    let mut probes = vec![(Stall::Serving, RuntimeProbe::new(serving))];
+    probes.extend(raft.map(|raft| (Stall::Consensus, RuntimeProbe::new(raft.runtime().clone()))));
+    let mut watchdog = Watchdog { probes, steps: BTreeMap::new() };
+    Ticker::every("samyama-stall", timeout / ROUNDS_PER_TIMEOUT, move || {
+        let stall = watchdog.round(&node_context).map(Arc::new);
+        node_context.health().inspect(|health| health.set_stalled(stall.is_some()));
+        match (node_context.lifecycle.stall.swap(stall.clone()) == stall, stall) {
+            (true, _) => {}
+            (false, Some(stall)) => tracing::error!("this node is stalled, and gives up leadership: {stall}"),
+            (false, None) => tracing::warn!("this node is no longer stalled"),
+        }
+    })
+}
+
+impl Watchdog {
+    fn round(&mut self, node_context: &NodeContext) -> Option<Stall> {
+        let before = std::mem::take(&mut self.steps);
+        let mut observe = |part: Stall, step: Option<u64>, rounds: u32| {
+            let Some(step) = step else { return };
+            let same = before.get(&part).filter(|(earlier, _)| *earlier == step);
+            self.steps
+                .insert(part, (step, same.map_or(rounds, |(_, left)| rounds.min(*left)).saturating_sub(1)));
+        };
+        for (part, probe) in &mut self.probes {
+            observe(part.clone(), probe.pending(), ROUNDS_PER_TIMEOUT);
+        }
+        if let Some(log) = node_context.system().raft.member().map(|member| member.log()) {
+            let status = log.status();
+            let is_writing = !status.sync_pending.is_zero() && log.disk_full_reason().is_none();
+            observe(Stall::Disk, is_writing.then_some(status.bytes_written), ROUNDS_PER_TIMEOUT);
+        }
+        for database in node_context.databases() {
+            let name = || Arc::clone(&database.name);
+            observe(Stall::Writer(name()), database.writer.metrics.activity.current(), LONG_STEP_ROUNDS);
+            // The leader only publishes the view that its writer has built.
+            let rounds =
+                if database.has_applied_all_as_leader() { ROUNDS_PER_TIMEOUT } else { LONG_STEP_ROUNDS };
+            observe(
+                Stall::Apply(name()),
+                database.raft.member().and_then(|member| member.applying().current()),
+                rounds,
+            );
+        }
+        self.steps.iter().find(|(_, (_, left))| *left == 0).map(|(part, _)| part.clone())
+    }
+}

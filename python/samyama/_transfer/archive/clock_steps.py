@@ -1,0 +1,51 @@
+"""Refuses a recovery target that commit times cannot resolve, because a clock went back over it."""
+
+from __future__ import annotations
+
+from samyama._core import now_us
+from samyama._transfer.archive.layout import format_time
+from samyama._transfer.archive.replay import Replay
+
+__all__ = ["describe_ambiguity"]
+
+#: A commit time this far ahead of the local clock is unreliable, even if no later transaction shows that.
+FUTURE_US_MAX = 60_000_000
+
+
+def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
+    """Return the candidate transactions if one with an unreliable time is next to ``time_us``."""
+    for low_us, high_us in _steps(replay):
+        first, reliable_until_us, _ = _surrounding(replay, low_us)
+        last, _, reliable_from_us = _surrounding(replay, high_us)
+        if reliable_until_us < time_us <= (reliable_from_us or time_us):
+            name = replay.timeline.database.name
+            return (
+                f"{format_time(time_us)} is ambiguous for `{name}`, because the clock went back from"
+                f" {format_time(high_us)} to {format_time(low_us)}. The candidates are the transactions {first + 1} to"
+                f" {last}: list them with `samyama history`, and pass --database and a number to --until"
+            )
+    return None
+
+
+def _steps(replay: Replay) -> list[tuple[int, int]]:
+    """Return the disjoint ranges of unreliable commit times."""
+    logs = replay.timeline.logs
+    steps = [wal.clock_step_us for wal in logs if wal.clock_step_us]
+    if (newest_us := max((wal.time_us for wal in logs), default=0)) > now_us() + FUTURE_US_MAX:
+        steps.append((now_us(), newest_us))
+    merged: list[tuple[int, int]] = []
+    for low_us, high_us in sorted(steps):
+        earlier = merged.pop() if merged and low_us <= merged[-1][1] else (low_us, high_us)
+        merged.append((earlier[0], max(earlier[1], high_us)))
+    return merged
+
+
+def _surrounding(replay: Replay, time_us: int) -> tuple[int, int, int | None]:
+    """Return the last transaction up to a time, its commit time, and that of the next one if it is known."""
+    logs = replay.timeline.logs
+    positions = [(logs[0].first - 1, 0), *((wal.last, wal.time_us) for wal in logs)]
+    later = min((wal.last for wal in logs if wal.time_us > time_us), default=None)
+    if later is not None and (found := replay.log_with(later)):
+        positions += [position[:2] for position in (found[1].base, *found[1].positions())]
+    number, commit_us = max(position for position in positions if position[1] <= time_us)
+    return number, commit_us, min((us for _, us in positions if us > time_us), default=None)

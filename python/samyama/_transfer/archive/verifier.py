@@ -1,0 +1,137 @@
+"""Reads the archive back while it is written, so that nobody relies on a restore that would fail."""
+
+from __future__ import annotations
+
+import logging
+import math
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from copy import deepcopy
+from functools import partial
+
+from samyama._base.directory import scratch_directory
+from samyama._core import LoadedGraph
+from samyama._transfer.archive.background import in_background
+from samyama._transfer.archive.follower import Follower
+from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.replay import Replay, Target
+from samyama._transfer.archive.store import Store
+from samyama._transfer.errors import CorruptBackup
+from samyama.errors import Rejected
+
+__all__ = ["Verifier", "check_stored"]
+
+#: The pause after the store has failed.
+RETRY_AFTER_S = 60
+
+log = logging.getLogger("samyama.archive")
+
+
+def check_stored(store: Store, database: Database, snapshot: SnapshotFile) -> None:
+    """Recompute a stored snapshot's fingerprint, without loading it. Raises: CorruptBackup, OSError."""
+    with scratch_directory() as directory:
+        store.download(snapshot.name(database), directory / "graph")
+        try:
+            LoadedGraph.check(directory / "graph")
+        except OSError as error:
+            raise CorruptBackup(f"{store}/{snapshot.name(database)}: {error}") from None
+
+
+def _check_restore(store: Store, timeline: Timeline, progress: Progress) -> None:
+    replay = Replay(store, timeline, progress, lambda _: None)
+    replay.state_at(Target(progress.last + 1))
+    if replay.corrupt:
+        raise CorruptBackup("; ".join(replay.corrupt.values()))
+
+
+class Verifier:
+    """Runs one check at a time in the background. A failed one makes the follower store a new snapshot."""
+
+    def __init__(self, store: Store, every_s: float) -> None:
+        self._store, self._every_s = store, every_s
+        #: The running check, and what follows if it succeeds.
+        self._running: tuple[Follower, Future[None], Callable[[], None]] | None = None
+        #: The snapshots whose predecessors can expire, and those that turned out to be corrupt.
+        self._successors: dict[Follower, SnapshotFile] = {}
+        self._corrupt: set[str] = set()
+        self._retry_at: dict[Follower, float] = {}
+        #: Checks that become due later are not run, so that a single run of the archiver ends.
+        self.due_until_us = math.inf
+
+    @property
+    def is_idle(self) -> bool:
+        return self._running is None
+
+    def request_expiry(self, follower: Follower, before_us: int) -> None:
+        """Delete what a restore to ``before_us`` or later does not need, once its snapshot is verified."""
+        timeline = follower.timeline
+        base = timeline.base_at(before_us)
+        if (
+            base
+            and timeline.superseded_by(base)
+            and base.name(timeline.database) not in self._corrupt
+        ):
+            self._successors[follower] = base
+
+    def step(self, followers: list[Follower], now_us: int) -> None:
+        if self._running is not None and self._running[1].done():
+            finished, self._running = self._running, None
+            self._collect(*finished)
+        if self._running is None and self._successors:
+            follower, base = self._successors.popitem()
+            check = in_background(partial(self._check_successor, follower.timeline.database, base))
+            self._running = (follower, check, partial(follower.expire, base))
+        for follower in sorted(followers, key=lambda follower: follower.verified_us):
+            if (
+                self._running is None
+                and (progress := follower.progress)
+                and self._is_due(follower, now_us)
+            ):
+                self._retry_at[follower] = time.monotonic() + min(self._every_s, RETRY_AFTER_S)
+                check = in_background(
+                    partial(_check_restore, self._store, deepcopy(follower.timeline), progress)
+                )
+                self._running = (
+                    follower,
+                    check,
+                    partial(setattr, follower, "verified_us", progress.complete_us),
+                )
+
+    def _is_due(self, follower: Follower, now_us: int) -> bool:
+        is_old = (
+            not min(now_us, self.due_until_us) - self._every_s * 1e6
+            <= follower.verified_us
+            <= now_us + self._every_s * 1e6
+        )
+        is_new_point = (
+            follower.progress is not None and follower.progress.complete_us != follower.verified_us
+        )
+        return (
+            is_old
+            and is_new_point
+            and not follower.needs_base
+            and time.monotonic() >= self._retry_at.get(follower, 0)
+        )
+
+    def _check_successor(self, database: Database, base: SnapshotFile) -> None:
+        try:
+            check_stored(self._store, database, base)
+        except CorruptBackup:
+            self._corrupt.add(base.name(database))
+            raise
+
+    def _collect(
+        self, follower: Follower, check: Future[None], on_success: Callable[[], None]
+    ) -> None:
+        try:
+            check.result()
+            on_success()
+        except (CorruptBackup, Rejected) as error:
+            follower.require_base(f"verification failed: {error}")
+        except OSError as error:
+            log.warning(
+                "%s: verification or expiry will be retried: %s",
+                follower.timeline.database.name,
+                error,
+            )

@@ -1,0 +1,87 @@
+"""Replaces a database that has lost its quorum with a copy of a surviving replica.
+
+The copy gets a new Raft group. A forced membership change of the old group would let returning primaries
+form a second majority.
+"""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from pathlib import Path
+
+from samyama import __version__
+from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._base.directory import staged_directory
+from samyama._client.admin import list_members
+from samyama._client.client import Client
+from samyama._ops.cluster.change import Members
+from samyama._ops.cluster.databases import DatabaseState, by_database
+from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
+from samyama._transfer.backup.cluster.download import Download
+from samyama._transfer.backup.cluster.restore import Restore
+from samyama._transfer.pipeline import Progress
+from samyama.errors import Rejected
+
+__all__ = ["Promotion"]
+
+
+class Promotion:
+    """Selects the most advanced reachable replica. Raises: Rejected: there is none, or the database has a quorum."""
+
+    def __init__(self, members: Members, name: str) -> None:
+        self._members, self._name = members, name
+        database = self._lost_database()
+        self._lost = [id for id in database.voters if id not in database.replicas]
+        self.node, self.replica = max(
+            database.replicas.items(), key=lambda item: item[1].transaction_number
+        )
+
+    def _lost_database(self) -> DatabaseState:
+        name, state = self._name, self._members.wait_for(lambda state, _: state)
+        database = next((entry for entry in by_database(state) if entry.name == name), None)
+        if database is None or database.is_stopped:
+            raise Rejected(f"there is no running database `{name}`")
+        # A primary that responds, and is not quarantined, is still opening its replica.
+        usable = (state.addresses.keys() - database.quarantined.keys()) & {*database.voters}
+        if 2 * len(usable) > len(database.voters):
+            raise Rejected(
+                f"a majority of the primaries of `{name}` is up, so it recovers without losing data"
+            )
+        if not database.replicas:
+            raise Rejected(
+                f"no reachable member has a replica of `{name}`: drop it, and restore a backup"
+            )
+        return database
+
+    def describe_loss(self) -> str:
+        lost, number = " and ".join(map(str, self._lost)), self.replica.transaction_number
+        return (
+            f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
+            f"Any later transaction that node {lost} has acknowledged will be LOST. If that node returns, its replica"
+            " is deleted. An archive may have more: see `samyama history`.\n"
+            "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
+        )
+
+    def run(self, client: Client, backup: Path, progress: Progress, timeout_s: float) -> list[str]:
+        """Save the replica in the new directory ``backup``, and restore it from there. Returns warnings."""
+        name, members = (
+            self._name,
+            [member for member in list_members(client) if member.id == self.node],
+        )
+        with staged_directory(backup) as directory:
+            for saved, group in ((name, self.replica.group), (SYSTEM_DATABASE, 0)):
+                Download(
+                    saved, group, graph_path(directory, saved), timeout_s, progress, is_stale=True
+                ).run(members)
+            write_manifest(
+                directory, [SYSTEM_DATABASE, name], f"samyama {__version__}", datetime.now(UTC)
+            )
+        restore = Restore(BackupDirectory(backup), client, progress, timeout_s)
+        restore.replace(name, self._check_unchanged)
+        return restore.notes
+
+    def _check_unchanged(self) -> None:
+        replicas = self._lost_database().replicas.values()
+        newest = max((replica.group, replica.transaction_number) for replica in replicas)
+        if newest != (self.replica.group, self.replica.transaction_number):
+            raise Rejected(f"`{self._name}` has changed meanwhile, and was not replaced")

@@ -1,0 +1,66 @@
+"""Measures how long writes stop for each kind of half-failed leader: ``make long NAME=stalled-leader``."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager
+from functools import partial
+
+from tests.cluster.recovery.helpers import TIMEOUT_S, injected, wait_healthy
+
+from samyama._client.admin import Admin
+from samyama.testing import Cluster, Node
+from samyama.testing.faults import BlockedLog, Pause, StuckThreads, instrument
+
+
+def faulty_cluster(size: int, **raft: int) -> Cluster:
+    cluster = instrument(Cluster(size, settings={"raft": raft, "log": {"slow_query_ms": 1}}))
+    for node in cluster:
+        node.environment["SAMYAMA_FAILPOINTS"] = ""
+    return cluster
+
+
+@contextmanager
+def _blocked_at(failpoint: str, cluster: Cluster) -> Iterator[Node]:
+    Admin((leader := cluster.leader()).http)._post(f"/failpoints/{failpoint}:3600000", TIMEOUT_S)
+    yield leader
+    leader.kill()
+    leader.start()
+
+
+STALLS: dict[str, Callable[[Cluster], AbstractContextManager[Node]]] = {
+    "serving threads": lambda cluster: injected(cluster, StuckThreads("serve")),
+    "log disk": lambda cluster: injected(cluster, StuckThreads("log")),
+    "consensus thread": lambda cluster: injected(cluster, StuckThreads("raft")),
+    "apply": partial(_blocked_at, "apply"),
+    "writer": partial(_blocked_at, "writer"),
+}
+
+
+def time_write(cluster: Cluster, faulty: Node) -> float:
+    """Return the seconds until a write through another node is acknowledged."""
+    started, other = time.monotonic(), next(node for node in cluster if node is not faulty)
+    with cluster.driver(other, max_transaction_retry_time=TIMEOUT_S) as driver:
+        driver.execute_query("CALL apoc.util.sleep(2) CREATE ()")
+    return time.monotonic() - started
+
+
+def main(rounds: int) -> None:
+    kinds = STALLS | {
+        "log reader": lambda cluster: injected(cluster, BlockedLog()),
+        "whole process": lambda cluster: injected(cluster, Pause()),
+    }
+    with faulty_cluster(3) as cluster:
+        for name, fault in kinds.items():
+            times_s = []
+            for _ in range(rounds):
+                wait_healthy(cluster)
+                with fault(cluster) as node:
+                    times_s.append(time_write(cluster, node))
+            print(f"{name:18}", *(f"{time_s:6.2f} s" for time_s in sorted(times_s)))
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]))

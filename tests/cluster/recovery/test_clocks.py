@@ -1,0 +1,79 @@
+"""A wrong clock never makes point-in-time recovery silently wrong."""
+
+from __future__ import annotations
+
+import re
+import time
+from pathlib import Path
+
+import pytest
+from tests.cluster.recovery.helpers import (
+    TIMEOUT_S,
+    administer,
+    archive_once,
+    injected,
+    now,
+    query,
+    restored_nodes,
+)
+
+from samyama._base.exit_codes import Exit
+from samyama.errors import Rejected
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.faults import (
+    ClockJump,
+    instrument,
+)
+
+pytestmark = pytest.mark.cluster
+
+EIGHT_HOURS_S = 8 * 3_600
+ORDERS = "UNWIND range(1, $count) AS i CREATE (:Order)"
+
+
+def test_an_outlier_stamps_the_time_of_its_cluster(tmp_path: Path) -> None:
+    with instrument(Cluster(3)) as cluster:
+        archive_once(cluster, tmp_path)
+        query(cluster, ORDERS, count=8)
+        for offset_s, direction in ((EIGHT_HOURS_S, "ahead"), (-EIGHT_HOURS_S, "behind")):
+            with injected(cluster, ClockJump(offset_s)) as node:
+                [stamp_ms] = query(cluster, "CREATE (n:Order {at: timestamp()}) RETURN n.at")
+                assert abs(stamp_ms / 1_000 - time.time()) < 3_600
+                wait_until(
+                    "the metric", lambda: node.metrics()["samyama_clock_error_ms"], TIMEOUT_S
+                )
+                assert re.search(
+                    rf"clock of node {node.id} is 28,\S+ s {direction}",
+                    administer(cluster, "status", code=Exit.FAILED),
+                )
+        query(cluster, ORDERS, count=100)
+        before_the_mistake = now()
+        query(cluster, "MATCH (n) DELETE n")
+        archive_once(cluster, tmp_path)
+        assert restored_nodes(tmp_path, before_the_mistake) == 110
+
+
+@pytest.mark.parametrize("offset_s", [EIGHT_HOURS_S, -EIGHT_HOURS_S])
+def test_a_single_node_refuses_an_ambiguous_time(offset_s: int, tmp_path: Path) -> None:
+    with instrument(Cluster(1, settings={"history": {"retention_ms": 3_600_000}})) as cluster:
+        archive_once(cluster, tmp_path, "--keep", "1h")
+        query(cluster, ORDERS, count=10)
+        with injected(cluster, ClockJump(offset_s)) as node:
+            query(cluster, ORDERS, count=100)
+            archive_once(cluster, tmp_path, "--snapshot-every", "1ms")
+        before_the_mistake = now()
+        archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match="is ambiguous"):
+            restored_nodes(tmp_path, before_the_mistake)
+        query(cluster, "MATCH (n) DELETE n")
+        wait_until("the lag", lambda: node.metrics()["samyama_archive_lag_ms"], TIMEOUT_S)
+        archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match=r"candidates are the transactions [12] to [23]"):
+            restored_nodes(tmp_path, before_the_mistake)
+        assert [restored_nodes(tmp_path, number) for number in (2, 3)] == [10, 110]
+        with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as reader:
+            count = "MATCH (n) RETURN count(n)"
+            assert reader.run(count, mode="r", tx_metadata={"samyama.as_of": 1}).value == 10
+            with pytest.raises(BoltFailure, match="ambiguous"):
+                reader.run(count, mode="r", tx_metadata={"samyama.as_of": before_the_mistake})

@@ -1,0 +1,224 @@
+"""Corruption in memory and on disk is found, kept out of backups, and repaired."""
+
+from __future__ import annotations
+
+import shutil
+import uuid
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+from tests.cluster.recovery.helpers import (
+    TIMEOUT_S,
+    administer,
+    archive_once,
+    cli,
+    flip_bit,
+    injected,
+    local,
+    query,
+    restored_nodes,
+    wait_healthy,
+)
+from tests.cluster.steady import STEADY
+
+from samyama._base.exit_codes import Exit
+from samyama._client.admin import Admin
+from samyama._ops.inspect import verify
+from samyama._ops.inspect.identity import read_generations
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltFailure
+from samyama.testing.faults import (
+    CorruptValue,
+    RolledBackDisk,
+    pick_leader,
+)
+
+pytestmark = pytest.mark.cluster
+
+NOTE = "MATCH (n:Note) RETURN n.text"
+SNAPSHOTS = {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, settings={"raft": STEADY["raft"] | SNAPSHOTS}) as cluster:
+        yield cluster
+
+
+def write_note(cluster: Cluster) -> str:
+    query(cluster, "CREATE OR REPLACE DATABASE neo4j WAIT", "system")
+    query(cluster, "CREATE (:Note {text: $text})", text=(text := str(uuid.uuid4())))
+    cluster.wait_converged(TIMEOUT_S)
+    return text
+
+
+def write_many(cluster: Cluster) -> None:
+    for _ in range(25):
+        query(cluster, "CREATE ()")
+
+
+def directory_of(node: Node) -> Path:
+    return node.directory / f"data/groups/{node.status().placements[0].group}"
+
+
+def newest_snapshot(node: Node) -> Path:
+    wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)
+    return max(directory_of(node).glob("snapshots/snap-*[0-9a-f]"))
+
+
+def wait_repaired(node: Node, text: str) -> None:
+    def is_repaired() -> bool:
+        with suppress(BoltFailure):
+            return local(node, "MATCH (n:Note) RETURN collect(n.text)") == [text]
+        return False
+
+    wait_until("the repair", is_repaired, TIMEOUT_S)
+
+
+def test_a_flipped_bit_fails_verify_and_stays_out_of_backups(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    fault = CorruptValue(text := write_note(cluster))
+    with injected(cluster, fault) as node:
+        assert local(node, NOTE) == fault.corrupted
+    cli("backup", node.bolt_uri, "--to", tmp_path / "backup")
+    cli("backup", "verify", tmp_path / "backup")
+    assert f"node {node.id}: CORRUPT" in administer(cluster, "verify", code=Exit.FAILED)
+    wait_repaired(node, text)
+    administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
+
+
+def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:
+    with injected(cluster, CorruptValue(text := write_note(cluster))) as node:
+        write_many(cluster)
+    wait_repaired(node, text)
+    assert text.encode() in newest_snapshot(node).read_bytes()
+
+
+def test_the_background_scrub_repairs_a_single_node() -> None:
+    with Cluster(1, settings={"storage": {"scrub_interval_ms": 100}}) as cluster:
+        with injected(cluster, CorruptValue(text := write_note(cluster), pick_leader)) as node:
+            wait_repaired(node, text)
+        assert node.metrics()["samyama_scrub_problems_total"] >= 1
+
+
+def test_a_diverged_leader_is_rebuilt_and_the_archive_gets_a_new_base(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    text = write_note(cluster)
+    archive_once(cluster, tmp_path)
+    with injected(cluster, CorruptValue(text, pick_leader)) as node:
+        query(cluster, "MATCH (n:Note) SET n.text = 'new'")
+    [reason] = wait_until(
+        "the rebuild", lambda: [*node.directory.glob("data/quarantine/*/REASON")], TIMEOUT_S
+    )
+    assert "its graph differs" in reason.read_text()
+    wait_healthy(cluster)
+    assert text.encode() in reason.with_name("entries").read_bytes()
+    assert "The archive is incomplete until a new snapshot" in archive_once(cluster, tmp_path)
+    query(cluster, "CREATE ()")
+    archive_once(cluster, tmp_path)
+    assert restored_nodes(tmp_path) == 2
+    assert "samyama_archive_verified_age_ms" in node.metrics()
+    assert "kept its files in quarantine/" in administer(cluster, "status", code=None)
+
+
+def test_the_archiver_finds_its_own_corrupt_files(cluster: Cluster, tmp_path: Path) -> None:
+    write_note(cluster)
+    archive_once(cluster, tmp_path)
+    query(cluster, "CREATE ()")
+    archive_once(cluster, tmp_path)
+    query(cluster, "CREATE ()")
+    archive_once(cluster, tmp_path)
+    flip_bit(min(tmp_path.glob("neo4j_*/*.run")), -5)
+    assert "verification failed" in archive_once(cluster, tmp_path, "--verify-every", "1ms")
+    assert restored_nodes(tmp_path) == 3
+
+    older, newer = sorted(tmp_path.glob("neo4j_*/*.graph"))
+    flip_bit(newer, -15)
+    assert "verification failed" in archive_once(cluster, tmp_path, "--keep", "1ms")
+    assert older.exists(), "its successor was corrupt"
+    archive_once(cluster, tmp_path)
+    assert not older.exists()
+    assert restored_nodes(tmp_path) == 3
+
+
+def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster) -> None:
+    write_note(cluster)
+    write_many(cluster)
+    node = cluster.followers()[0]
+    for damage in (
+        lambda: flip_bit(newest_snapshot(node), -15),
+        lambda: newest_snapshot(node).unlink(),
+        lambda: flip_bit(min(directory_of(node).glob("history/*.history")), -5),
+    ):
+        damage()
+        assert Admin(node.http).scrub("neo4j", TIMEOUT_S)
+        wait_until(
+            "the repair", lambda: not Admin(node.http).scrub("neo4j", TIMEOUT_S), TIMEOUT_S, 0.5
+        )
+    count = "CALL samyama.history.transactions() YIELD txId RETURN count(*)"
+    wait_until("the whole history", lambda: local(node, count) == 26, TIMEOUT_S)
+
+
+def test_a_misplaced_snapshot_and_a_corrupt_log_are_reported() -> None:
+    with Cluster(1, settings={"raft": SNAPSHOTS}) as cluster:
+        [node] = cluster.nodes
+        query(cluster, "CREATE DATABASE other WAIT", "system")
+        write_many(cluster)
+        snapshot, data = newest_snapshot(node), node.directory / "data"
+        node.stop()
+        shutil.copy(snapshot, data / "groups/2/snapshots")
+        assert "belongs to another database" in str(verify(data).corruptions[0])
+        node.start()
+        reason = wait_until(
+            "the quarantine",
+            lambda: (status := node.try_status("other")) and status.quarantined,
+            TIMEOUT_S,
+        )
+        assert "belongs to another database" in reason
+
+        query(cluster, "CREATE (:InTheLog)")
+        segment = max(data.glob("log/*.wal"))
+        flip_bit(segment, segment.read_bytes().index(b"InTheLog"))
+        assert "CORRUPT: log segment" in administer(
+            cluster, "verify", "--timeout-s", 0, code=Exit.FAILED
+        )
+        assert "could not restart" in administer(cluster, "status", code=Exit.FAILED)
+
+
+@pytest.mark.parametrize("is_leader_lost", [False, True])
+def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost: bool) -> None:
+    with Cluster(3, spares=1) as cluster:
+        with injected(cluster, RolledBackDisk()) as node:
+            others = [other for other in cluster if other is not node]
+            copied = read_generations(node.directory / "data-copy").get(node.id, 0)
+            write_many(cluster)
+            cluster.wait_converged(TIMEOUT_S)
+            if is_leader_lost:
+                # No process remembers what the node has acknowledged.
+                wait_until(
+                    "a new generation",
+                    lambda: all(
+                        read_generations(other.directory / "data").get(node.id, 0) > copied
+                        for other in others
+                    ),
+                    TIMEOUT_S,
+                )
+                for other in cluster:
+                    other.kill()
+                others[0].start()
+        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S) == Exit.DISK_FAILED
+        assert f"the disk of node {node.id} was rolled back" in administer(
+            cluster, "status", code=Exit.FAILED
+        )
+        administer(cluster, "can-stop", others[0].id, code=Exit.FAILED)
+        node.start()
+        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S) == Exit.REJECTED
+        if is_leader_lost:
+            others[1].start()
+        cluster.join(replaces=node.id, timeout_s=TIMEOUT_S)
+        assert query(cluster, "MATCH (n) RETURN count(n)") == [25]
+        wait_healthy(cluster)

@@ -1,0 +1,212 @@
+"""Losing one node affects only the databases that needed it, and the tools keep working."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from tests.cluster.recovery.helpers import (
+    TIMEOUT_S,
+    administer,
+    cli,
+    query,
+    wait_healthy,
+)
+from tests.cluster.steady import STEADY
+
+from samyama._base.exit_codes import Exit
+from samyama._client.admin import Admin
+from samyama.errors import Unavailable
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+COUNT = "MATCH (n) RETURN count(n)"
+
+
+def create_solo(cluster: Cluster, secondaries: int = 0) -> Node:
+    """Return the only primary of a new database with one node."""
+    query(
+        cluster,
+        f"CREATE OR REPLACE DATABASE solo TOPOLOGY 1 PRIMARY {secondaries} SECONDARIES WAIT",
+        "system",
+    )
+    query(cluster, "CREATE ()", "solo")
+    cluster.wait_converged(TIMEOUT_S)
+    return cluster.leader(database="solo")
+
+
+def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_path: Path) -> None:
+    with Cluster(3, spares=1) as cluster:
+        lost = create_solo(cluster, 1)
+        query(cluster, "CREATE (), ()")
+        for command in (
+            "CREATE ALIAS current FOR DATABASE solo",
+            "DENY WRITE ON GRAPH solo TO editor",
+        ):
+            query(cluster, command, "system")
+        privileges = query(cluster, "SHOW PRIVILEGES AS COMMANDS", "system")
+        assert "recovers without losing data" in administer(
+            cluster, "promote", "solo", code=Exit.REJECTED
+        )
+        lost.kill()
+        for node in (node for node in cluster if node.alive):
+            wait_until(
+                "the metric",
+                lambda node=node: node.metrics("solo")["samyama_database_has_leader"] == 0,
+                TIMEOUT_S,
+            )
+            wait_until(
+                "readiness",
+                lambda node=node: Admin(node.http).get("/health/ready", TIMEOUT_S)[0] == 200,
+                TIMEOUT_S,
+            )
+            assert Admin(node.http).get("/health/ready?database=solo", TIMEOUT_S)[0] == 503
+
+        backup, uri = tmp_path / "backup", cluster.uri
+        assert "no member can send `solo`" in cli(
+            "backup", uri, "--to", backup, "--timeout-s", 5, code=Exit.UNKNOWN
+        )
+        assert "Not in this backup: solo" in cli("backup", "verify", backup)
+        assert f"Node {lost.id} is down" in cli(
+            "restore",
+            backup,
+            "--to",
+            uri,
+            "--database",
+            "neo4j",
+            "--as",
+            "copy",
+            "--timeout-s",
+            TIMEOUT_S,
+        )
+        (people := tmp_path / "people.csv").write_text(":ID\n1\n2\n")
+        assert f"node {lost.id} is down" in cli(
+            "import", "--nodes", people, "--to", uri, "--database", "people"
+        )
+        for name in ("copy", "people"):
+            assert query(cluster, f"CREATE () WITH 1 AS one {COUNT}", name) == [3]
+
+        replace = ("replace", lost.id, cluster.start_spare().http, "--timeout-s")
+        wait_until(
+            "the reason",
+            lambda: (
+                "waiting: solo has lost its quorum"
+                in administer(cluster, *replace, 4, code=Exit.FAILED)
+            ),
+            TIMEOUT_S,
+        )
+        assert "up to transaction 1. Any later" in administer(
+            cluster, "promote", "solo", code=Exit.REJECTED
+        )
+        administer(
+            cluster, "promote", "solo", "--accept-data-loss", "--backup-to", tmp_path / "solo"
+        )
+        assert query(cluster, f"CREATE () WITH 1 AS one {COUNT}", "current") == [2]
+        assert query(cluster, "SHOW PRIVILEGES AS COMMANDS", "system") == privileges
+        administer(cluster, *replace, TIMEOUT_S)
+        wait_healthy(cluster)
+
+
+def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) -> None:
+    with closing(Cluster(3)) as cluster:
+        small = cluster.node(3)
+        small.environment["SAMYAMA_LIMITS__MEMORY_BYTES_MAX"] = str(256 << 20)
+        cluster.start()
+        while small.status().seed_bytes_max > small.metrics()["samyama_graph_bytes"] / 2:
+            query(cluster, "UNWIND range(1, 500) AS i CREATE ({text: $text + i})", text="x" * 8_000)
+        cli("backup", cluster.uri, "--to", tmp_path / "backup")
+        output = cli(
+            "restore",
+            tmp_path / "backup",
+            "--to",
+            cluster.uri,
+            "--database",
+            "neo4j",
+            "--as",
+            "copy",
+            code=Exit.REJECTED,
+        )
+        assert "of memory, but node 3 can spare" in output
+        assert query(cluster, "SHOW DATABASE copy", "system") == []
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3, links=True, settings=STEADY) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize("command", ["STOP", "DROP", "CREATE OR REPLACE"])
+def test_an_isolated_primary_rejects_writes_once_a_command_has_returned(
+    cluster: Cluster, command: str
+) -> None:
+    isolated = create_solo(cluster)
+    with (
+        BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as late,
+        BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as early,
+    ):
+        early.begin(db="solo")
+        early.run("CREATE ()")
+        cluster.isolate(isolated.id)
+        with BoltConnection(
+            cluster.wait_for_leader(isolated.id, database="system").bolt, timeout_s=TIMEOUT_S
+        ) as admin:
+            admin.run(f"{command} DATABASE solo", db="system")
+        with ThreadPoolExecutor() as threads:
+            writes = [
+                threads.submit(late.run, "CREATE ()", db="solo"),
+                threads.submit(early.commit),
+            ]
+    cluster.heal()
+    assert all("Nothing was done" in str(write.exception()) for write in writes)
+
+
+def test_use_reaches_a_database_on_another_node(cluster: Cluster) -> None:
+    host = create_solo(cluster)
+    other = next(node for node in cluster if node is not host)
+    with BoltConnection(other.bolt, timeout_s=TIMEOUT_S) as client:
+        client.run("USE solo CREATE ()")
+        client.run("USE solo UNWIND [1, 2] AS i CALL (i) { CREATE () } IN TRANSACTIONS OF 1 ROW")
+        for finish in (client.rollback, client.commit):
+            client.begin()
+            client.run("USE solo CREATE ()")
+            assert client.run(f"USE solo {COUNT}").value == 5
+            finish()
+        with pytest.raises(BoltFailure, match="AccessMode"):
+            client.run("USE solo CREATE ()", mode="r")
+        client.reset()
+        assert client.run(f"USE solo {COUNT}", mode="r").value == 5
+        client.begin()
+        client.run("USE solo CREATE ()")
+        with pytest.raises(BoltFailure, match="solo"):
+            client.run("CREATE ()")
+    assert (query(cluster, COUNT, "solo"), query(cluster, COUNT)) == ([5], [0])
+
+
+def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> None:
+    query(cluster, "CREATE DATABASE batches WAIT", "system")
+    [id] = [
+        entry.preferred_leader
+        for entry in cluster.node(1).status().placements
+        if entry.name == "batches"
+    ]
+    (preferred := cluster.node(id)).stop()
+    leader = cluster.wait_for_leader(id, database="batches")
+    statement = """UNWIND range(1, 5000) AS i CALL (i) {
+        WITH i WHERE NOT EXISTS { (:Stop) } CALL apoc.util.sleep(50) CREATE () } IN TRANSACTIONS OF 1 ROW"""
+    with BoltConnection(leader.bolt, timeout_s=600) as client, ThreadPoolExecutor() as threads:
+        running = threads.submit(client.run, statement, db="batches")
+        try:
+            wait_until("a batch", lambda: leader.status("batches").nodes, TIMEOUT_S)
+            preferred.restart(TIMEOUT_S)
+            with pytest.raises(Unavailable, match="would abort a batched statement"):
+                Admin(leader.http).transfer_leadership(id, TIMEOUT_S, "batches")
+        finally:
+            query(cluster, "CREATE (:Stop)", "batches")
+        running.result()
+    wait_until("the transfer", lambda: cluster.leader(database="batches") is preferred, TIMEOUT_S)

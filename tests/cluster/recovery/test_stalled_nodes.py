@@ -1,0 +1,72 @@
+"""A node that is running but cannot serve gives up leadership, and fails its liveness checks."""
+
+from __future__ import annotations
+
+import socket
+import uuid
+from collections.abc import Iterator
+from contextlib import closing, suppress
+
+import pytest
+from tests.cluster.recovery.failover import STALLS, faulty_cluster, time_write
+from tests.cluster.recovery.helpers import (
+    TIMEOUT_S,
+    administer,
+    injected,
+    query,
+    wait_healthy,
+)
+
+from samyama._base.exit_codes import Exit
+from samyama._client.admin import Admin
+from samyama.testing import Cluster, wait_until
+from samyama.testing.faults import (
+    StuckThreads,
+)
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with faulty_cluster(3, stall_timeout_ms=400) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize("kind", STALLS)
+def test_writes_continue_while_the_leader_is_stuck(cluster: Cluster, kind: str) -> None:
+    cluster.wait_converged(TIMEOUT_S)
+    [before] = query(cluster, "MATCH (n) RETURN count(n)")
+    with STALLS[kind](cluster) as node:
+        time_write(cluster, node)
+    wait_healthy(cluster)
+    assert query(cluster, "MATCH (n) RETURN count(n)") == [before + 1]
+
+
+def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None:
+    address = f"samyama-{uuid.uuid4()}"
+    with (
+        closing(faulty_cluster(1, stall_timeout_ms=400)) as cluster,
+        socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd,
+    ):
+        systemd.bind(f"\0{address}")
+        cluster.node(1).environment["NOTIFY_SOCKET"] = f"@{address}"
+        cluster.start()
+
+        def receive(timeout_s: float) -> bytes:
+            systemd.settimeout(timeout_s)
+            with suppress(TimeoutError):
+                return systemd.recv(100)
+            return b""
+
+        with injected(cluster, StuckThreads("raft")) as node:
+            wait_until(
+                "the probe",
+                lambda: Admin(node.http).get("/health/live", TIMEOUT_S)[0] == 503,
+                TIMEOUT_S,
+            )
+            assert "is stalled: its consensus thread" in administer(
+                cluster, "status", code=Exit.FAILED
+            )
+            wait_until("silence", lambda: not receive(1.5), TIMEOUT_S)
+        assert receive(TIMEOUT_S) == b"READY=1\nWATCHDOG=1"

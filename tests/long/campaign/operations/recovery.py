@@ -1,0 +1,214 @@
+"""Nodes that fail halfway, and the oracle that the tools tell the truth about them."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from typing import Any
+
+from tests.long.campaign.check import LOCAL, check_all, check_rows
+from tests.long.campaign.generators import draw_use, new_batch
+from tests.long.campaign.model import CONTENT, Batch, Database
+from tests.long.campaign.operations.faults import inject, stopped
+from tests.long.campaign.operations.history import ARCHIVE, archive_may_have_gaps, history_state
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
+
+import samyama
+from samyama._transfer.archive.layout import format_time
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.faults import (
+    BlockedLog,
+    ClockJump,
+    CorruptValue,
+    StuckThreads,
+    pick_follower,
+    pick_leader,
+)
+
+#: Commit times may be off by this much.
+SKEW_S = 0.5
+
+
+def _choice(run: Run) -> Any:
+    return run.pick([pick_leader, pick_leader, pick_follower])
+
+
+@operation(2)
+def shift_a_clock(run: Run) -> None:
+    history_state(run)
+    inject(run, ClockJump(run.pick([-1, 1]) * run.magnitude(3_600, 10**8), _choice(run)))
+    if len(run.cluster.nodes) < 3:
+        run.state["has_ambiguous_times"] = True
+
+
+@operation()
+def block_a_log_reader(run: Run) -> None:
+    inject(run, BlockedLog(_choice(run)))
+
+
+@operation(2)
+def block_threads(run: Run) -> None:
+    """A database with a majority of healthy primaries must accept writes meanwhile."""
+    check_all(run)
+    inject(run, StuckThreads(run.pick(["serve", "serve", "log", "raft"]), _choice(run)))
+    for database in run.model.writable():
+        if min(len(run.cluster.nodes), (database.topology or [3])[0]) >= 3:
+            run.wait("no failover", lambda database=database: _write_error(run, database))
+
+
+def _write_error(run: Run, database: Database) -> str:
+    outcome = run.write(new_batch(run, database, Batch(1, 10), ("", {"db": database.name})))
+    return "" if outcome.error in run.allowed_rejections() else outcome.error
+
+
+def _succeeds(run: Run, command: str, *arguments: object) -> bool:
+    return run.command(
+        f"cluster {command}", *arguments, *(node.http for node in run.cluster), may_reject=True
+    )
+
+
+@operation(4)
+def trust_the_tools(run: Run) -> None:
+    """Whenever they report healthy, even during a fault, a write succeeds and the archive restores."""
+    history_state(run)
+    database = run.pick(run.model.writable())
+    run.wait(
+        "healthy but unavailable",
+        lambda: (
+            error if (error := _write_error(run, database)) and _succeeds(run, "status") else None
+        ),
+    )
+    _check_archive(run, database)
+
+
+def _archive(run: Run) -> None:
+    # During an outage, the archiver would only wait for its timeout.
+    if run.has_fault and not _succeeds(run, "wait", "--leader", "--timeout-s", 0):
+        raise Skip
+    if not run.command(
+        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
+    ):
+        raise Skip
+
+
+def _read_state(run: Run, database: Database) -> tuple[int, Any]:
+    """Return the last transaction, and the content after it."""
+
+    def read(connection: BoltConnection) -> tuple[int, Any]:
+        connection.begin(db=database.name, **LINEARIZABLE)
+        return connection.run("CALL samyama.history.range() YIELD latest").value, connection.run(
+            CONTENT
+        ).rows
+
+    if (outcome := run.send(read)).status != "acknowledged":
+        raise Skip
+    return outcome.value
+
+
+def _check_archive(run: Run, database: Database) -> None:
+    _archive(run)
+    _write_error(run, database)
+    expected = replace(database, batches=database.batches.copy())
+    number, rows = _read_state(run, database)
+    time.sleep(SKEW_S)
+    targets = [number + 1, format_time(time.time_ns() // 1_000)]
+    time.sleep(SKEW_S)
+    if _read_state(run, database)[0] != number:
+        # Other clients are writing.
+        targets.pop()
+    elif expected.batches == database.batches:
+        check_rows(expected, rows, "before it is archived")
+    _write_error(run, database)
+    _archive(run)
+    # The archive is a directory, so no fault excuses a failure.
+    offline = replace(run, has_fault=False)
+    for until in targets:
+        directory = run.directory / f"restored{run.model.number()}"
+        may_reject = archive_may_have_gaps(run) or (
+            isinstance(until, str) and "has_ambiguous_times" in run.state
+        )
+        if offline.command(
+            "restore",
+            ARCHIVE,
+            "--to",
+            directory,
+            "--database",
+            database.name,
+            "--until",
+            until,
+            may_reject=may_reject,
+        ):
+            with samyama.open(directory) as restored:
+                if {*map(tuple, restored.execute(CONTENT))} != {*map(tuple, rows)}:
+                    raise Finding("wrong content", f"{database.name}, restored until {until}")
+
+
+@contextmanager
+def _scratch_database(run: Run, topology: tuple[int, int]) -> Iterator[Database]:
+    """Yield a database with data, whose history no other operation reads."""
+    run.recover()
+    database = Database(f"db{run.model.number()}", topology)
+    create = "CREATE DATABASE $name IF NOT EXISTS TOPOLOGY {} PRIMARIES {} SECONDARIES".format(
+        *topology
+    )
+    run.administer(create, name=database.name)
+    run.model.databases[database.name] = database
+    with suppress(Skip):
+        _write_error(run, database)
+        yield database
+    check_all(run)
+    run.administer("DROP DATABASE $name IF EXISTS", name=database.name, may_be_done=True)
+    del run.model.databases[database.name]
+
+
+@operation(2)
+def corrupt_a_value(run: Run) -> None:
+    """A scrub finds it, or else the replica diverges when the value is overwritten."""
+    state, node, value = history_state(run), run.pick(run.cluster), run.random.randbytes(20).hex()
+    with _scratch_database(run, (len(run.cluster.nodes), 0)) as database:
+
+        def set_value(value: str) -> None:
+            run.administer(
+                "MATCH (n) SET n.value = $value", db=database.name, value=value, may_be_done=True
+            )
+
+        def is_corrupt() -> bool:
+            read = run.statement("MATCH (n) RETURN n.value", db=database.name, **LOCAL)
+            return run.send(read, nodes=[node]).value == [[fault.corrupted]]
+
+        set_value(value)
+        check_all(run)
+        _archive(run)
+        (fault := CorruptValue(value, lambda *_: [node])).begin(run.cluster, run.random)
+        run.trace(f"node {node.id}: {fault.evidence()}")
+        if len(run.cluster.nodes) >= 3 and run.pick([False, True]):
+            state.had_corrupt_leader = True
+            set_value("new")
+        run.wait("no repair", lambda: None if _succeeds(run, "verify") else "see the trace")
+        if is_corrupt():
+            raise Finding("wrong verdict", f"verified, but node {node.id} serves a corrupt value")
+        _check_archive(run, database)
+
+
+@operation()
+def promote_a_secondary(run: Run) -> None:
+    """The former primary returns afterwards, and must not bring its replica back."""
+    if len(run.cluster.nodes) < 3:
+        raise Skip
+    with _scratch_database(run, (1, run.pick([1, 2]))) as database:
+        check_all(run)
+        with stopped(run, run.cluster.leader(run.timeout_s, database=database.name)):
+            arguments = (database.name, "--accept-data-loss", "--timeout-s", run.timeout_s)
+            if run.command("cluster promote", *arguments, *(node.http for node in run.cluster)):
+                _write_error(run, database)
+
+
+@operation()
+def write_with_use_through_any_node(run: Run) -> None:
+    """The node need not host the database."""
+    database = run.pick(run.model.writable())
+    write = new_batch(run, database, Batch(3, 10), draw_use(run, database.name))
+    run.write(write, nodes=[run.pick(run.cluster)])
