@@ -291,8 +291,9 @@ groups:
       severity: warning
     annotations:
       summary: The clock of {{ $labels.instance }} is off by {{ $value }} ms.
-      description: The node uses the cluster's time instead. If a majority of the
-        clocks goes wrong together, commit times will be wrong.
+      description: The node uses the majority's time instead. Without one, as on a
+        single node for ten minutes after a step, commit times are marked unreliable
+        for point-in-time recovery.
       runbook: docs/operations/alerts/clock_wrong.md
   - alert: SamyamaCertificateExpiring
     expr: samyama_certificate_expires_seconds < 2592000
@@ -414,6 +415,17 @@ groups:
       description: '`samyama archive` restores each database in its own memory every
         `--verify-every`. That has not succeeded.'
       runbook: docs/operations/alerts/archive_unverified.md
+  - alert: SamyamaArchiveCorrupt
+    expr: max by (job, database) (increase(samyama_archive_failures_total[2h])) >
+      0
+    for: 0s
+    labels:
+      severity: critical
+    annotations:
+      summary: The archive of {{ $labels.database }} in {{ $labels.job }} failed verification.
+      description: An object was corrupt or missing, or a leader had diverged. The
+        archiver stores a new snapshot, but earlier points may be lost.
+      runbook: docs/operations/alerts/archive_corrupt.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
       by (job) (samyama_archive_lag_ms)

@@ -9,18 +9,42 @@ use rustix::time::{ClockId, clock_gettime};
 pub const SKEW_MAX: Duration = Duration::from_millis(500);
 
 const UNKNOWN: i64 = i64::MIN;
-/// The cluster's time minus [`since_boot`], so that a step of the system clock does not affect it.
-static CLUSTER_EPOCH_US: AtomicI64 = AtomicI64::new(UNKNOWN);
+static TRUSTED_EPOCH_US: AtomicI64 = AtomicI64::new(UNKNOWN);
+static RIVAL_EPOCH_US: AtomicI64 = AtomicI64::new(UNKNOWN);
+
+/// Other clocks, each as its time minus [`since_boot`], so that a step of the system clock does not affect them.
+#[derive(Clone, Copy)]
+pub struct Epochs {
+    /// Overrides the system clock if they disagree.
+    pub trusted_us: Option<i64>,
+    /// May be right instead, because no majority has decided.
+    pub rival_us: Option<i64>,
+}
+
+pub fn set_epochs(epochs: Epochs) {
+    RIVAL_EPOCH_US.store(epochs.rival_us.unwrap_or(UNKNOWN), Ordering::Relaxed);
+    TRUSTED_EPOCH_US.store(epochs.trusted_us.unwrap_or(UNKNOWN), Ordering::Relaxed);
+}
+
+/// Reads another clock, if it disagrees with `clock`. Two readings enclose it, in case the thread is preempted.
+fn disagreeing_ns(epoch_us: &AtomicI64, before_ns: i128, clock: impl Fn() -> i128) -> Option<i128> {
+    let epoch_us = Some(epoch_us.load(Ordering::Relaxed)).filter(|epoch_us| *epoch_us != UNKNOWN)?;
+    let other_ns = i128::from(epoch_us) * 1_000 + since_boot().as_nanos().cast_signed();
+    let skew_ns = SKEW_MAX.as_nanos().cast_signed();
+    (other_ns < before_ns - skew_ns || other_ns > before_ns + skew_ns && other_ns > clock() + skew_ns)
+        .then_some(other_ns)
+}
 
 /// Returns the time in nanoseconds since the epoch, UTC.
 pub fn now_ns() -> i128 {
-    // Read first: if the thread is preempted in between, the later reading is the one that is returned.
-    let system_ns = system_time().as_nanos().cast_signed();
-    let cluster_ns = match CLUSTER_EPOCH_US.load(Ordering::Relaxed) {
-        UNKNOWN => return system_ns,
-        epoch_us => i128::from(epoch_us) * 1_000 + since_boot().as_nanos().cast_signed(),
-    };
-    if system_ns.abs_diff(cluster_ns) <= SKEW_MAX.as_nanos() { system_ns } else { cluster_ns }
+    let system_ns = || system_time().as_nanos().cast_signed();
+    let time_ns = system_ns();
+    disagreeing_ns(&TRUSTED_EPOCH_US, time_ns, system_ns).unwrap_or(time_ns)
+}
+
+/// Returns another time that may be the right one, if [`now_ns`] is in doubt.
+pub fn rival_ns() -> Option<i128> {
+    disagreeing_ns(&RIVAL_EPOCH_US, now_ns(), now_ns)
 }
 
 /// Returns the uncorrected system clock.
@@ -36,11 +60,6 @@ pub fn since_boot() -> Duration {
     let clock = ClockId::Monotonic;
     let now = clock_gettime(clock);
     Duration::new(now.tv_sec as u64, now.tv_nsec as u32)
-}
-
-/// Sets the cluster's time at which [`since_boot`] was zero. With None, the system clock is trusted.
-pub fn set_cluster_epoch(epoch_us: Option<i64>) {
-    CLUSTER_EPOCH_US.store(epoch_us.unwrap_or(UNKNOWN), Ordering::Relaxed);
 }
 
 /// Converts a time in nanoseconds since the epoch. Times before the epoch become 0.

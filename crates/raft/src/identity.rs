@@ -182,6 +182,29 @@ impl Identity {
     }
 }
 
+/// Verifies the checksums of the small files that a node needs to start.
+pub(crate) fn scrub_metadata(disk: &dyn Disk) -> io::Result<()> {
+    let names = disk.list()?;
+    for (name, is_required) in [
+        ("IDENTITY", true),
+        ("REPLICAS", true),
+        ("PEERS", false),
+        ("PROMISES", false),
+        ("GENERATIONS", false),
+    ] {
+        let is_intact = match names.iter().any(|listed| listed == name) {
+            true => read_file(disk, name)?
+                .split_last_chunk()
+                .is_some_and(|(content, crc)| crc32c::crc32c(content).to_le_bytes() == *crc),
+            false => !is_required,
+        };
+        if !is_intact {
+            return Err(io::Error::other(format!("{}: corrupt or missing", disk.describe(name))));
+        }
+    }
+    Ok(())
+}
+
 /// Marks a directory, so that its node does not start again. Returns the message for the operator.
 pub(crate) fn mark_rejected(disk: &dyn Disk, reason: &str) -> String {
     let message = rejection_message(disk, reason);

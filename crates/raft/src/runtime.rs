@@ -34,8 +34,8 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Returns the system clock, as the time since the Unix epoch.
     fn system_time() -> Duration;
 
-    /// Publishes the cluster's time at which [`Runtime::lease_clock`] was zero, in microseconds.
-    fn set_cluster_epoch(epoch_us: Option<i64>);
+    /// Publishes other clocks, as their times at which [`Runtime::lease_clock`] was zero.
+    fn set_epochs(epochs: clock::Epochs);
 
     /// Runs long work that must not delay consensus, for example building or reading a snapshot.
     fn offload(work: Box<dyn FnOnce() + Send>);
@@ -101,8 +101,8 @@ impl Runtime for Tokio {
         clock::system_time()
     }
 
-    fn set_cluster_epoch(epoch_us: Option<i64>) {
-        clock::set_cluster_epoch(epoch_us);
+    fn set_epochs(epochs: clock::Epochs) {
+        clock::set_epochs(epochs);
     }
 
     fn offload(work: Box<dyn FnOnce() + Send>) {

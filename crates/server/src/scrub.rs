@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 
 /// The background scrub sleeps this many times as long as it works, so it takes 2 % of a core.
 const PAUSE_RATIO: u32 = 49;
+const SUSPECT_INTERVAL: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 /// It stops pausing once its view of a graph pins this fraction of the free memory.
 const PINNED_DIVISOR: u64 = 4;
@@ -49,6 +50,7 @@ impl Scrubber {
             log_corruption,
             on_demand,
         });
+        tokio::spawn(Arc::clone(&scrubber).scrub_suspects());
         if !interval.is_zero() {
             tokio::spawn(Arc::clone(&scrubber).run(interval));
         }
@@ -60,6 +62,19 @@ impl Scrubber {
             tokio::time::sleep(interval).await;
             let scrubber = Arc::clone(&self);
             in_background(move || scrubber.paced_pass()).await;
+        }
+    }
+
+    async fn scrub_suspects(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(SUSPECT_INTERVAL).await;
+            let suspects =
+                self.node_context.replicas().map(|replicas| replicas.take_suspects()).unwrap_or_default();
+            for database in self.node_context.databases() {
+                if suspects.contains(&database.group) {
+                    Arc::clone(&self).scrub_now(database).await;
+                }
+            }
         }
     }
 
@@ -93,7 +108,7 @@ impl Scrubber {
             problems.extend(member.scrub_snapshot(pace).err().map(|error| error.to_string()));
             problems.extend(database.replica.history.scrub(pace));
             if database.group == GroupId::SYSTEM {
-                let corruption = member.log().scrub_all(pace).err().map(|error| error.to_string());
+                let corruption = member.scrub_shared_files(pace).err().map(|error| error.to_string());
                 self.log_corruption.lock().clone_from(&corruption);
                 problems.extend(corruption);
             }

@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 
 /// Time is counted in rounds, so a pause of the whole process is not a stall.
 const ROUNDS_PER_TIMEOUT: u32 = 8;
-/// The limit for steps that grow with a transaction. A new leader would take just as long.
+/// The limit for steps that grow with a transaction or a query. A new leader would take just as long.
 const LONG_STEP_ROUNDS: u32 = 15 * ROUNDS_PER_TIMEOUT;
 
 /// An empty task, which shows whether a runtime runs tasks.
@@ -77,6 +77,7 @@ impl Watchdog {
         for (part, probe) in &mut self.probes {
             observe(part.clone(), probe.pending(), ROUNDS_PER_TIMEOUT);
         }
+        observe(Stall::Planner, node_context.planner.progress(), LONG_STEP_ROUNDS);
         if let Some(log) = node_context.system().raft.member().map(|member| member.log()) {
             let status = log.status();
             let is_writing = !status.sync_pending.is_zero() && log.disk_full_reason().is_none();

@@ -5,7 +5,7 @@ from __future__ import annotations
 import base64
 import http.client
 import ssl
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from typing import NamedTuple, TypeVar
@@ -111,7 +111,9 @@ class Admin:
         """Verify a replica's graph and files. Returns the problems, which the node starts to repair."""
         return self._decode(self._post(f"/scrub?database={database}", timeout_s), _REPLY).problems
 
-    def report_archived(self, archived: dict[str, tuple[int, int | None]], timeout_s: float) -> str:
+    def report_archived(
+        self, archived: Mapping[str, tuple[int, int | None, int]], timeout_s: float
+    ) -> str:
         """Report the archive's progress, and return the JSON reply (``docs/format/archive.md``)."""
         return self._post("/archive", timeout_s, msgspec.json.encode(archived))
 

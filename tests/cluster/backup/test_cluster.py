@@ -292,7 +292,7 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     with pytest.raises(BoltFailure, match="Forbidden"):
         run_query(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
     assert (
-        create_backup(samyama.connect(source.uri), tmp_path / "b", ["films"], print, 120)
+        create_backup(samyama.connect(source.uri), tmp_path / "b", ["films"], print, 120)[0]
         .graphs["films"]
         .nodes
         > 0

@@ -7,16 +7,19 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pyarrow as pa
 import pytest
 from benchmarks.against_neo4j import network
+from click.testing import CliRunner
 from tests.support.command import samyama_command
 
 import samyama
 from samyama import connect
+from samyama._cli import main
 from samyama._client.admin import Admin
-from samyama._ops.cluster.seeding import Unfinished
+from samyama._ops.cluster.seeding import Seeder, Unfinished
 from samyama._transfer.encoder import EncodedSeed
 from samyama._transfer.importer.files import Dialect
 from samyama._transfer.importer.groups import parse_group
@@ -168,7 +171,19 @@ def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: 
             "large",
             cwd=tmp_path,
         )
-        assert (result.returncode, "does not fit" in result.stderr) == (4, True), result.stderr
+        assert (result.returncode, "needs about 28" in result.stderr) == (4, True), result.stderr
+        # The node does not rely on the estimate.
+        with patch.object(Seeder, "check_memory"):
+            arguments = [
+                "import",
+                "--nodes",
+                str(tmp_path / "n.arrow"),
+                "--to",
+                node.bolt_uri,
+                "--database",
+                "large",
+            ]
+            assert "does not fit" in CliRunner().invoke(main, arguments).output
         assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] == 1
         assert [replica.name for replica in node.status().databases] == ["neo4j"]
 

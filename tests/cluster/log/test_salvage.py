@@ -230,7 +230,7 @@ def test_a_corrupt_list_of_replicas_loses_nothing(source: Path) -> None:
 
 @pytest.mark.parametrize("name", ["IDENTITY", "PEERS", "REPLICAS"])
 def test_trailing_bytes_are_corruption_for_the_node_and_for_verify(source: Path, name: str) -> None:
-    no_peers = b"SAMYKNWN\x07\x00" + bytes(4)
+    no_peers = b"SAMYKNWN\x08\x00" + bytes(4)
     content = (no_peers if name == "PEERS" else (source / name).read_bytes()[:-4]) + b"\0"
     (source / name).write_bytes(content + crc32c(content).to_bytes(4, "little"))
     with pytest.raises(OSError, match=name):

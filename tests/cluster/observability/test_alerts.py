@@ -357,6 +357,12 @@ CASES = [
         )
         for scrubs, quarantines in ((0, 0), (1, 0), (0, 1))
     ),
+    AlertCase(
+        "SamyamaArchiveCorrupt", True, series("samyama_archive_failures_total", step_at(3900, 1))
+    ),
+    AlertCase(
+        "SamyamaArchiveCorrupt", False, series("samyama_archive_failures_total", constant(1))
+    ),
     AlertCase("SamyamaArchiveMissing", False, series("samyama_archive_lag_ms", constant(0))),
     AlertCase(
         "SamyamaVersionMismatch",

@@ -32,6 +32,7 @@ def _blocked_at(failpoint: str, cluster: Cluster) -> Iterator[Node]:
 
 STALLS: dict[str, Callable[[Cluster], AbstractContextManager[Node]]] = {
     "serving threads": lambda cluster: injected(cluster, StuckThreads("serve")),
+    "planner": lambda cluster: injected(cluster, StuckThreads("planner")),
     "log disk": lambda cluster: injected(cluster, StuckThreads("log")),
     "consensus thread": lambda cluster: injected(cluster, StuckThreads("raft")),
     "apply": partial(_blocked_at, "apply"),
@@ -43,7 +44,8 @@ def time_write(cluster: Cluster, faulty: Node) -> float:
     """Return the seconds until a write through another node is acknowledged."""
     started, other = time.monotonic(), next(node for node in cluster if node is not faulty)
     with cluster.driver(other, max_transaction_retry_time=TIMEOUT_S) as driver:
-        driver.execute_query("CALL apoc.util.sleep(2) CREATE ()")
+        # The statement is not in the plan cache, and slow enough to be logged.
+        driver.execute_query(f"CALL apoc.util.sleep(2) CREATE (n{time.time_ns()})")
     return time.monotonic() - started
 
 

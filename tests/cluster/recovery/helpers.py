@@ -13,6 +13,7 @@ from typing import Any
 from tests.support.command import samyama_command
 
 import samyama
+from samyama._ops.inspect.identity import read_generations
 from samyama._transfer.archive import Archive, Target, open_store
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
@@ -70,6 +71,12 @@ def restored_nodes(archive: Path, until: object = None, database: str = "neo4j")
             Path(directory), target, database
         )
         return backup.graphs[database].nodes
+
+
+def could_detect_rollback(peer: Node, node: Node) -> bool:
+    """Return whether a peer has stored a later generation than the copy of ``RolledBackDisk`` has."""
+    copied, _ = read_generations(node.directory / "data-copy").get(peer.id, (0, 0))
+    return read_generations(peer.directory / "data").get(node.id, (0, 0))[1] > copied
 
 
 def flip_bit(file: Path, offset: int) -> None:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import time
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 from tests.cluster.recovery.helpers import (
@@ -12,6 +14,7 @@ from tests.cluster.recovery.helpers import (
     administer,
     archive_once,
     injected,
+    local,
     now,
     query,
     restored_nodes,
@@ -53,6 +56,16 @@ def test_an_outlier_stamps_the_time_of_its_cluster(tmp_path: Path) -> None:
         archive_once(cluster, tmp_path)
         assert restored_nodes(tmp_path, before_the_mistake) == 110
 
+        # After a cold start of two nodes, neither clock has a majority.
+        with injected(cluster, ClockJump(EIGHT_HOURS_S, lambda *_: cluster.nodes[:1])) as node:
+            for member in cluster:
+                member.kill()
+            for member in cluster.nodes[:2]:
+                member.start()
+            node.wait_ready(TIMEOUT_S)
+            wait_until("the metric", lambda: node.metrics()["samyama_clock_error_ms"], TIMEOUT_S)
+            assert abs(local(node, "RETURN timestamp()") / 1_000 - time.time()) < 3_600
+
 
 @pytest.mark.parametrize("offset_s", [EIGHT_HOURS_S, -EIGHT_HOURS_S])
 def test_a_single_node_refuses_an_ambiguous_time(offset_s: int, tmp_path: Path) -> None:
@@ -77,3 +90,31 @@ def test_a_single_node_refuses_an_ambiguous_time(offset_s: int, tmp_path: Path) 
             assert reader.run(count, mode="r", tx_metadata={"samyama.as_of": 1}).value == 10
             with pytest.raises(BoltFailure, match="ambiguous"):
                 reader.run(count, mode="r", tx_metadata={"samyama.as_of": before_the_mistake})
+
+
+@pytest.mark.parametrize("offset_s", [2, -2])
+def test_a_step_between_two_commits_is_noticed(offset_s: int, tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        archive_once(cluster, tmp_path)
+        with injected(cluster, ClockJump(offset_s)):
+            query(cluster, ORDERS, count=1)
+        afterwards = now()
+        archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match="is ambiguous"):
+            restored_nodes(tmp_path, afterwards)
+
+
+def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        for _ in range(3):
+            query(cluster, ORDERS, count=1)
+            archive_once(cluster, tmp_path, "--snapshot-every", "1ms")
+        # The archiver shares the node's clock.
+        with (
+            injected(cluster, ClockJump(30 * 86_400)) as node,
+            patch.dict(os.environ, node.environment),
+        ):
+            archive_once(cluster, tmp_path)
+        assert restored_nodes(tmp_path, 2) == 1
+        with pytest.raises(Rejected, match="only known to be complete until"):
+            restored_nodes(tmp_path, now())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shutil
 import uuid
 from collections.abc import Iterator
@@ -14,6 +15,7 @@ from tests.cluster.recovery.helpers import (
     administer,
     archive_once,
     cli,
+    could_detect_rollback,
     flip_bit,
     injected,
     local,
@@ -25,7 +27,7 @@ from tests.cluster.steady import STEADY
 
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama._ops.inspect import verify
+from samyama._ops.inspect import replay, verify
 from samyama._ops.inspect.identity import read_generations
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
@@ -47,8 +49,8 @@ def cluster() -> Iterator[Cluster]:
         yield cluster
 
 
-def write_note(cluster: Cluster) -> str:
-    query(cluster, "CREATE OR REPLACE DATABASE neo4j WAIT", "system")
+def write_note(cluster: Cluster, topology: str = "") -> str:
+    query(cluster, f"CREATE OR REPLACE DATABASE neo4j {topology} WAIT", "system")
     query(cluster, "CREATE (:Note {text: $text})", text=(text := str(uuid.uuid4())))
     cluster.wait_converged(TIMEOUT_S)
     return text
@@ -120,6 +122,14 @@ def test_a_diverged_leader_is_rebuilt_and_the_archive_gets_a_new_base(
     assert "The archive is incomplete until a new snapshot" in archive_once(cluster, tmp_path)
     query(cluster, "CREATE ()")
     archive_once(cluster, tmp_path)
+    # Merged, as by an archiver that keeps running, one file spans the new snapshot.
+    first, second = sorted(tmp_path.glob("neo4j_*/*.run"))
+    second.write_bytes(first.read_bytes() + second.read_bytes())
+    second.rename(second.with_name(first.name[:20] + second.name[20:]))
+    first.unlink()
+    assert "from transaction 2 to transaction 3" in cli(
+        "backup", "verify", tmp_path, code=Exit.FAILED
+    )
     assert restored_nodes(tmp_path) == 2
     assert "samyama_archive_verified_age_ms" in node.metrics()
     assert "kept its files in quarantine/" in administer(cluster, "status", code=None)
@@ -134,7 +144,8 @@ def test_the_archiver_finds_its_own_corrupt_files(cluster: Cluster, tmp_path: Pa
     archive_once(cluster, tmp_path)
     flip_bit(min(tmp_path.glob("neo4j_*/*.run")), -5)
     assert "verification failed" in archive_once(cluster, tmp_path, "--verify-every", "1ms")
-    assert restored_nodes(tmp_path) == 3
+    assert [restored_nodes(tmp_path, until) for until in (3, None)] == [2, 3]
+    assert cluster.leader().metrics()["samyama_archive_failures_total"] == 1
 
     older, newer = sorted(tmp_path.glob("neo4j_*/*.graph"))
     flip_bit(newer, -15)
@@ -159,8 +170,37 @@ def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster) -> None
         wait_until(
             "the repair", lambda: not Admin(node.http).scrub("neo4j", TIMEOUT_S), TIMEOUT_S, 0.5
         )
+    node.restart(TIMEOUT_S)
     count = "CALL samyama.history.transactions() YIELD txId RETURN count(*)"
     wait_until("the whole history", lambda: local(node, count) == 26, TIMEOUT_S)
+
+
+@pytest.mark.parametrize("topology", ["1 PRIMARY 1 SECONDARY", "2 PRIMARIES"])
+def test_a_scrub_decides_when_no_majority_can(cluster: Cluster, topology: str) -> None:
+    text = write_note(cluster, f"TOPOLOGY {topology}")
+    before = {node: node.metrics()["samyama_quarantines_total"] for node in cluster}
+
+    def blamed() -> list[Node]:
+        return [
+            node for node in cluster if node.metrics()["samyama_quarantines_total"] > before[node]
+        ]
+
+    with injected(cluster, CorruptValue(text, pick_leader)) as primary:
+        query(cluster, "MATCH (n:Note) SET n.text = 'new'")
+    wait_until("a scrub", blamed, TIMEOUT_S)
+    wait_healthy(cluster)
+    assert blamed() == [primary]
+
+
+def test_verify_reads_a_stopped_database(cluster: Cluster) -> None:
+    write_note(cluster)
+    write_many(cluster)
+    snapshot = newest_snapshot(cluster.node(2))
+    query(cluster, "STOP DATABASE neo4j WAIT", "system")
+    flip_bit(snapshot, -15)
+    assert re.findall(r"neo4j: node (\d):", administer(cluster, "verify", code=Exit.FAILED)) == [
+        "2"
+    ]
 
 
 def test_a_misplaced_snapshot_and_a_corrupt_log_are_reported() -> None:
@@ -187,6 +227,8 @@ def test_a_misplaced_snapshot_and_a_corrupt_log_are_reported() -> None:
             cluster, "verify", "--timeout-s", 0, code=Exit.FAILED
         )
         assert "could not restart" in administer(cluster, "status", code=Exit.FAILED)
+        flip_bit(data / "IDENTITY", 20)
+        assert "IDENTITY: corrupt" in Admin(node.http).scrub("system", TIMEOUT_S)[0]
 
 
 @pytest.mark.parametrize("is_leader_lost", [False, True])
@@ -194,17 +236,13 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
     with Cluster(3, spares=1) as cluster:
         with injected(cluster, RolledBackDisk()) as node:
             others = [other for other in cluster if other is not node]
-            copied = read_generations(node.directory / "data-copy").get(node.id, 0)
             write_many(cluster)
             cluster.wait_converged(TIMEOUT_S)
             if is_leader_lost:
                 # No process remembers what the node has acknowledged.
                 wait_until(
                     "a new generation",
-                    lambda: all(
-                        read_generations(other.directory / "data").get(node.id, 0) > copied
-                        for other in others
-                    ),
+                    lambda: all(could_detect_rollback(other, node) for other in others),
                     TIMEOUT_S,
                 )
                 for other in cluster:
@@ -222,3 +260,28 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
         cluster.join(replaces=node.id, timeout_s=TIMEOUT_S)
         assert query(cluster, "MATCH (n) RETURN count(n)") == [25]
         wait_healthy(cluster)
+
+
+def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept() -> None:
+    with Cluster(3) as cluster:
+        witness, rolled_back, absent = cluster.nodes
+        cluster.wait_converged(TIMEOUT_S)
+        absent.stop()
+        with injected(cluster, RolledBackDisk(lambda *_: [rolled_back])):
+            write_many(cluster)
+            wait_until(
+                "a new generation", lambda: could_detect_rollback(witness, rolled_back), TIMEOUT_S
+            )
+            witness.stop()
+        absent.start()
+        cluster.leader(TIMEOUT_S)
+        _, lost = read_generations(witness.directory / "data")[rolled_back.id]
+        while read_generations(rolled_back.directory / "data").get(absent.id, (0, 0))[0] <= lost:
+            query(cluster, "CREATE (:Later)")
+        witness.start()
+        assert wait_until("its exit", lambda: rolled_back.exit_code, TIMEOUT_S) == Exit.DISK_FAILED
+        wait_until(
+            "the report", lambda: "has LOST the committed entry" in witness.log_text(), TIMEOUT_S
+        )
+        witness.kill()
+        assert len(replay(witness.directory / "data").graph.nodes) == 25

@@ -311,6 +311,7 @@ POST /backup/{*database} | POST /backup/missing/9 | BACKUP
 POST /archive | ... | BACKUP
 POST /history/{*database} | POST /history/missing/9/0 | BACKUP
 POST /rebuild/{database} | POST /rebuild/missing | SERVER MANAGEMENT
+POST /scrub | POST /scrub?database=missing | SERVER MANAGEMENT
 POST /failpoints/{name} | POST /failpoints/missing | SERVER MANAGEMENT
 """
 

@@ -11,11 +11,15 @@ use crate::fingerprint::Fact;
 use crate::graph::draft::{constraint_fact, index_fact, property_fact, relationship_fact, token_fact};
 use crate::graph::index_size::value_bytes;
 use crate::graph::scrub::node_facts;
-use crate::graph::size::{ENTITY_BYTES, property_bytes};
+use crate::graph::size::{ENTITY_BYTES, VALUE_BYTES, property_bytes};
 use crate::{Effect, EntityKind, FloatList, IndexDefinition, IndexKind, KeyId, LabelId, Value};
 
 /// The header and rounding of a heap-allocated value.
 const ALLOCATION_BYTES: u64 = 24;
+/// The fixed cost of a property of a label or type, which matters if there are thousands.
+const COLUMN_BYTES: u64 = 2_048;
+/// Size classes and partly filled pages waste about this fraction.
+const WASTE_DIVISOR: u64 = 5;
 
 /// Verifies all checksums, and recomputes the fingerprint from the records.
 ///
@@ -66,7 +70,8 @@ impl ColumnSize {
     fn index_bytes(&self, kind: &IndexKind) -> u64 {
         match kind {
             // Postings grow with the text. An estimate from one value would take every term to be new.
-            IndexKind::Fulltext { .. } | IndexKind::Text => 3 * self.bytes,
+            IndexKind::Fulltext { .. } => 3 * self.bytes,
+            IndexKind::Text => 6 * self.bytes,
             _ => self.count * value_bytes(kind, &self.first) as u64,
         }
     }
@@ -100,7 +105,8 @@ pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
             bytes += indexed.filter_map(|key| Some(columns.get(&key)?.index_bytes(&index.kind))).sum::<u64>();
         }
     })?;
-    Ok(bytes)
+    bytes += COLUMN_BYTES * columns.len() as u64;
+    Ok(bytes + bytes / WASTE_DIVISOR)
 }
 
 fn stored_bytes(value: &Value) -> u64 {
@@ -108,8 +114,15 @@ fn stored_bytes(value: &Value) -> u64 {
         Value::List(items) if FloatList::can_pack(items) => {
             ALLOCATION_BYTES + (size_of::<f64>() * items.len()) as u64
         }
-        Value::String(_) | Value::Bytes(_) | Value::List(_) => ALLOCATION_BYTES + property_bytes(value),
-        _ => property_bytes(value),
+        Value::List(items) => {
+            ALLOCATION_BYTES
+                + items
+                    .iter()
+                    .map(|item| size_of::<Value>() as u64 - VALUE_BYTES + stored_bytes(item))
+                    .sum::<u64>()
+        }
+        Value::Boolean(_) | Value::Integer(_) | Value::Float(_) => VALUE_BYTES,
+        _ => ALLOCATION_BYTES + property_bytes(value),
     }
 }
 

@@ -7,7 +7,7 @@ use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 /// The base size of a node, relationship or token name.
 pub(crate) const ENTITY_BYTES: u64 = 64;
 /// The base size of a label, property or list element, excluding string bytes.
-pub(super) const VALUE_BYTES: u64 = 16;
+pub(crate) const VALUE_BYTES: u64 = 16;
 /// The additional size of a datetime, duration or point.
 const BOXED_VALUE_BYTES: u64 = 48;
 /// The size of each co-occurring label and relationship type pair. One node can have millions of pairs.

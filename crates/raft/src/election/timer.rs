@@ -88,8 +88,7 @@ impl ElectionTimer {
         if self.is_backing_off(now) { 1 << self.state.lock().doublings } else { 1 }
     }
 
-    /// Unless the host is overloaded, the backoff ends as
-    /// soon as a leader has been stable for one timeout.
+    /// Unless the host is overloaded, the backoff ends as soon as a leader has been stable for one timeout.
     fn is_backing_off(&self, now: Instant) -> bool {
         let is_overloaded = self.is_overloaded();
         let state = self.state.lock();
@@ -137,5 +136,17 @@ mod tests {
         assert_eq!(timer.backoff(now + ms(1_200)), 1, "the leader is stable");
         now = stalls.run_late(now, 200, ms(20));
         assert_eq!(backoffs(&mut now, 5_000), [1, 2, 4, 8, 8], "an overloaded host");
+    }
+
+    #[test]
+    fn successive_leaders_that_fail_cause_no_backoff() {
+        let (mut now, ms) = (Instant::now(), Duration::from_millis);
+        let timer = ElectionTimer::with_timeouts([ms(150), ms(300)], Arc::default(), now);
+        for _ in 0..5 {
+            timer.record_election(now);
+            timer.restart(now + ms(400));
+            now += ms(700);
+            assert_eq!(timer.backoff(now), 1);
+        }
     }
 }

@@ -2,10 +2,47 @@
 //!
 //! A clock is represented by its *epoch*: its reading when the local monotonic clock was zero.
 
+use std::time::Duration;
+
+use samyama_base::clock::Epochs;
 use samyama_base::clock::SKEW_MAX;
 
+/// How long a single node doubts its clock after a step.
+const DOUBT: Duration = Duration::from_secs(600);
+
+#[derive(Default)]
+pub(super) struct ClockState {
+    /// The last epoch on which a majority of several members agreed. It stays in force while there is none.
+    pub agreed_us: Option<i64>,
+    /// On a single node: the epoch before a possible step, and when the system clock last agreed with it.
+    steady: Option<(i64, Duration)>,
+}
+
+impl ClockState {
+    /// `epochs_us` are the known clocks, the local one first.
+    pub fn compare(&mut self, epochs_us: &[i64], members: usize, now: Duration) -> Epochs {
+        if members == 1 {
+            self.agreed_us = None;
+            self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, epochs_us[0]) || now - *at > DOUBT);
+            return Epochs {
+                trusted_us: None,
+                rival_us: Some(self.steady.get_or_insert((epochs_us[0], now)).0),
+            };
+        }
+        self.agreed_us = majority_epoch(epochs_us, members).or(self.agreed_us);
+        match self.agreed_us {
+            Some(_) => Epochs { trusted_us: self.agreed_us, rival_us: None },
+            // Commit times never decrease, so one that is too early does less harm.
+            None => Epochs {
+                trusted_us: epochs_us.iter().min().copied(),
+                rival_us: epochs_us.iter().max().copied(),
+            },
+        }
+    }
+}
+
 /// Returns the first epoch that a majority of `members` agrees with. The local one should come first.
-pub(super) fn majority_epoch(epochs_us: &[i64], members: usize) -> Option<i64> {
+fn majority_epoch(epochs_us: &[i64], members: usize) -> Option<i64> {
     let supporters = |epoch_us: i64| epochs_us.iter().filter(|other_us| agree(epoch_us, **other_us)).count();
     epochs_us.iter().copied().find(|epoch_us| 2 * supporters(*epoch_us) > members)
 }
@@ -17,6 +54,14 @@ pub(super) fn agree(first_us: i64, second_us: i64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_single_node_accepts_a_step_after_a_while() {
+        let mut clocks = ClockState::default();
+        let rivals = [(0, 0), (9, 1), (1 << 30, 2), (1 << 30, 602)]
+            .map(|(epoch_us, now_s)| clocks.compare(&[epoch_us], 1, Duration::from_secs(now_s)).rival_us);
+        assert_eq!(rivals, [0, 9, 9, 1 << 30].map(Some));
+    }
 
     #[test]
     fn only_a_majority_sets_the_time() {

@@ -1,12 +1,13 @@
 //! The file `GENERATIONS`, with which members detect a disk that was restored from an older copy.
 //!
-//! A node increments its own generation while its log is written, and announces it once it is durable. It also
-//! stores the highest generation of each peer. A peer can know a higher generation than the node itself only if
-//! the node's disk went backwards.
+//! A node increments its generation while its log is written, and announces it once it is durable. A peer can know
+//! a higher generation than the node itself only if the node's disk went backwards. There is one counter for each
+//! peer, which rests until that peer has compared it, so a rolled-back node cannot count past what it has lost.
 
 use std::collections::BTreeMap;
 use std::io;
 
+use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{envelope, open_envelope, to_borsh};
 
 use crate::MemberId;
@@ -16,7 +17,15 @@ const NAME: &str = "GENERATIONS";
 const MAGIC: &[u8; 8] = b"SAMYGENS";
 const VERSION: u16 = 1;
 
-pub(super) type Generations = BTreeMap<MemberId, u64>;
+#[derive(Clone, Copy, Default, PartialEq, BorshSerialize, BorshDeserialize)]
+pub(crate) struct PeerGenerations {
+    /// The generation that this node announces to the peer.
+    pub own: u64,
+    /// The highest one that the peer has announced.
+    pub seen: u64,
+}
+
+pub(super) type Generations = BTreeMap<MemberId, PeerGenerations>;
 
 pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
     if !disk.list()?.iter().any(|name| name == NAME) {

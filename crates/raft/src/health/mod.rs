@@ -13,6 +13,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use samyama_base::clock::SKEW_MAX;
 
+use self::clocks::ClockState;
 use self::generations::Generations;
 use crate::MemberId;
 use crate::disk::Disk;
@@ -21,6 +22,9 @@ use crate::runtime::Runtime;
 
 /// A reading of a peer's clock counts for this long.
 const READING_TTL: Duration = Duration::from_secs(2);
+
+/// A node that has stalled may do so again, so leadership does not return to it for this long.
+const PROBATION: Duration = Duration::from_secs(30);
 
 /// The health of this node and its peers. All members on the node share it.
 #[derive(Default)]
@@ -39,7 +43,7 @@ struct HealthTable {
     peers: BTreeMap<MemberId, PeerHealth>,
     /// The members that have not compared generations with this process yet.
     unchecked: BTreeSet<MemberId>,
-    cluster_epoch_us: Option<i64>,
+    clocks: ClockState,
     clock_offset_us: i64,
 }
 
@@ -48,6 +52,7 @@ struct PeerHealth {
     is_down: bool,
     is_stalled: bool,
     is_rolled_back: bool,
+    probation_until: Duration,
     /// The epoch of its system clock, and when that was read.
     reading: Option<(i64, Duration)>,
 }
@@ -85,6 +90,10 @@ impl NodeHealth {
         self.peer(node).is_stalled || self.is_rolled_back(node)
     }
 
+    pub(crate) fn is_on_probation<T: Runtime>(&self, node: MemberId) -> bool {
+        T::lease_clock() < self.peer(node).probation_until
+    }
+
     pub fn is_rolled_back(&self, node: MemberId) -> bool {
         self.peer(node).is_rolled_back
     }
@@ -103,15 +112,16 @@ impl NodeHealth {
         !self.table.lock().unchecked.contains(&node) && self.rollback.get().is_none()
     }
 
-    pub(crate) fn report<T: Runtime>(&self, me: MemberId, to: MemberId) -> HealthReport {
+    pub(crate) fn report<T: Runtime>(&self, to: MemberId) -> HealthReport {
         let table = self.table.lock();
-        let generation = |node| table.generations.get(&node).copied().unwrap_or(0);
+        let generations = table.generations.get(&to).copied().unwrap_or_default();
         HealthReport {
-            generation: generation(me),
-            receiver_generation: generation(to),
+            generation: generations.own,
+            receiver_generation: generations.seen,
             system_time_us: signed_us(T::system_time()),
             cluster_time_us: table
-                .cluster_epoch_us
+                .clocks
+                .agreed_us
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
             is_stalled: self.is_stalled(),
             is_rolled_back: self.rollback.get().is_some(),
@@ -121,25 +131,22 @@ impl NodeHealth {
     /// Records a member's report. For a response, `requested_at` is the lease clock at its request.
     pub(crate) fn record<T: Runtime>(
         &self,
-        me: MemberId,
         from: MemberId,
         report: &HealthReport,
         requested_at: Option<Duration>,
     ) {
         let (mut table, now) = (self.table.lock(), T::lease_clock());
-        let (own, seen) = (table.generations.get(&me).copied().unwrap_or(0), report.receiver_generation);
+        let (own, seen) = (table.generations.entry(from).or_default().own, report.receiver_generation);
         if own < seen {
             self.rollback
                 .get_or_init(|| format!("node {from} has seen its generation {seen}, but it has {own}"));
         }
         table.unchecked.remove(&from);
-        let highest = table.generations.entry(from).or_default();
+        let highest = &mut table.generations.entry(from).or_default().seen;
         *highest = report.generation.max(*highest);
         // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
-        if let (None, Some(time_us)) = (table.cluster_epoch_us, report.cluster_time_us) {
-            table.cluster_epoch_us = Some(time_us.saturating_sub(signed_us(now)));
-            T::set_cluster_epoch(table.cluster_epoch_us);
-        }
+        let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
+        table.clocks.agreed_us = table.clocks.agreed_us.or(reported_us);
         let peer = table.peers.entry(from).or_default();
         if report.is_rolled_back && !peer.is_rolled_back {
             tracing::error!(
@@ -148,6 +155,9 @@ impl NodeHealth {
         }
         (peer.is_down, peer.is_stalled, peer.is_rolled_back) =
             (false, report.is_stalled, report.is_rolled_back);
+        if report.is_stalled {
+            peer.probation_until = now + PROBATION;
+        }
         if let Some(requested_at) = requested_at.filter(|at| now.saturating_sub(*at) <= SKEW_MAX) {
             peer.reading =
                 Some((report.system_time_us.saturating_sub(signed_us((requested_at + now) / 2)), now));
@@ -158,7 +168,6 @@ impl NodeHealth {
         self.table.lock().peers.entry(node).or_default().is_down = true;
     }
 
-    /// Adopts the majority's time. Without a majority, the last agreed time runs on with the monotonic clock.
     pub(crate) fn compare_clocks<T: Runtime>(&self, others: &BTreeSet<MemberId>) {
         let (mut table, now) = (self.table.lock(), T::lease_clock());
         let local_us = signed_us(T::system_time()) - signed_us(now);
@@ -166,21 +175,19 @@ impl NodeHealth {
         let fresh =
             readings.filter(|(_, at)| now.saturating_sub(*at) <= READING_TTL).map(|(epoch_us, _)| epoch_us);
         let epochs_us: Vec<_> = [local_us].into_iter().chain(fresh).collect();
-        let agreed_us = clocks::majority_epoch(&epochs_us, others.len() + 1)
-            .or(table.cluster_epoch_us)
-            .filter(|_| !others.is_empty());
-        if std::mem::replace(&mut table.cluster_epoch_us, agreed_us) != agreed_us {
-            T::set_cluster_epoch(agreed_us);
-        }
-        let offset_us = agreed_us
-            .filter(|agreed_us| !clocks::agree(local_us, *agreed_us))
-            .map_or(0, |agreed_us| local_us.saturating_sub(agreed_us));
+        let epochs = table.clocks.compare(&epochs_us, others.len() + 1, now);
+        T::set_epochs(epochs);
+        let offset_us = [epochs.trusted_us, epochs.rival_us]
+            .into_iter()
+            .flatten()
+            .find(|epoch_us| !clocks::agree(local_us, *epoch_us))
+            .map_or(0, |epoch_us| local_us.saturating_sub(epoch_us));
         match (std::mem::replace(&mut table.clock_offset_us, offset_us) != 0, offset_us != 0) {
             (false, true) => tracing::warn!(
                 offset_ms = offset_us / 1_000,
-                "the system clock is wrong; using the cluster's time"
+                "the system clock has jumped, or disagrees with other members"
             ),
-            (true, false) => tracing::info!("the system clock agrees with the cluster again"),
+            (true, false) => tracing::info!("the system clock is trusted again"),
             _ => {}
         }
     }
@@ -189,12 +196,14 @@ impl NodeHealth {
         self.table.lock().generations.clone()
     }
 
-    /// Stores the generations, with this node's own increased by `increment`, and returns them. Blocks.
-    pub(crate) fn store_generations(&self, me: MemberId, increment: u64) -> io::Result<Generations> {
+    /// Stores the generations, with those for the peers `advanced` incremented, and returns them. Blocks.
+    pub(crate) fn store_generations(&self, advanced: &BTreeSet<MemberId>) -> io::Result<Generations> {
+        let advance =
+            |all: &mut Generations| advanced.iter().for_each(|node| all.entry(*node).or_default().own += 1);
         let mut all = self.generations();
-        *all.entry(me).or_default() += increment;
+        advance(&mut all);
         self.disk.iter().try_for_each(|disk| generations::store(&**disk, &all))?;
-        self.table.lock().generations.insert(me, all[&me]);
+        advance(&mut self.table.lock().generations);
         Ok(all)
     }
 }

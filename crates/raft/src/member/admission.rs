@@ -54,7 +54,26 @@ impl<T: Runtime> MemberState<T> {
             _ => self.raft.metrics().borrow_watched().current_term,
         };
         check_vote(from, &request, term)?;
+        self.check_committed(from, &request)?;
         Ok(request)
+    }
+
+    /// Stops this replica if the leader's log contradicts a committed entry, which openraft assumes it never does.
+    fn check_committed(&self, from: MemberId, request: &Request) -> Result<(), String> {
+        let Request::Append { previous, entries, .. } = request else { return Ok(()) };
+        let Some(committed) = self.log.committed() else { return Ok(()) };
+        let mut ids = previous.iter().copied().chain(entries.iter().map(|entry| entry.id));
+        let Some(LogId { index, .. }) =
+            ids.find(|id| id.index <= committed.index && id.leader > committed.leader)
+        else {
+            return Ok(());
+        };
+        let reason = format!(
+            "the leader, node {from}, has LOST the committed entry {index}, as after a rolled-back disk. This may be \
+             the only copy of acknowledged writes: save them with `samyama log salvage --standalone`"
+        );
+        self.report_corruption(reason.clone());
+        Err(reason)
     }
 }
 

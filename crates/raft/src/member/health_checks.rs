@@ -54,13 +54,11 @@ pub(super) async fn store_generations<T: Runtime>(system: Arc<MemberState<T>>) {
     let (mut stored, mut stored_bytes) = (system.health.generations(), 0);
     loop {
         T::Rt::sleep(GENERATION_INTERVAL).await;
-        let (health, me, bytes) = (Arc::clone(&system.health), system.id, system.log.status().bytes_written);
-        // An isolated node must not count its way past the generation that it has lost.
-        let is_checked =
-            system.cluster_membership.others().into_iter().any(|node| health.may_vote_with(node));
-        if is_checked && (bytes != stored_bytes || health.generations() != stored) {
-            let increment = u64::from(bytes != stored_bytes);
-            match offloaded::<T, _>(move || health.store_generations(me, increment)).await.flatten() {
+        let (health, bytes) = (Arc::clone(&system.health), system.log.status().bytes_written);
+        let mut advanced = system.cluster_membership.others();
+        advanced.retain(|node| bytes != stored_bytes && health.may_vote_with(*node));
+        if !advanced.is_empty() || health.generations() != stored {
+            match offloaded::<T, _>(move || health.store_generations(&advanced)).await.flatten() {
                 Ok(generations) => (stored, stored_bytes) = (generations, bytes),
                 // The log reports a full or failed disk.
                 Err(error) => tracing::debug!("could not store the generations: {error}"),
@@ -98,11 +96,10 @@ pub(super) async fn check_log<T: Runtime>(inner: Arc<MemberState<T>>) {
 
 impl<T: Runtime> MemberState<T> {
     async fn check_peer(self: Arc<Self>, node: MemberId) {
-        let (request, requested_at) =
-            (Request::Health(self.health.report::<T>(self.id, node)), T::lease_clock());
+        let (request, requested_at) = (Request::Health(self.health.report::<T>(node)), T::lease_clock());
         match self.call(node, Channel::Read, &request, RESPONSE_TIMEOUT).await.map(Response::decode) {
             Ok(Ok(Response::Health(report))) => {
-                self.health.record::<T>(self.id, node, &report, Some(requested_at));
+                self.health.record::<T>(node, &report, Some(requested_at));
                 self.health.compare_clocks::<T>(&self.cluster_membership.others());
             }
             Err(CallError::Unreachable(_) | CallError::Timeout) => self.health.record_down(node),
@@ -114,9 +111,10 @@ impl<T: Runtime> MemberState<T> {
     /// Handles [`Request::Health`]. A node whose addition is not known here yet needs a response before it votes.
     pub(super) fn handle_health(&self, from: MemberId, report: &HealthReport) -> Response {
         if self.cluster_membership.is_member(from) {
-            self.health.record::<T>(self.id, from, report, None);
+            self.health.record::<T>(from, report, None);
+            self.health.compare_clocks::<T>(&self.cluster_membership.others());
         }
-        Response::Health(self.health.report::<T>(self.id, from))
+        Response::Health(self.health.report::<T>(from))
     }
 
     /// Handles [`Request::Matched`].

@@ -11,6 +11,7 @@ use samyama_base::panics::Fatal;
 
 use super::Member;
 use super::state::{MemberState, metrics};
+use crate::identity::scrub_metadata;
 use crate::log::Vote;
 use crate::messages::{Request, Response};
 use crate::network::Channel;
@@ -37,11 +38,16 @@ impl<T: Runtime> Member<T> {
         }
     }
 
+    /// Verifies the log and the metadata, which all members on the node share. Blocks.
+    pub fn scrub_shared_files(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
+        self.inner.health.disk.iter().try_for_each(|disk| scrub_metadata(&**disk))?;
+        self.inner.log.scrub_all(pace)
+    }
+
     /// Reports that the state in memory is corrupt. The replica is then reloaded from its files. For the
     /// system group, the node stops.
     pub fn report_corruption(&self, reason: String) {
-        self.inner.watched.corruption.get_or_init(|| reason.clone());
-        self.inner.fail(Fatal::Internal(reason));
+        self.inner.report_corruption(reason);
     }
 
     /// Returns the activity whose steps are the batches that are applied.
@@ -62,6 +68,11 @@ impl<T: Runtime> Member<T> {
 }
 
 impl<T: Runtime> MemberState<T> {
+    pub(super) fn report_corruption(&self, reason: String) {
+        self.watched.corruption.get_or_init(|| reason.clone());
+        self.fail(Fatal::Internal(reason));
+    }
+
     /// Handles [`Request::History`].
     pub(super) fn resend_history(self: &Arc<Self>, to: MemberId, name: &str) -> Response {
         let (Some(files), Ok(guard)) =

@@ -148,7 +148,7 @@ impl<T: Runtime> MemberState<T> {
     pub(crate) fn fail(&self, reason: Fatal) {
         let reason = match self.watched.corruption.get() {
             Some(cause) if self.group == GroupId::SYSTEM => {
-                Fatal::Internal(format!("`system` must be reloaded, because {cause}"))
+                Fatal::Internal(format!("`system` cannot continue, because {cause}"))
             }
             None if self.watched.panicked.get().is_none() => reason,
             _ => return,

@@ -1,8 +1,7 @@
 //! Continuously compares the fingerprints of this node's replicas with those of the other members.
 //!
 //! A replica is quarantined if a majority of the voters agrees on another fingerprint at the same log index.
-//! Without such a majority it is unknown which replica is right, and `samyama cluster status` reports the
-//! difference.
+//! Without such a majority, or with fewer than three voters, both sides are scrubbed instead.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,17 +22,24 @@ use crate::{GroupId, LogIndex};
 /// The other members get this long to apply the entry at which they are compared.
 const APPLY_DELAY: Duration = Duration::from_millis(100);
 
+/// A dispute must last this many rounds, because a voter that could decide it may just be late.
+const DISPUTE_ROUNDS: u64 = 3;
+const RESCRUB_ROUNDS: u64 = 60;
+
 enum Comparison {
     /// All other voters have this node's fingerprint, or there are none.
     Equal,
     /// A majority of the voters has this other one.
     Diverged(u128),
+    /// Another member differs, and no majority outvotes this one.
+    Disputed,
     Undecided,
 }
 
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     // The index up to which each open replica is known to be equal. An idle group therefore causes no requests.
     let mut verified_at: BTreeMap<GroupId, LogIndex> = BTreeMap::new();
+    let mut disputed: BTreeMap<GroupId, u64> = BTreeMap::new();
     loop {
         T::Rt::sleep(IDLE_INTERVAL).await;
         let mut members = node.members();
@@ -51,8 +57,11 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
         let samples: Vec<_> = members.into_iter().filter_map(sample).collect();
         for (comparison, group, index, local) in join_all(samples).await {
             match comparison {
-                Comparison::Equal => drop(verified_at.insert(group, index)),
-                Comparison::Diverged(other) => node.quarantine(
+                Comparison::Equal => { verified_at.insert(group, index); disputed.remove(&group); }
+Comparison::Disputed => {
+if *disputed.entry(group).and_modify(|rounds| *rounds += 1).or_insert(1) % RESCRUB_ROUNDS == DISPUTE_ROUNDS { node.suspects.lock().insert(group); }
+}
+Comparison::Diverged(other) => node.quarantine(
                     group,
                     format!(
                         "its graph differs at log index {index}: the fingerprint is {local:032x} here, and {other:032x} on a \
@@ -68,8 +77,12 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
 
 async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, local: u128) -> Comparison {
     let inner = &member.inner;
-    let voters: Vec<_> = metrics(inner).membership_config.voter_ids().collect();
-    let others: Vec<_> = voters.iter().copied().filter(|voter| *voter != inner.id).collect();
+    let membership = metrics(inner).membership_config;
+    let voters: Vec<_> = membership.voter_ids().collect();
+    let can_outvote = voters.len() >= 3;
+    let members = membership.nodes().map(|(id, _)| *id);
+    let others: Vec<_> =
+        members.filter(|id| *id != inner.id && (!can_outvote || voters.contains(id))).collect();
     if others.is_empty() {
         return Comparison::Equal;
     }
@@ -84,9 +97,10 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, local: u128) -
     }
     let is_majority = |(other, count): &(&u128, &usize)| **other != local && **count > voters.len() / 2;
     let is_confirmed = counts.get(&local).is_some_and(|count| *count == others.len());
-    match counts.iter().find(is_majority) {
+    match counts.iter().find(is_majority).filter(|_| can_outvote) {
         Some((other, _)) => Comparison::Diverged(*other),
         None if is_confirmed => Comparison::Equal,
+        None if counts.keys().any(|other| *other != local) => Comparison::Disputed,
         None => Comparison::Undecided,
     }
 }

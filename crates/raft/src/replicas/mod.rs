@@ -176,6 +176,7 @@ struct ReplicaManager<T: Runtime> {
     is_stopping: AtomicBool,
     /// How often a replica was found damaged.
     quarantines: AtomicU64,
+    suspects: Mutex<BTreeSet<GroupId>>,
     /// The last result of [`GroupDisks::preserved`].
     preserved: Mutex<Vec<String>>,
 }
@@ -216,6 +217,7 @@ impl<T: Runtime> Replicas<T> {
             is_stopping: AtomicBool::new(false),
             quarantines: AtomicU64::new(0),
             preserved: Mutex::default(),
+            suspects: Mutex::default(),
         });
         let weak = Arc::downgrade(&node);
         node.environment.reporter.get_or_init(|| Box::new(move || Some(weak.upgrade()?.local_report())));
@@ -263,6 +265,11 @@ impl<T: Runtime> Replicas<T> {
     /// Returns the directories with the files of rebuilt replicas, as of a few seconds ago.
     pub fn preserved(&self) -> Vec<String> {
         self.0.preserved.lock().clone()
+    }
+
+    /// Returns the replicas that should be scrubbed now, because they differ from another one.
+    pub fn take_suspects(&self) -> BTreeSet<GroupId> {
+        std::mem::take(&mut self.0.suspects.lock())
     }
 
     /// Makes the replicas whose members have failed close now.

@@ -99,7 +99,7 @@ fn due_steps<T: Runtime>(
         let can_lead = |id: &MemberId| {
             reports.state(*id, group) == Some(&ReplicaStatus::Online)
                 && !member.is_leadership_pinned()
-                && !node.environment.health.is_unfit(*id)
+                && !node.environment.health.is_on_probation::<T>(*id)
                 && members.iter().any(|member| member.id == *id && member.voter)
         };
         let transferees: Vec<_> = desired.primaries.iter().copied().filter(can_lead).collect();

@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use samyama_raft::disk::{Disk, DiskFile, FileWriter};
 
 pub(super) const TEMPORARY_SUFFIX: &str = ".tmp";
+/// Marks a corrupt file until its transactions are fetched again or expire.
+pub(super) const CORRUPT_SUFFIX: &str = ".corrupt";
 
 enum State {
     Open(Arc<dyn Disk>),

@@ -7,7 +7,7 @@ use parking_lot::MutexGuard;
 use samyama_raft::disk::{Disk, DiskFile, is_corruption};
 
 use super::History;
-use super::directory::{HistoryDirectory, TEMPORARY_SUFFIX};
+use super::directory::{CORRUPT_SUFFIX, HistoryDirectory, TEMPORARY_SUFFIX};
 use super::file::{HistoryFile, parse_name};
 use super::index::HistoryIndex;
 use super::retention::{ARCHIVED, read_archived};
@@ -40,7 +40,7 @@ impl History {
                     Err(error) => return Err(error),
                 },
                 None if name.ends_with(TEMPORARY_SUFFIX) => disk.remove(name)?,
-                None => {}
+                None => self.index.lock().lost.extend(name.strip_suffix(CORRUPT_SUFFIX).map(String::from)),
             }
         }
         if !names.is_empty() {
@@ -66,7 +66,7 @@ impl History {
             directory.path
         );
         // If this fails, the file is found to be corrupt again after a restart.
-        drop(directory.remove(name));
+        drop(directory.publish(name, &format!("{name}{CORRUPT_SUFFIX}")));
         self.index.lock().lost.push(name.into());
     }
 

@@ -30,7 +30,7 @@ pub(super) struct HistoryIndex {
     /// No retained transaction is older, which saves reading a file to find out.
     pub next_expiry_us: u64,
     pub anomalies: Anomalies,
-    /// The corrupt files that were deleted, until a peer has sent their transactions.
+    /// The corrupt files that were set aside, until a peer has sent their transactions.
     pub lost: Vec<String>,
     /// The last transaction that an archiver has confirmed, and that number as stored on disk.
     pub archived: Option<u64>,

@@ -163,8 +163,10 @@ impl<'a> Description<'a> {
     }
 
     /// See [`Record::clock_us`].
-    pub(crate) fn with_clock(self, clock_us: u64) -> Self {
-        Self { clock_us: (clock_us + CLOCK_SKEW_US_MAX < self.commit_us).then_some(clock_us), ..self }
+    pub(crate) fn with_clocks(self, clock_us: u64, rival_us: Option<u64>) -> Self {
+        let is_unreliable = rival_us.is_some() || clock_us + CLOCK_SKEW_US_MAX < self.commit_us;
+        let earliest_us = clock_us.min(rival_us.unwrap_or(clock_us)).min(self.commit_us - 1);
+        Self { clock_us: is_unreliable.then_some(earliest_us), ..self }
     }
 
     /// Returns whether committing it would leave a gap in the change feed.
@@ -203,7 +205,7 @@ fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatErr
 pub struct Record<'a> {
     /// The state after it.
     pub position: Position,
-    /// The leader's clock, if it was far behind the previous commit time. Commit times never decrease.
+    /// The earliest possible time, if the leader's clock was in doubt or far behind the previous commit time.
     pub clock_us: Option<u64>,
     pub mode: CaptureMode,
     /// How many of its effects are of each kind in [`COUNTER_NAMES`].

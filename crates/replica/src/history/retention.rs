@@ -5,8 +5,8 @@ use std::io;
 use samyama_bytes::{read_block, write_block};
 use samyama_raft::disk::{Disk, read_file};
 
-use super::directory::HistoryDirectory;
-use super::file::HistoryFile;
+use super::directory::{CORRUPT_SUFFIX, HistoryDirectory};
+use super::file::{HistoryFile, parse_name};
 use super::index::HistoryIndex;
 use super::memory::RecordMemory;
 use super::segment::Position;
@@ -172,6 +172,10 @@ impl History {
     pub(super) fn evict_files(&self, directory: &HistoryDirectory) -> io::Result<()> {
         let mut index = self.index.lock();
         let (held_after, evicted) = (index.held_after(), index.take_evicted());
+        let (lost, settled): (Vec<_>, _) = std::mem::take(&mut index.lost)
+            .into_iter()
+            .partition(|name| parse_name(name).is_some_and(|range| index.lacks(range)));
+        index.lost = lost;
         drop(index);
         // Only the file that opens the gap is reported.
         if let Some(archived) = held_after
@@ -183,7 +187,8 @@ impl History {
                 directory.path
             );
         }
-        evicted.iter().try_for_each(|file| directory.remove(&file.name()))
+        let corrupt = settled.iter().map(|name| format!("{name}{CORRUPT_SUFFIX}"));
+        evicted.iter().map(HistoryFile::name).chain(corrupt).try_for_each(|name| directory.remove(&name))
     }
 
     fn store_archived(&self, directory: &HistoryDirectory) -> io::Result<()> {

@@ -31,13 +31,10 @@ impl HistoryFiles for History {
 
     fn lost(&self) -> Option<String> {
         let mut index = self.index.lock();
-        let mut lost = std::mem::take(&mut index.lost);
-        lost.retain(|name| parse_name(name).is_some_and(|range| index.lacks(range)));
         // One file that no peer has must not block the others.
-        let shift = lost.len().min(1);
-        lost.rotate_left(shift);
-        index.lost = lost;
-        index.lost.first().cloned()
+        let name = index.lost.pop()?;
+        index.lost.insert(0, name.clone());
+        Some(name)
     }
 
     fn overlapping(&self, name: &str) -> Vec<String> {
@@ -86,7 +83,7 @@ impl HistoryFiles for History {
 
 impl HistoryIndex {
     /// The buffer does not count, because it is lost if the node crashes once it has the snapshot.
-    fn lacks(&self, (base, last): (u64, u64)) -> bool {
+    pub(super) fn lacks(&self, (base, last): (u64, u64)) -> bool {
         let start = self.contiguous_from(last).map_or(last, |start| start.number);
         self.is_persistent && start > base.max(self.expired.number)
     }

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_base::clock::microseconds;
+use samyama_base::clock::rival_ns;
 use samyama_exec::ExecError;
 use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 
@@ -177,6 +178,7 @@ impl Head {
         let number = self.number() + 1;
         // The clock may have gone backward or lag the previous leader's.
         let clock_us = microseconds(self.replica.host().now_ns());
+        let rival_us = rival_ns().map(microseconds);
         let commit_us = clock_us.max(self.last_commit_us + 1);
         let (mut reservation, mut transient_error) = (RecordReservation::default(), None);
         let mut admit = |bytes| {
@@ -189,7 +191,7 @@ impl Head {
         };
         let description =
             Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit)
-                .with_clock(clock_us);
+                .with_clocks(clock_us, rival_us);
         let pushed = if self.record_memory.is_some() && description.lacks_changes() {
             Err(transient_error.map_or(HeadError::ChangesTooLarge, HeadError::NoMemory))
         } else {

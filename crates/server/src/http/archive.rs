@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -74,8 +75,8 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
         .collect()
 }
 
-/// Takes the last archived transaction of each database and the age of its last verified restore point.
-/// Responds with the range of each history.
+/// Takes the last archived transaction of each database, the age of its last verified restore point, and the
+/// number of new verification failures. Responds with the range of each history.
 pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
     let body = tokio::time::timeout(HEADER_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
     if let Err(rejection) = origin.check(handlers).await {
@@ -84,17 +85,18 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let archived = body
         .ok()
         .and_then(Result::ok)
-        .map(|body| serde_json::from_slice::<BTreeMap<String, (u64, Option<u64>)>>(&body.to_bytes()));
+        .map(|body| serde_json::from_slice::<BTreeMap<String, (u64, Option<u64>, u64)>>(&body.to_bytes()));
     let Some(Ok(archived)) = archived else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the body must be a JSON object with a transaction number and an age for each database",
+            "the body must be a JSON object with a transaction number, an age and a count for each database",
             None,
         );
     };
     for database in handlers.node_context.databases() {
-        if let Some((number, verified_age_ms)) = archived.get(&*database.bookmark_prefix) {
+        if let Some((number, verified_age_ms, failures)) = archived.get(&*database.bookmark_prefix) {
             database.replica.history.set_archived(*number);
+            database.archived.failures.fetch_add(*failures, Ordering::Relaxed);
             verified_age_ms
                 .inspect(|age_ms| database.archived.record_verified(Duration::from_millis(*age_ms)));
         }

@@ -222,6 +222,7 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.per_db_labelled("archive_lag_ms", |db| {
         db.database.archived.lag_ms(&db.database.replica.history).map(|ms| (None, ms))
     });
+    page.per_db("archive_failures_total", |db| read(&db.database.archived.failures));
     page.per_db_labelled("archive_verified_age_ms", |db| {
         db.database.archived.verified_age_ms().map(|ms| (None, ms))
     });

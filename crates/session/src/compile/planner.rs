@@ -105,6 +105,8 @@ impl RunningCompilation {
 #[derive(Default)]
 struct PlannerState {
     last_id: u64,
+    /// The number of jobs that have left the quick queue.
+    quick_started: u64,
     quick: VecDeque<CompileJob>,
     /// The slow queue, ordered by query length and then job id, shortest first.
     slow: BTreeMap<(usize, u64), CompileJob>,
@@ -129,7 +131,10 @@ impl PlannerState {
             .count();
         let may_start = |job: &CompileJob| non_urgent + 1 < THREADS_PER_QUEUE || is_urgent(&job.request);
         if is_quick {
-            return self.quick.remove(self.quick.iter().position(may_start)?);
+            return self
+                .quick
+                .remove(self.quick.iter().position(may_start)?)
+                .inspect(|_| self.quick_started += 1);
         }
         let has_thread = |user: &Option<Arc<str>>| {
             user.is_some()
@@ -188,6 +193,12 @@ impl Planner {
         }
         panics::spawn_thread("samyama-planwatch", move || shared.watch())?;
         Ok(planner)
+    }
+
+    /// While quick compilations are waiting, returns a number that changes whenever one starts. Never blocks.
+    pub fn progress(&self) -> Option<u64> {
+        let state = self.threads.0.state.try_lock();
+        state.map_or(Some(u64::MAX), |state| (!state.quick.is_empty()).then_some(state.quick_started))
     }
 
     pub fn queue_length(&self) -> u64 {

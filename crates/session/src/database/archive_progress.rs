@@ -1,5 +1,6 @@
 //! How far the archive of a database is behind.
 
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -21,6 +22,8 @@ pub struct ArchiveProgress {
     /// The last archived transaction, and the age of the next one.
     pending: Mutex<Option<(u64, Age)>>,
     verified: Mutex<Option<Age>>,
+    /// How often an archiver has found that the archive does not restore.
+    pub failures: AtomicU64,
 }
 
 impl ArchiveProgress {

@@ -85,10 +85,10 @@ fn check_unambiguous(history: &History, before: Position, io: Io) -> Result<(), 
                 Ok::<_, ExecError>(history.position_at(time_us, io)?.unwrap_or_else(|| history.base()).number)
             };
             return Err(invalid(format!(
-                "That time is ambiguous, because the clock went back from {} to {}. The candidates are the \
-                 transactions {} to {}: choose one by its number from samyama.history.transactions().",
-                format_time(until_us),
+                "That time is ambiguous, because the clock jumped: commit times from {} to {} are unreliable. \
+                 The candidates are the transactions {} to {}: choose a number from samyama.history.transactions().",
                 format_time(from_us),
+                format_time(until_us),
                 number_at(from_us)?,
                 number_at(until_us)?
             )));

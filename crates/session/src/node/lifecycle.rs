@@ -17,6 +17,8 @@ pub enum Stall {
     Consensus,
     #[error("its serving threads are stuck")]
     Serving,
+    #[error("its query planner is stuck")]
+    Planner,
     #[error("applying an entry of {0} has not completed")]
     Apply(Arc<str>),
     #[error("the writer of {0} is stuck")]

@@ -187,7 +187,10 @@ impl ClientSession {
             Mode::Reading(None) | Mode::Writing(Writing::NotStarted) => database.published().index,
             Mode::Writing(Writing::Duplicate(duplicate)) => duplicate.commit()?,
             Mode::Writing(Writing::Local(held)) => {
-                self.client.require_running(&database).await?;
+                // A closed replica fails the commit in a way that lets a forwarding member replay it.
+                if !database.published().is_closed {
+                    self.client.require_running(&database).await?;
+                }
                 commit_locally(&database, held, forwarding.map(|forwarding| forwarding.key)).await?
             }
             Mode::Composite(_) | Mode::Proxied(..) => {

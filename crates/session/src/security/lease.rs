@@ -27,7 +27,6 @@ pub struct SecurityLease {
     pub(super) authentication: Authentication,
     system: Arc<Database>,
     staleness_max: Duration,
-
     /// The lease expiry, by [`since_boot`]. A starting node has no lease.
     lease_end_ms: AtomicU64,
     catalog_lease_end_ms: AtomicU64,
@@ -47,7 +46,6 @@ impl SecurityLease {
             },
             system,
             staleness_max: Duration::from_millis(config.security.staleness_max_ms),
-
             lease_end_ms: AtomicU64::new(0),
             catalog_lease_end_ms: AtomicU64::new(0),
         }

@@ -116,7 +116,7 @@ impl Runtime for Simulated {
         now() - *BASE
     }
 
-    fn set_cluster_epoch(_: Option<i64>) {}
+    fn set_epochs(_: samyama_base::clock::Epochs) {}
 
     fn offload(work: Box<dyn FnOnce() + Send>) {
         drop(process::spawn(async move {

@@ -408,7 +408,8 @@ ALERTS = (
         60,
         "samyama_clock_error_ms > 0",
         "The clock of {{ $labels.instance }} is off by {{ $value }} ms.",
-        "The node uses the cluster's time instead. If a majority of the clocks goes wrong together, commit times will be wrong.",
+        "The node uses the majority's time instead. Without one, as on a single node for ten minutes after a step,"
+        " commit times are marked unreliable for point-in-time recovery.",
         ("`timedatectl` or `chronyc tracking` on the machine.",),
         ("Fix time synchronization. The node needs no restart.",),
     ),
@@ -580,6 +581,20 @@ ALERTS = (
             "`samyama backup verify ARCHIVE`.",
         ),
         ("Restart the [archiver](../../howto/point_in_time_recovery.md) or fix the store.",),
+    ),
+    Alert(
+        "SamyamaArchiveCorrupt",
+        "critical",
+        0,
+        "max by (job, database) (increase(samyama_archive_failures_total[2h])) > 0",
+        "The archive of {{ $labels.database }} in {{ $labels.job }} failed verification.",
+        "An object was corrupt or missing, or a leader had diverged. The archiver stores a new snapshot, but earlier"
+        " points may be lost.",
+        (
+            "The archiver's log.",
+            "`samyama backup verify ARCHIVE` lists the ranges that can be restored.",
+        ),
+        ("Check the store, and who else writes to it.",),
     ),
     Alert(
         "SamyamaArchiveMissing",

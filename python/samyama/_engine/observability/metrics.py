@@ -265,6 +265,12 @@ METRICS = (
         "ms",
         "Difference between the system clock and the cluster's time; 0 up to 500 ms.",
     ),
+    _counter(
+        "Integrity",
+        "archive_failures_total",
+        "failures",
+        "Times that `samyama archive` has found a point that it could not restore.",
+    ),
     _gauge("Graph", "graph_nodes", "nodes", "Nodes."),
     _gauge(
         "Graph",

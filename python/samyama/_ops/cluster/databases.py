@@ -163,7 +163,7 @@ def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
             text = f"it needs {needed} of its {len(voters)} primaries, and node {others} is down or behind"
             found.append(Blocker(database=database.name, text=text))
     if any(status.id == node and status.log_corruption for status in state.statuses):
-        text = f"the log of node {node} is corrupt, so it could not restart: replace it instead"
+        text = f"a file of node {node} is corrupt, so it could not restart: replace it instead"
         found.append(Blocker(database=SYSTEM_DATABASE, text=text))
     return found
 

@@ -151,13 +151,14 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
         yield Finding(
             severity="critical",
             text=f"the disk of node {id} was rolled back to an older copy, so it cannot rejoin",
-            advice=f"start a new node, and run `samyama cluster replace {id} NEW`",
+            advice=f"run `samyama cluster replace {id} NEW`. If it ran while another member was down, acknowledged"
+            " writes may be lost: copy that member's directory first",
         )
     for status in state.statuses:
         if status.log_corruption is not None:
             yield Finding(
                 severity="critical",
-                text=f"node {status.id} could not restart, because its log is corrupt: {status.log_corruption}",
+                text=f"node {status.id} could not restart, because a file is corrupt: {status.log_corruption}",
                 advice=f"keep it running, take a backup, and run `samyama cluster replace {status.id} NEW`",
             )
         if offset_ms := status.clock_offset_ms:
@@ -165,7 +166,7 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
                 severity="warning",
                 text=f"the clock of node {status.id} is {abs(offset_ms) / 1000:,.1f} s"
                 f" {'ahead' if offset_ms > 0 else 'behind'}",
-                advice="fix its time synchronization; until then it uses the cluster's time",
+                advice="fix its time synchronization; unless a majority outvotes it, commit times are unreliable",
             )
         for name in status.preserved_replicas:
             yield Finding(
@@ -220,7 +221,7 @@ def _contents(database: DatabaseState) -> Iterator[Finding]:
         advice = (
             f"run `samyama cluster replace {node} NEW`, and keep its files for a bug report"
             if name == SYSTEM_DATABASE
-            else f"it is normally repaired automatically; if this persists, run `samyama cluster rebuild {name} {node}`"
+            else f"damage is repaired automatically; `samyama cluster rebuild {name} {node}` discards the replica"
         )
         yield Finding(
             severity="critical",

@@ -13,7 +13,7 @@ from samyama._client.retry import Poll
 from samyama._client.status import Fingerprints
 from samyama.errors import Unavailable
 
-__all__ = ["VerifyResult", "compare", "scrub", "verify"]
+__all__ = ["SCRUB_TIMEOUT_S", "VerifyResult", "compare", "scrub", "verify"]
 
 #: A scrub reads all of a replica, and sends nothing until it is done.
 SCRUB_TIMEOUT_S = 3_600

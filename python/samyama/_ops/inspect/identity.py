@@ -67,19 +67,20 @@ def read_identity(directory: Path) -> Identity:
 
 def read_peers(directory: Path) -> dict[int, int]:
     """Return the node's known peers, as node ids with their incarnations. May be empty."""
-    return _read_by_node(directory / "PEERS", b"SAMYKNWN", IDENTITY_VERSION)
-
-
-def read_generations(directory: Path) -> dict[int, int]:
-    """Return the highest known generation of each node's disk. May be empty."""
-    return _read_by_node(directory / "GENERATIONS", b"SAMYGENS", 1)
-
-
-def _read_by_node(file: Path, magic: bytes, version: int) -> dict[int, int]:
+    file = directory / "PEERS"
     if not file.exists():
         return {}
-    with _open_checked(file, magic, version) as cursor:
+    with _open_checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
         return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
+
+
+def read_generations(directory: Path) -> dict[int, tuple[int, int]]:
+    """Return for each peer the generation announced to it, and the highest that it has announced. May be empty."""
+    file = directory / "GENERATIONS"
+    if not file.exists():
+        return {}
+    with _open_checked(file, b"SAMYGENS", 1) as cursor:
+        return {cursor.u64(): (cursor.u64(), cursor.u64()) for _ in range(cursor.u32())}
 
 
 def read_replicas(directory: Path) -> dict[int, str]:

@@ -25,7 +25,7 @@ from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
-from samyama._transfer.archive.sources import Report, Source, request_report
+from samyama._transfer.archive.sources import Archived, Report, Source, request_report
 from samyama._transfer.archive.store import Store
 from samyama._transfer.archive.verifier import Verifier, check_stored
 from samyama._transfer.backup.cluster.download import Download, download_catalog
@@ -49,6 +49,8 @@ MEMBERS_EVERY_S = 10
 STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
 #: The minimum pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
+#: Expiry counts at most this much of the time since the last run, because the clock may have jumped.
+DOWNTIME_US_MAX = 86_400_000_000
 
 
 log = logging.getLogger("samyama.archive")
@@ -68,13 +70,19 @@ class Archiver:
         first = self._first_report()
         #: The id of the cluster, and its clock when the archiver began.
         self._id, self._began_us = first.cluster, first.now_us
-        #: The cluster's clock at the last round, and the times from which expiry counts.
-        self._now_us, self._started_at = first.now_us, (first.now_us, time.monotonic())
+        #: The cluster's clock at the last round.
+        self._now_us = first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
         layout.claim(store, self._id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         self._list()
+        stored = self._followers[SYSTEM].progress if SYSTEM in self._followers else None
+        resumed_us = (
+            stored.complete_us + DOWNTIME_US_MAX if stored and stored.complete_us else first.now_us
+        )
+        #: The times from which expiry counts.
+        self._started_at = (min(first.now_us, resumed_us), time.monotonic())
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
         self._listed: dict[Database, int | None] = {}
         self._listed_at = -1
@@ -178,7 +186,7 @@ class Archiver:
             self._done_at[task] = time.monotonic()
         return is_due
 
-    def _positions(self) -> dict[Database, tuple[int, int | None]]:
+    def _positions(self) -> dict[Database, Archived]:
         """Return what the members are told. A position of 0 raises their alert."""
         archived = {
             database: 0
@@ -197,7 +205,12 @@ class Archiver:
             for database, follower in self._followers.items()
             if follower.verified_us
         }
-        return {database: (number, ages_ms.get(database)) for database, number in archived.items()}
+        return {
+            database: Archived(
+                number, ages_ms.get(database), self._followers[database].unreported_failures
+            )
+            for database, number in archived.items()
+        }
 
     def _round(self, pool: ThreadPoolExecutor) -> None:
         self._collect()
@@ -209,6 +222,12 @@ class Archiver:
             list(self._members),
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
+        for follower in self._followers.values() if valid else ():
+            follower.unreported_failures = 0
+        # A download would wait for a member that hangs.
+        self._members = sorted(
+            self._members, key=lambda member: f"node {member.id}" in self.problems
+        )
         if not valid and self._login_error:
             raise self._login_error
         sources: dict[Database, list[Source]] = defaultdict(list)
@@ -302,6 +321,8 @@ class Archiver:
         # A database that keeps failing, or always needs a snapshot, must not starve the others.
         for database in sorted(candidates, key=lambda database: self._done_at.get(database, 0)):
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
+            # Replicas that keep diverging must not fill the store.
+            pause_s *= 2 ** min(self._follower(database).recent_failures, 10)
             # A diverged database needs an operator, and each attempt downloads all of it.
             if self._is_due(
                 database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s

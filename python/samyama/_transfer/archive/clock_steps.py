@@ -1,15 +1,12 @@
-"""Refuses a recovery target that commit times cannot resolve, because a clock went back over it."""
+"""Refuses a recovery target that commit times cannot resolve, because a clock jumped."""
 
 from __future__ import annotations
 
 from samyama._core import now_us
-from samyama._transfer.archive.layout import format_time
+from samyama._transfer.archive.layout import FUTURE_US_MAX, format_time
 from samyama._transfer.archive.replay import Replay
 
 __all__ = ["describe_ambiguity"]
-
-#: A commit time this far ahead of the local clock is unreliable, even if no later transaction shows that.
-FUTURE_US_MAX = 60_000_000
 
 
 def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
@@ -20,9 +17,10 @@ def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
         if reliable_until_us < time_us <= (reliable_from_us or time_us):
             name = replay.timeline.database.name
             return (
-                f"{format_time(time_us)} is ambiguous for `{name}`, because the clock went back from"
-                f" {format_time(high_us)} to {format_time(low_us)}. The candidates are the transactions {first + 1} to"
-                f" {last}: list them with `samyama history`, and pass --database and a number to --until"
+                f"{format_time(time_us)} is ambiguous for `{name}`, because the clock jumped: commit times from"
+                f" {format_time(low_us)} to {format_time(high_us)} are unreliable."
+                f" The candidates are the transactions {first + 1} to {last}:"
+                " list them with `samyama history`, and pass --database and a number to --until"
             )
     return None
 

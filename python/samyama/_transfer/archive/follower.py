@@ -79,6 +79,10 @@ class Follower:
         self._untrusted_until = -1
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
+        #: The failures that the members have not been told of, and those since the last successful verification.
+        self.unreported_failures = self.recent_failures = 0
+        #: The log files to fetch again.
+        self.corrupt_logs: list[LogFile] = []
         self.verified_us = progress.verified_us if progress else 0
 
     def step(self, sources: list[Source]) -> None:
@@ -108,6 +112,21 @@ class Follower:
             raise _mismatch(end)
         self.has_diverged = False
         self._mark_complete(leader)
+        while self.corrupt_logs:
+            self._fetch_again(self.corrupt_logs[-1], sources)
+            self.corrupt_logs.pop()
+
+    def _fetch_again(self, corrupt: LogFile, sources: list[Source]) -> None:
+        """Replace a log file, if a member still has its transactions."""
+        after = corrupt.first - 1
+        if sources := [
+            source for source in sources if source.base <= after and corrupt.last <= source.last
+        ]:
+            self._delete(corrupt)
+            while after < corrupt.last:
+                wal, content = fetch_log(self.timeline.database, after, sources)
+                self._add_log(LogFile.of(wal, len(content)), content)
+                after = wal.last[0]
 
     def _note_divergence(self, number: int) -> None:
         self._untrusted_until = max(self._untrusted_until, number or -1)
@@ -118,6 +137,8 @@ class Follower:
 
     def require_base(self, reason: str) -> None:
         if not self.needs_base:
+            self.unreported_failures += 1
+            self.recent_failures += 1
             log.error(
                 "%s: %s. The archive is incomplete until a new snapshot is stored",
                 self.timeline.database.name,
@@ -127,7 +148,12 @@ class Follower:
 
     def add_snapshot(self, file: SnapshotFile, verified_us: int) -> None:
         self.timeline.snapshots = sorted({*self.timeline.snapshots, file})
-        self.needs_base, self.verified_us = False, verified_us
+        # A routine snapshot must not postpone the verification of the log files before it.
+        if self.needs_base or not self.verified_us:
+            self.needs_base, self.verified_us = False, verified_us
+
+    def mark_verified(self, time_us: int) -> None:
+        self.verified_us, self.recent_failures = time_us, 0
 
     def _trusted(self, end: tuple[int, int | None]) -> tuple[int, int | None]:
         return end if end[0] > self._untrusted_until else (end[0], None)
@@ -200,7 +226,8 @@ class Follower:
 
     def _add_log(self, file: LogFile, content: bytes) -> None:
         self._store.write(file.name(self.timeline.database), content)
-        bisect.insort(self.timeline.logs, file)
+        if file not in self.timeline.logs:
+            bisect.insort(self.timeline.logs, file)
 
     def _delete(self, file: LogFile | SnapshotFile) -> None:
         self._store.delete(file.name(self.timeline.database))

@@ -17,6 +17,7 @@ from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
 __all__ = [
+    "FUTURE_US_MAX",
     "STATUS",
     "SYSTEM",
     "Database",
@@ -36,6 +37,8 @@ __all__ = [
 
 STATUS = "STATUS"
 FORMAT, STATUS_FORMAT = ("samyama-archive", 3), ("samyama-archive-status", 2)
+#: A time this far ahead of the local clock is unreliable.
+FUTURE_US_MAX = 60_000_000
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NAME = re.compile(

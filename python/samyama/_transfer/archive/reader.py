@@ -75,11 +75,14 @@ class Archive:
         timeline = self._timelines.get(database, Timeline(database))
         return Replay(self._store, timeline, self._status.get(database), self._report)
 
-    def _find_database(self, name: str) -> Database:
-        """Return the newest database with a name."""
+    def _find_database(self, name: str, time_us: int | None = None) -> Database:
+        """Return the database that had a name at a time, or else the newest."""
         if not (found := [database for database in self._timelines if database.name == name]):
             names = sorted({database.name for database in self._timelines})
             raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
+        if len(found) > 1 and time_us is not None:
+            with scratch_directory() as directory, suppress(Rejected, KeyError):
+                return _listed_databases(self._catalog(Target(time_us=time_us), directory)[0])[name]
         if len(found) > 1:
             self.notes.append(
                 f"{len(found)} databases have had the name `{name}`."
@@ -236,7 +239,10 @@ class Archive:
         self, name: str, since: Target | None, until: Target
     ) -> Iterator[dict[str, Any]]:
         """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
-        replay, below = self._replay(self._find_database(name)), until.number or 1 << 63
+        replay, below = (
+            self._replay(self._find_database(name, until.time_us)),
+            until.number or 1 << 63,
+        )
         last = replay.last()
         while logs := [wal for wal in replay.timeline.logs if wal.first < below]:
             if until.time_us is not None:
@@ -300,6 +306,11 @@ class Archive:
                 first if state is not None and state.number == snapshot.number else snapshot.number
             )
             state = loaded
+            # A log file that failed to replay before this snapshot may be usable after it.
+            spanning = {
+                wal.name(database) for wal in read if wal.first <= snapshot.number < wal.last
+            }
+            problems += [replay.corrupt.pop(name) for name in spanning & replay.corrupt.keys()]
         if state is not None:
             replay.advance(state, Target())
             verification.ranges.append(f"{database.folder}: from transaction {first} to {state}")
@@ -324,4 +335,4 @@ class Archive:
         for file in read:
             if file.name(database) not in replay.was_read:
                 replay.read(file)
-        verification.problems += [*replay.corrupt.values(), *problems]
+        verification.problems += dict.fromkeys([*replay.corrupt.values(), *problems])

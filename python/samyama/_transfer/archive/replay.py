@@ -7,9 +7,10 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 
 from samyama._base.directory import scratch_directory
-from samyama._core import HistoryLog, LoadedGraph
+from samyama._core import HistoryLog, LoadedGraph, now_us
 from samyama._transfer.archive.layout import (
     EPOCH,
+    FUTURE_US_MAX,
     SYSTEM,
     LogFile,
     Progress,
@@ -148,6 +149,8 @@ class Replay:
     def known_until_us(self, state: State) -> int:
         """Return the time up to which the database is known to have had this state."""
         if self._progress is None or state.number < self._progress.last:
+            return state.time_us
+        if self._progress.complete_us > now_us() + FUTURE_US_MAX:
             return state.time_us
         return max(state.time_us, self._progress.complete_us)
 

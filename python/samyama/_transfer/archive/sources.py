@@ -12,7 +12,7 @@ from samyama._core import HistoryLog, now_us
 from samyama._transfer.archive.layout import Database
 from samyama.errors import Unavailable, Unreachable
 
-__all__ = ["Report", "Source", "request_report", "fetch_log"]
+__all__ = ["Archived", "Report", "Source", "request_report", "fetch_log"]
 
 #: A member that hangs delays each round by this.
 REPORT_TIMEOUT_S = 1.5
@@ -44,6 +44,12 @@ class Source(NamedTuple):
     diverged: int
 
 
+class Archived(NamedTuple):
+    last: int
+    verified_age_ms: int | None
+    new_failures: int
+
+
 class Report(NamedTuple):
     cluster: str
     now_us: int
@@ -59,8 +65,8 @@ class _Response(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_Response)
 
 
-def request_report(member: Member, archived: dict[Database, tuple[int, int | None]]) -> Report:
-    """Send a member each database's last archived transaction, and the age of its last verified one in ms.
+def request_report(member: Member, archived: dict[Database, Archived]) -> Report:
+    """Send a member the state of each database's archive.
 
     Times are capped at the local clock, so that a member cannot declare the future complete, or expire the past.
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import math
 import time
+import zlib
 from collections.abc import Callable
 from concurrent.futures import Future
 from copy import deepcopy
@@ -14,7 +15,7 @@ from samyama._base.directory import scratch_directory
 from samyama._core import LoadedGraph
 from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Follower
-from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.layout import Database, LogFile, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.replay import Replay, Target
 from samyama._transfer.archive.store import Store
 from samyama._transfer.errors import CorruptBackup
@@ -24,6 +25,8 @@ __all__ = ["Verifier", "check_stored"]
 
 #: The pause after the store has failed.
 RETRY_AFTER_S = 60
+#: It takes this many verifications to read all older objects.
+ROTATION = 24
 
 log = logging.getLogger("samyama.archive")
 
@@ -38,11 +41,36 @@ def check_stored(store: Store, database: Database, snapshot: SnapshotFile) -> No
             raise CorruptBackup(f"{store}/{snapshot.name(database)}: {error}") from None
 
 
-def _check_restore(store: Store, timeline: Timeline, progress: Progress) -> None:
-    replay = Replay(store, timeline, progress, lambda _: None)
-    replay.state_at(Target(progress.last + 1))
-    if replay.corrupt:
-        raise CorruptBackup("; ".join(replay.corrupt.values()))
+class _CorruptObjects(CorruptBackup):
+    def __init__(self, problems: list[str], logs: list[LogFile]) -> None:
+        super().__init__("; ".join(problems))
+        self.logs = logs
+
+
+def _check_restore(store: Store, timeline: Timeline, progress: Progress, turn: int) -> None:
+    """Restore the latest state, and read the new log files and the older objects whose turn it is."""
+    database, replay, problems = (
+        timeline.database,
+        Replay(store, timeline, progress, lambda _: None),
+        [],
+    )
+
+    def has_turn(file: LogFile | SnapshotFile) -> bool:
+        return zlib.crc32(file.name(database).encode()) % ROTATION == turn % ROTATION
+
+    for wal in timeline.logs:
+        if wal.time_us >= progress.verified_us or has_turn(wal):
+            replay.read(wal)
+    try:
+        replay.state_at(Target(progress.last + 1))
+        for snapshot in filter(has_turn, timeline.snapshots):
+            check_stored(store, database, snapshot)
+    except (CorruptBackup, Rejected) as error:
+        problems.append(str(error))
+    if problems := problems or [*replay.corrupt.values()]:
+        raise _CorruptObjects(
+            problems, [wal for wal in timeline.logs if wal.name(database) in replay.corrupt]
+        )
 
 
 class Verifier:
@@ -90,12 +118,18 @@ class Verifier:
             ):
                 self._retry_at[follower] = time.monotonic() + min(self._every_s, RETRY_AFTER_S)
                 check = in_background(
-                    partial(_check_restore, self._store, deepcopy(follower.timeline), progress)
+                    partial(
+                        _check_restore,
+                        self._store,
+                        deepcopy(follower.timeline),
+                        progress,
+                        int(now_us / 1e6 / self._every_s),
+                    )
                 )
                 self._running = (
                     follower,
                     check,
-                    partial(setattr, follower, "verified_us", progress.complete_us),
+                    partial(follower.mark_verified, progress.complete_us),
                 )
 
     def _is_due(self, follower: Follower, now_us: int) -> bool:
@@ -127,7 +161,8 @@ class Verifier:
         try:
             check.result()
             on_success()
-        except (CorruptBackup, Rejected) as error:
+        except CorruptBackup as error:
+            follower.corrupt_logs += error.logs if isinstance(error, _CorruptObjects) else []
             follower.require_base(f"verification failed: {error}")
         except OSError as error:
             log.warning(

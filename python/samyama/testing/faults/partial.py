@@ -115,7 +115,7 @@ class StuckThreads(_PartialFault):
     """Blocks some threads wherever they are, while the others keep running.
 
     Args:
-        threads: Those that ``serve`` clients, the one that writes the Raft ``log``, or the one that runs ``raft``.
+        threads: Those that ``serve`` clients, run the ``planner``, write the Raft ``log``, or run ``raft``.
         choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
@@ -126,7 +126,9 @@ class StuckThreads(_PartialFault):
     """
 
     def __init__(
-        self, threads: Literal["serve", "log", "raft"] = "serve", choice: Choice = pick_leader
+        self,
+        threads: Literal["serve", "planner", "log", "raft"] = "serve",
+        choice: Choice = pick_leader,
     ) -> None:
         super().__init__(f"block the {threads} threads of", choice, "threads_blocked")
         self._thread_name = f"samyama-{threads}\n"

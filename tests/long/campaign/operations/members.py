@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import shutil
 
+from tests.cluster.recovery.helpers import could_detect_rollback
 from tests.long.campaign.check import check_all
 from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 from samyama._base.exit_codes import Exit
-from samyama._ops.inspect.identity import read_generations
 from samyama.testing import Node
 from samyama.testing.faults import RolledBackDisk
 
@@ -97,17 +97,12 @@ def roll_back_a_disk(run: Run) -> None:
     """The node restarts from an older copy of its disk. It must exit, and is then replaced."""
     old, new = _pick_replaceable(run)
     (fault := RolledBackDisk(lambda *_: [old])).begin(run.cluster, run.random)
-    copied = read_generations(old.directory / "data-copy").get(old.id, 0)
     for command in ("CREATE OR REPLACE ROLE lost", "DROP ROLE lost IF EXISTS"):
         run.administer(command, may_be_done=True)
-    peers = [node.directory / "data" for node in run.cluster if node is not old]
+    peers = [node for node in run.cluster if node is not old]
     run.wait(
         "no new generation",
-        lambda: (
-            None
-            if all(read_generations(data).get(old.id, 0) > copied for data in peers)
-            else str(copied)
-        ),
+        lambda: None if all(could_detect_rollback(peer, old) for peer in peers) else str(peers),
     )
     run.may_be_down.add(old.id)
     fault.end()

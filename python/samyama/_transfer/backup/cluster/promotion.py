@@ -6,6 +6,7 @@ form a second majority.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -20,7 +21,7 @@ from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_pa
 from samyama._transfer.backup.cluster.download import Download
 from samyama._transfer.backup.cluster.restore import Restore
 from samyama._transfer.pipeline import Progress
-from samyama.errors import Rejected
+from samyama.errors import Rejected, SamyamaError
 
 __all__ = ["Promotion"]
 
@@ -40,7 +41,9 @@ class Promotion:
         name, state = self._name, self._members.wait_for(lambda state, _: state)
         database = next((entry for entry in by_database(state) if entry.name == name), None)
         if database is None or database.is_stopped:
-            raise Rejected(f"there is no running database `{name}`")
+            raise Rejected(
+                f"there is no running database `{name}`; a stopped one needs START DATABASE"
+            )
         # A primary that responds, and is not quarantined, is still opening its replica.
         usable = (state.addresses.keys() - database.quarantined.keys()) & {*database.voters}
         if 2 * len(usable) > len(database.voters):
@@ -58,7 +61,7 @@ class Promotion:
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
             f"Any later transaction that node {lost} has acknowledged will be LOST. If that node returns, its replica"
-            " is deleted. An archive may have more: see `samyama history`.\n"
+            " is deleted, so copy its directory first. An archive may have more: see `samyama history`.\n"
             "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
         )
 
@@ -77,7 +80,15 @@ class Promotion:
                 directory, [SYSTEM_DATABASE, name], f"samyama {__version__}", datetime.now(UTC)
             )
         restore = Restore(BackupDirectory(backup), client, progress, timeout_s)
-        restore.replace(name, self._check_unchanged)
+        self._check_unchanged()
+        # This fences a primary that returns now, and frees the memory of the old replicas.
+        client.execute_query("STOP DATABASE $name", name=name, database_=SYSTEM_DATABASE)
+        try:
+            restore.replace(name)
+        except BaseException:
+            with suppress(SamyamaError):
+                client.execute_query("START DATABASE $name", name=name, database_=SYSTEM_DATABASE)
+            raise
         return restore.notes
 
     def _check_unchanged(self) -> None:

@@ -6,7 +6,7 @@ accepted no writes, and running it again continues with the missing databases.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
@@ -121,13 +121,11 @@ class Restore:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
         self.notes += [f"Skipped, because the role does not exist: {denial}" for denial in skipped]
 
-    def replace(self, name: str, last_check: Callable[[], None]) -> None:
-        """Replace a database with its saved graph, unless ``last_check`` raises. Privileges and aliases stay."""
+    def replace(self, name: str) -> None:
+        """Replace a stopped database with its saved graph. Privileges and aliases stay."""
         seed, saved = self._checked_seed(name), self._saved.databases[name]
-        self._check_memory(name, saved, seed)
         create = self._upload(name, saved, seed, keeps_uuid=False)
         commands = replacement_commands(self._current_catalog(), name, create)
-        last_check()
         with self._report_unfinished(
             f"`samyama restore {self._backup.location} --to URI --database {name}`"
         ):
