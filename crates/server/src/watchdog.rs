@@ -54,9 +54,15 @@ pub fn start(
     let mut probes = vec![(Stall::Serving, RuntimeProbe::new(serving))];
     probes.extend(raft.map(|raft| (Stall::Consensus, RuntimeProbe::new(raft.runtime().clone()))));
     let mut watchdog = Watchdog { probes, steps: BTreeMap::new() };
+    let mut rounds_without_lease = 0_u32;
     Ticker::every("samyama-stall", timeout / ROUNDS_PER_TIMEOUT, move || {
         let stall = watchdog.round(&node_context).map(Arc::new);
-        node_context.health().inspect(|health| health.set_stalled(stall.is_some()));
+        let has_lease = node_context.security.lease.is_catalog_current();
+        rounds_without_lease = if has_lease { 0 } else { rounds_without_lease.saturating_add(1) };
+        if let Some(health) = node_context.health() {
+            health.set_stalled(stall.is_some());
+            health.set_cut_off(rounds_without_lease >= ROUNDS_PER_TIMEOUT);
+        }
         match (node_context.lifecycle.stall.swap(stall.clone()) == stall, stall) {
             (true, _) => {}
             (false, Some(stall)) => tracing::error!("this node is stalled, and gives up leadership: {stall}"),
@@ -81,7 +87,8 @@ impl Watchdog {
         if let Some(log) = node_context.system().raft.member().map(|member| member.log()) {
             let status = log.status();
             let is_writing = !status.sync_pending.is_zero() && log.disk_full_reason().is_none();
-            observe(Stall::Disk, is_writing.then_some(status.bytes_written), ROUNDS_PER_TIMEOUT);
+            // The followers commit without it, and an election on slow shared storage would only do harm.
+            observe(Stall::Disk, is_writing.then_some(status.bytes_written), LONG_STEP_ROUNDS);
         }
         for database in node_context.databases() {
             let name = || Arc::clone(&database.name);

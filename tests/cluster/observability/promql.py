@@ -75,7 +75,7 @@ def evaluate(
 ) -> dict[str, Any] | float | Vector:
     """Evaluate at a timestamp. Return a scalar, or values by label set."""
     parser = _Parser(expression)
-    tree = parser.conjunction()
+    tree = parser.disjunction()
     assert parser.peek() is None, f"{expression}: `{parser.peek()}` is left over"
     return tree(series, timestamp)
 
@@ -83,7 +83,7 @@ def evaluate(
 def metric_names(expression: str) -> set[str]:
     """Return the metrics that a valid expression references."""
     parser = _Parser(expression)
-    parser.conjunction()
+    parser.disjunction()
     assert parser.peek() is None, f"{expression}: `{parser.peek()}` is left over"
     return parser.names
 
@@ -116,6 +116,14 @@ class _Parser:
         assert expected in (None, token), f"`{expected}` was expected, not `{token}`"
         self._position += 1
         return token
+
+    def disjunction(self) -> Node:
+        left = self.conjunction()
+        if self.peek() != "or":
+            return left
+        self._take()
+        right = self.disjunction()
+        return lambda series, timestamp: right(series, timestamp) | left(series, timestamp)
 
     def conjunction(self) -> Node:
         left = self.comparison()
@@ -151,7 +159,7 @@ class _Parser:
             return lambda *_: number
         if self.peek() == "(":
             self._take("(")
-            inner = self.conjunction()
+            inner = self.disjunction()
             self._take(")")
             return inner
         name = self._take()

@@ -41,7 +41,8 @@ def create_solo(cluster: Cluster, secondaries: int = 0) -> Node:
 
 
 def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_path: Path) -> None:
-    with Cluster(3, spares=1) as cluster:
+    # Behind a proxy, a dead node does not refuse connections.
+    with Cluster(3, spares=1, links=True) as cluster:
         lost = create_solo(cluster, 1)
         query(cluster, "CREATE (), ()")
         for command in (
@@ -210,3 +211,16 @@ def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> 
             query(cluster, "CREATE (:Stop)", "batches")
         running.result()
     wait_until("the transfer", lambda: cluster.leader(database="batches") is preferred, TIMEOUT_S)
+
+
+def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluster) -> None:
+    system = cluster.leader(database="system")
+    cut_off, third = cluster.followers("system")
+    if cluster.leader() is not cut_off:
+        Admin(cluster.leader().http).transfer_leadership(cut_off.id, TIMEOUT_S)
+    cluster.links.cut(system.id, cut_off.id)
+    cluster.links.cut(cut_off.id, system.id)
+    cluster.wait_for_leader(cut_off.id, TIMEOUT_S)
+    with BoltConnection(third.bolt, timeout_s=TIMEOUT_S) as client:
+        client.run("CREATE (n) DELETE n")
+    cluster.heal()

@@ -7,31 +7,30 @@ use std::time::Duration;
 use samyama_base::clock::Epochs;
 use samyama_base::clock::SKEW_MAX;
 
-/// How long a single node doubts its clock after a step.
+/// How long the time is in doubt after a majority of the clocks has stepped.
 const DOUBT: Duration = Duration::from_secs(600);
 
 #[derive(Default)]
 pub(super) struct ClockState {
     /// The last epoch on which a majority of several members agreed. It stays in force while there is none.
     pub agreed_us: Option<i64>,
-    /// On a single node: the epoch before a possible step, and when the system clock last agreed with it.
+    /// The majority's epoch before a possible step, and when the majority last agreed with it.
     steady: Option<(i64, Duration)>,
 }
 
 impl ClockState {
     /// `epochs_us` are the known clocks, the local one first.
     pub fn compare(&mut self, epochs_us: &[i64], members: usize, now: Duration) -> Epochs {
-        if members == 1 {
-            self.agreed_us = None;
-            self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, epochs_us[0]) || now - *at > DOUBT);
-            return Epochs {
-                trusted_us: None,
-                rival_us: Some(self.steady.get_or_insert((epochs_us[0], now)).0),
-            };
+        let majority_us = majority_epoch(epochs_us, members);
+        if let Some(current_us) = majority_us {
+            self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, current_us) || now - *at > DOUBT);
+            self.steady.get_or_insert((current_us, now));
         }
-        self.agreed_us = majority_epoch(epochs_us, members).or(self.agreed_us);
-        match self.agreed_us {
-            Some(_) => Epochs { trusted_us: self.agreed_us, rival_us: None },
+        self.agreed_us = majority_us.or(self.agreed_us).filter(|_| members > 1);
+        match majority_us.or(self.agreed_us) {
+            Some(_) => {
+                Epochs { trusted_us: self.agreed_us, rival_us: self.steady.map(|(epoch_us, _)| epoch_us) }
+            }
             // Commit times never decrease, so one that is too early does less harm.
             None => Epochs {
                 trusted_us: epochs_us.iter().min().copied(),
@@ -56,11 +55,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_single_node_accepts_a_step_after_a_while() {
-        let mut clocks = ClockState::default();
-        let rivals = [(0, 0), (9, 1), (1 << 30, 2), (1 << 30, 602)]
-            .map(|(epoch_us, now_s)| clocks.compare(&[epoch_us], 1, Duration::from_secs(now_s)).rival_us);
-        assert_eq!(rivals, [0, 9, 9, 1 << 30].map(Some));
+    fn a_step_of_all_clocks_is_accepted_after_a_while() {
+        for members in [1, 3] {
+            let mut clocks = ClockState::default();
+            let rivals = [(0, 0), (9, 1), (1 << 30, 2), (1 << 30, 602)].map(|(epoch_us, now_s)| {
+                clocks.compare(&vec![epoch_us; members], members, Duration::from_secs(now_s)).rival_us
+            });
+            assert_eq!(rivals, [0, 9, 9, 1 << 30].map(Some));
+        }
     }
 
     #[test]

@@ -18,6 +18,7 @@ use self::generations::Generations;
 use crate::MemberId;
 use crate::disk::Disk;
 use crate::messages::reports::HealthReport;
+use crate::network::CallError;
 use crate::runtime::Runtime;
 
 /// A reading of a peer's clock counts for this long.
@@ -32,8 +33,11 @@ pub struct NodeHealth {
     /// The data directory. None for an in-memory node.
     pub(crate) disk: Option<Arc<dyn Disk>>,
     is_stalled: AtomicBool,
+    is_cut_off: AtomicBool,
     /// The evidence that this node's disk was rolled back.
     pub(crate) rollback: OnceLock<String>,
+    /// A rolled-back member that has run while this node, which knew better, was away.
+    missed_rollback: OnceLock<MemberId>,
     table: Mutex<HealthTable>,
 }
 
@@ -43,13 +47,17 @@ struct HealthTable {
     peers: BTreeMap<MemberId, PeerHealth>,
     /// The members that have not compared generations with this process yet.
     unchecked: BTreeSet<MemberId>,
+    has_participated: bool,
     clocks: ClockState,
     clock_offset_us: i64,
 }
 
 #[derive(Clone, Copy, Default)]
 struct PeerHealth {
+    has_reported: bool,
     is_down: bool,
+    has_failed: bool,
+    is_cut_off: bool,
     is_stalled: bool,
     is_rolled_back: bool,
     probation_until: Duration,
@@ -72,8 +80,30 @@ impl NodeHealth {
         self.is_stalled.store(is_stalled, Ordering::Relaxed);
     }
 
-    pub(crate) fn is_stalled(&self) -> bool {
-        self.is_stalled.load(Ordering::Relaxed)
+    /// A node that is cut off from the system group also transfers its leaderships.
+    pub fn set_cut_off(&self, is_cut_off: bool) {
+        self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
+    pub(crate) fn must_resign(&self) -> bool {
+        self.is_stalled.load(Ordering::Relaxed) || self.is_cut_off.load(Ordering::Relaxed)
+    }
+
+    /// Returns why this node must stop, and not start again on its directory.
+    pub(crate) fn refusal(&self) -> Option<String> {
+        let own = self.rollback.get().map(|evidence| format!(
+"the disk of this node was rolled back: {evidence}. It has lost votes or acknowledged entries, and \
+                 cannot rejoin under its id: replace it with a new node (samyama cluster replace)"));
+        own.or_else(|| {
+            self.missed_rollback.get().map(|node| format!(
+"node {node} has run on a rolled-back disk while this node was away, so the cluster may have LOST \
+                     acknowledged writes that only this directory has. Save them with `samyama log salvage \
+                     --standalone`. Delete this file to start the node anyway"))
+        })
+    }
+
+    pub(crate) fn has_reported(&self, node: MemberId) -> bool {
+        self.peer(node).has_reported
     }
 
     fn peer(&self, node: MemberId) -> PeerHealth {
@@ -87,11 +117,12 @@ impl NodeHealth {
 
     /// Returns whether a peer has reported that it cannot serve.
     pub fn is_unfit(&self, node: MemberId) -> bool {
-        self.peer(node).is_stalled || self.is_rolled_back(node)
+        let peer = self.peer(node);
+        peer.is_stalled || peer.is_rolled_back || peer.is_cut_off && !self.is_cut_off.load(Ordering::Relaxed)
     }
 
     pub(crate) fn is_on_probation<T: Runtime>(&self, node: MemberId) -> bool {
-        T::lease_clock() < self.peer(node).probation_until
+        T::lease_clock() < self.peer(node).probation_until || self.is_unfit(node)
     }
 
     pub fn is_rolled_back(&self, node: MemberId) -> bool {
@@ -109,7 +140,7 @@ impl NodeHealth {
 
     /// Returns whether votes may be exchanged with a peer. Until its first report, it may know of a rollback.
     pub(crate) fn may_vote_with(&self, node: MemberId) -> bool {
-        !self.table.lock().unchecked.contains(&node) && self.rollback.get().is_none()
+        !self.table.lock().unchecked.contains(&node) && self.refusal().is_none()
     }
 
     pub(crate) fn report<T: Runtime>(&self, to: MemberId) -> HealthReport {
@@ -123,7 +154,9 @@ impl NodeHealth {
                 .clocks
                 .agreed_us
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
-            is_stalled: self.is_stalled(),
+            is_stalled: self.is_stalled.load(Ordering::Relaxed),
+            is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
+            has_participated: table.has_participated,
             is_rolled_back: self.rollback.get().is_some(),
         }
     }
@@ -143,6 +176,9 @@ impl NodeHealth {
         }
         table.unchecked.remove(&from);
         let highest = &mut table.generations.entry(from).or_default().seen;
+        if report.is_rolled_back && report.has_participated && report.generation < *highest {
+            self.missed_rollback.get_or_init(|| from);
+        }
         *highest = report.generation.max(*highest);
         // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
         let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
@@ -155,6 +191,7 @@ impl NodeHealth {
         }
         (peer.is_down, peer.is_stalled, peer.is_rolled_back) =
             (false, report.is_stalled, report.is_rolled_back);
+        (peer.has_reported, peer.has_failed, peer.is_cut_off) = (true, false, report.is_cut_off);
         if report.is_stalled {
             peer.probation_until = now + PROBATION;
         }
@@ -164,8 +201,12 @@ impl NodeHealth {
         }
     }
 
-    pub(crate) fn record_down(&self, node: MemberId) {
-        self.table.lock().peers.entry(node).or_default().is_down = true;
+    pub(crate) fn record_failure(&self, node: MemberId, error: &CallError) {
+        let mut table = self.table.lock();
+        let peer = table.peers.entry(node).or_default();
+        // The first broken connection may be one to the peer's previous process.
+        peer.is_down =
+            std::mem::replace(&mut peer.has_failed, true) || !matches!(error, CallError::Broken(_));
     }
 
     pub(crate) fn compare_clocks<T: Runtime>(&self, others: &BTreeSet<MemberId>) {
@@ -203,7 +244,9 @@ impl NodeHealth {
         let mut all = self.generations();
         advance(&mut all);
         self.disk.iter().try_for_each(|disk| generations::store(&**disk, &all))?;
-        advance(&mut self.table.lock().generations);
+        let mut table = self.table.lock();
+        advance(&mut table.generations);
+        table.has_participated |= !advanced.is_empty();
         Ok(all)
     }
 }

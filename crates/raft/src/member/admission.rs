@@ -35,7 +35,7 @@ impl<T: Runtime> MemberState<T> {
         let is_trusted = match request {
             Request::Health(_) => true,
             Request::Vote { .. } | Request::PreVote { .. } => self.health.may_vote_with(from),
-            _ => self.health.rollback.get().is_none(),
+            _ => self.health.refusal().is_none(),
         };
         if !is_trusted {
             return Err("the disk of this node may have been rolled back".into());
@@ -60,14 +60,16 @@ impl<T: Runtime> MemberState<T> {
 
     /// Stops this replica if the leader's log contradicts a committed entry, which openraft assumes it never does.
     fn check_committed(&self, from: MemberId, request: &Request) -> Result<(), String> {
-        let Request::Append { previous, entries, .. } = request else { return Ok(()) };
+        let Request::Append { vote, previous, entries, .. } = request else { return Ok(()) };
         let Some(committed) = self.log.committed() else { return Ok(()) };
         let mut ids = previous.iter().copied().chain(entries.iter().map(|entry| entry.id));
-        let Some(LogId { index, .. }) =
-            ids.find(|id| id.index <= committed.index && id.leader > committed.leader)
-        else {
-            return Ok(());
+        let conflicts = |id: &LogId| {
+            id.index <= committed.index
+                && self.log.id_at(id.index).map_or(id.leader > committed.leader, |local| local != *id)
         };
+        // A deposed leader may have other entries, and is rejected for its term.
+        let is_current = |_: &LogId| self.log.vote().is_some_and(|local| local.leader <= vote.leader);
+        let Some(LogId { index, .. }) = ids.find(conflicts).filter(is_current) else { return Ok(()) };
         let reason = format!(
             "the leader, node {from}, has LOST the committed entry {index}, as after a rolled-back disk. This may be \
              the only copy of acknowledged writes: save them with `samyama log salvage --standalone`"

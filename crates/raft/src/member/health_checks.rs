@@ -10,10 +10,11 @@ use samyama_base::panics::Fatal;
 use super::state::{MemberState, metrics};
 use crate::MemberId;
 use crate::consensus::convert::vote;
+use crate::disk::is_no_space;
 use crate::identity::mark_rejected;
 use crate::messages::reports::HealthReport;
 use crate::messages::{Request, Response};
-use crate::network::{CallError, Channel};
+use crate::network::Channel;
 use crate::runtime::{Runtime, offloaded};
 
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -23,9 +24,9 @@ const GENERATION_INTERVAL: Duration = Duration::from_secs(1);
 /// Checks all peers periodically. `system` is the member of the system group.
 pub(super) async fn check_peers<T: Runtime>(system: Arc<MemberState<T>>) {
     let (health, mut leader, mut was_stalled) = (&system.health, system.watched.leader.subscribe(), false);
-    let evidence = loop {
-        if let Some(evidence) = health.rollback.get() {
-            break evidence;
+    let reason = loop {
+        if let Some(reason) = health.refusal() {
+            break reason;
         }
         let others = system.cluster_membership.others();
         health.compare_clocks::<T>(&others);
@@ -33,16 +34,12 @@ pub(super) async fn check_peers<T: Runtime>(system: Arc<MemberState<T>>) {
             drop(T::Rt::spawn(Arc::clone(&system).check_peer(node)));
         }
         // Waiting one round shows whether the peers have stalled too, as on shared storage.
-        if std::mem::replace(&mut was_stalled, health.is_stalled()) && was_stalled {
+        if std::mem::replace(&mut was_stalled, health.must_resign()) && was_stalled {
             system.heartbeats.members().into_iter().for_each(|member| member.resign(INTERVAL));
         }
         leader.mark_seen();
         drop(T::Rt::timeout(INTERVAL, leader.changed()).await);
     };
-    let reason = format!(
-        "the disk of this node was rolled back: {evidence}. It has lost votes or acknowledged entries, and \
-         cannot rejoin under its id: replace it with a new node (samyama cluster replace)"
-    );
     let message = health.disk.as_ref().map_or(reason.clone(), |disk| mark_rejected(&**disk, &reason));
     join_all(system.cluster_membership.others().into_iter().map(|node| Arc::clone(&system).check_peer(node)))
         .await;
@@ -56,12 +53,14 @@ pub(super) async fn store_generations<T: Runtime>(system: Arc<MemberState<T>>) {
         T::Rt::sleep(GENERATION_INTERVAL).await;
         let (health, bytes) = (Arc::clone(&system.health), system.log.status().bytes_written);
         let mut advanced = system.cluster_membership.others();
-        advanced.retain(|node| bytes != stored_bytes && health.may_vote_with(*node));
+        advanced
+            .retain(|node| bytes != stored_bytes && health.has_reported(*node) && health.refusal().is_none());
         if !advanced.is_empty() || health.generations() != stored {
             match offloaded::<T, _>(move || health.store_generations(&advanced)).await.flatten() {
                 Ok(generations) => (stored, stored_bytes) = (generations, bytes),
-                // The log reports a full or failed disk.
-                Err(error) => tracing::debug!("could not store the generations: {error}"),
+                // The log reports a full disk.
+                Err(error) if is_no_space(&error) => {}
+                Err(error) => tracing::warn!("could not store the generations: {error}"),
             }
         }
     }
@@ -102,9 +101,8 @@ impl<T: Runtime> MemberState<T> {
                 self.health.record::<T>(node, &report, Some(requested_at));
                 self.health.compare_clocks::<T>(&self.cluster_membership.others());
             }
-            Err(CallError::Unreachable(_) | CallError::Timeout) => self.health.record_down(node),
-            // A broken connection may be one to the peer's previous process.
-            Ok(_) | Err(CallError::Broken(_)) => {}
+            Err(error) => self.health.record_failure(node, &error),
+            Ok(_) => {}
         }
     }
 

@@ -46,7 +46,7 @@ impl<T: Runtime> Member<T> {
 impl<T: Runtime> MemberState<T> {
     fn is_pinned(&self) -> bool {
         Arc::strong_count(&self.watched.pins.lock()) > 1
-            && !self.health.is_stalled()
+            && !self.health.must_resign()
             && self.log.disk_full_reason().is_none()
     }
 

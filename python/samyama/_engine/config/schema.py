@@ -209,8 +209,8 @@ class Raft(_Section, frozen=True):
         Meta(
             ge=100,
             le=3_600_000,
-            description="A node that cannot serve, apply or write its log for this long gives up leadership. Steps that"
-            " grow with a transaction may take 15 times as long.",
+            description="A node that cannot serve or apply for this long gives up leadership. Disk writes, and steps"
+            " that grow with a transaction, may take 15 times as long.",
         ),
     ] = 2_000
     snapshot_log_bytes: Annotated[

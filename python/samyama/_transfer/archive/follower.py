@@ -111,22 +111,29 @@ class Follower:
         ):
             raise _mismatch(end)
         self.has_diverged = False
-        self._mark_complete(leader)
         while self.corrupt_logs:
-            self._fetch_again(self.corrupt_logs[-1], sources)
+            corrupt = self.corrupt_logs[-1]
+            if (files := self._fetch_again(corrupt.first, corrupt.last, sources)) and corrupt[
+                :3
+            ] not in (file[:3] for file in files):
+                self._delete(corrupt)
             self.corrupt_logs.pop()
+        for first, last in list(self.timeline.gaps()):
+            self._fetch_again(first, last, sources)
+        self._mark_complete(leader)
 
-    def _fetch_again(self, corrupt: LogFile, sources: list[Source]) -> None:
-        """Replace a log file, if a member still has its transactions."""
-        after = corrupt.first - 1
-        if sources := [
-            source for source in sources if source.base <= after and corrupt.last <= source.last
-        ]:
-            self._delete(corrupt)
-            while after < corrupt.last:
-                wal, content = fetch_log(self.timeline.database, after, sources)
-                self._add_log(LogFile.of(wal, len(content)), content)
-                after = wal.last[0]
+    def _fetch_again(self, first: int, last: int, sources: list[Source]) -> list[LogFile]:
+        """Store these transactions, if a member still has them."""
+        sources, files = (
+            [source for source in sources if source.base < first and last <= source.last],
+            [],
+        )
+        while sources and first <= last:
+            wal, content = fetch_log(self.timeline.database, first - 1, sources)
+            files.append(LogFile.of(wal, len(content)))
+            self._add_log(files[-1], content)
+            first = files[-1].last + 1
+        return files
 
     def _note_divergence(self, number: int) -> None:
         self._untrusted_until = max(self._untrusted_until, number or -1)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
@@ -143,6 +144,17 @@ class Timeline:
             if wal.first <= number + 1 <= wal.last:
                 number = wal.last
         return number
+
+    def gaps(self) -> Iterator[tuple[int, int]]:
+        """Yield the first and last transaction of each range that is missing before a log file."""
+        reached = min(
+            (snapshot.number for snapshot in self.snapshots if not snapshot.is_stopped),
+            default=1 << 64,
+        )
+        for wal in self.logs:
+            if wal.first > reached + 1:
+                yield reached + 1, wal.first - 1
+            reached = max(reached, wal.last)
 
     def base_at(self, time_us: int) -> SnapshotFile | None:
         """Return the snapshot from which a restore to this time starts."""

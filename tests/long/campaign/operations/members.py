@@ -10,12 +10,11 @@ from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
-from samyama._base.exit_codes import Exit
 from samyama.testing import Node
 from samyama.testing.faults import RolledBackDisk
 
 
-def _addresses(run: Run) -> list[str]:
+def addresses(run: Run) -> list[str]:
     return [node.http for node in run.cluster]
 
 
@@ -28,7 +27,7 @@ def _start_spare(run: Run) -> Node:
 
 
 def _options(run: Run) -> list[object]:
-    return [*_addresses(run), "--timeout-s", run.timeout_s]
+    return [*addresses(run), "--timeout-s", run.timeout_s]
 
 
 def _has_stopped(run: Run) -> bool:
@@ -108,9 +107,13 @@ def roll_back_a_disk(run: Run) -> None:
     fault.end()
     run.wait(
         "rollback not detected",
-        lambda: None if old.exit_code == Exit.DISK_FAILED else f"{old}: {old.log_tail()}",
+        lambda: (
+            None
+            if old.exit_code and (old.directory / "data/REFUSED").exists()
+            else f"{old}: {old.log_tail()}"
+        ),
     )
-    if run.command("cluster status", *_addresses(run), may_reject=True):
+    if run.command("cluster status", *addresses(run), may_reject=True):
         raise Finding("wrong verdict", "healthy with a rolled-back member")
     _replace_lost(run, old, new)
 
@@ -153,7 +156,7 @@ def remove_member(run: Run) -> None:
 def transfer_leader(run: Run) -> None:
     """Rejected if the member already leads, or an election intervenes."""
     node, options = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
-    run.command("cluster transfer-leader", node.id, *options, *_addresses(run), may_reject=True)
+    run.command("cluster transfer-leader", node.id, *options, *addresses(run), may_reject=True)
 
 
 @operation()
@@ -161,7 +164,7 @@ def restart_if_it_can_stop(run: Run) -> None:
     """If the command says that it is safe, every database stays available without the node."""
     run.recover()
     node = run.pick(run.cluster)
-    if run.command("cluster can-stop", node.id, *_addresses(run), may_reject=True):
+    if run.command("cluster can-stop", node.id, *addresses(run), may_reject=True):
         with stopped(run, node):
             for database in run.model.started():
                 run.send(
@@ -173,7 +176,7 @@ def restart_if_it_can_stop(run: Run) -> None:
 def rebuild_a_healthy_replica(run: Run) -> None:
     """Only a quarantined replica may be discarded."""
     name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)
-    if run.command("cluster rebuild", name, node.id, *_addresses(run), may_reject=True):
+    if run.command("cluster rebuild", name, node.id, *addresses(run), may_reject=True):
         raise Finding("no error", f"the replica of {name} on node {node.id} was rebuilt")
 
 
@@ -181,7 +184,7 @@ def rebuild_a_healthy_replica(run: Run) -> None:
 def check_health_commands(run: Run) -> None:
     """The commands must agree with the campaign that a cluster is healthy, unless the machine is too slow."""
     check_all(run)
-    nodes = _addresses(run)
+    nodes = addresses(run)
     verdict = run.pick(
         [
             lambda: run.command("cluster wait", *nodes, may_reject=True),

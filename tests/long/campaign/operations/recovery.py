@@ -13,6 +13,7 @@ from tests.long.campaign.generators import draw_use, new_batch
 from tests.long.campaign.model import CONTENT, Batch, Database
 from tests.long.campaign.operations.faults import inject, stopped
 from tests.long.campaign.operations.history import ARCHIVE, archive_may_have_gaps, history_state
+from tests.long.campaign.operations.members import addresses
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
@@ -64,12 +65,6 @@ def _write_error(run: Run, database: Database) -> str:
     return "" if outcome.error in run.allowed_rejections() else outcome.error
 
 
-def _succeeds(run: Run, command: str, *arguments: object) -> bool:
-    return run.command(
-        f"cluster {command}", *arguments, *(node.http for node in run.cluster), may_reject=True
-    )
-
-
 @operation(4)
 def trust_the_tools(run: Run) -> None:
     """Whenever they report healthy, even during a fault, a write succeeds and the archive restores."""
@@ -78,7 +73,10 @@ def trust_the_tools(run: Run) -> None:
     run.wait(
         "healthy but unavailable",
         lambda: (
-            error if (error := _write_error(run, database)) and _succeeds(run, "status") else None
+            error
+            if (error := _write_error(run, database))
+            and run.command("cluster status", *addresses(run), may_reject=True)
+            else None
         ),
     )
     _check_archive(run, database)
@@ -86,7 +84,9 @@ def trust_the_tools(run: Run) -> None:
 
 def _archive(run: Run) -> None:
     # During an outage, the archiver would only wait for its timeout.
-    if run.has_fault and not _succeeds(run, "wait", "--leader", "--timeout-s", 0):
+    if run.has_fault and not run.command(
+        "cluster wait", "--leader", "--timeout-s", 0, *addresses(run), may_reject=True
+    ):
         raise Skip
     if not run.command(
         "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
@@ -187,7 +187,14 @@ def corrupt_a_value(run: Run) -> None:
         if len(run.cluster.nodes) >= 3 and run.pick([False, True]):
             state.had_corrupt_leader = True
             set_value("new")
-        run.wait("no repair", lambda: None if _succeeds(run, "verify") else "see the trace")
+        run.wait(
+            "no repair",
+            lambda: (
+                None
+                if run.command("cluster verify", *addresses(run), may_reject=True)
+                else "see the trace"
+            ),
+        )
         if is_corrupt():
             raise Finding("wrong verdict", f"verified, but node {node.id} serves a corrupt value")
         _check_archive(run, database)
@@ -202,7 +209,7 @@ def promote_a_secondary(run: Run) -> None:
         check_all(run)
         with stopped(run, run.cluster.leader(run.timeout_s, database=database.name)):
             arguments = (database.name, "--accept-data-loss", "--timeout-s", run.timeout_s)
-            if run.command("cluster promote", *arguments, *(node.http for node in run.cluster)):
+            if run.command("cluster promote", *arguments, *addresses(run)):
                 _write_error(run, database)
 
 
