@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: f03ec529156a5e74278db63cb44d12d28f8bbd470b4447d04b96d3ac8d8ce5b3
+# Checksum of the chart: 6d2badf6b9bb286b0467fc4395b4e2ba725e601ab7f8fe142c39daab2bcaf7e0
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1

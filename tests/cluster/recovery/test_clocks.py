@@ -118,3 +118,16 @@ def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_
         assert restored_nodes(tmp_path, 2) == 1
         with pytest.raises(Rejected, match="only known to be complete until"):
             restored_nodes(tmp_path, now())
+
+
+def test_the_archiver_notices_a_node_that_starts_in_the_past(tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        archive_once(cluster, tmp_path)
+        before_the_write = now()
+        with injected(cluster, ClockJump(-EIGHT_HOURS_S)) as node:
+            node.restart(TIMEOUT_S)
+            query(cluster, ORDERS, count=1)
+            archive_once(cluster, tmp_path)
+        archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match="is ambiguous"):
+            restored_nodes(tmp_path, before_the_write)

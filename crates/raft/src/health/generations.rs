@@ -11,11 +11,13 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{envelope, open_envelope, to_borsh};
 
 use crate::MemberId;
-use crate::disk::{Disk, read_file, write_atomically};
+use crate::disk::{Disk, is_no_space, read_file, write_atomically};
 
 const NAME: &str = "GENERATIONS";
 const MAGIC: &[u8; 8] = b"SAMYGENS";
 const VERSION: u16 = 1;
+/// A write of this size is atomic.
+const SECTOR_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Default, PartialEq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct PeerGenerations {
@@ -41,5 +43,35 @@ pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
 }
 
 pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()> {
-    write_atomically(disk, NAME, &envelope(MAGIC, VERSION, &to_borsh(generations)))
+    let bytes = envelope(MAGIC, VERSION, &to_borsh(generations));
+    // The log is preallocated, so a node keeps acknowledging entries on a full disk.
+    match write_atomically(disk, NAME, &bytes) {
+        Err(error)
+            if is_no_space(&error)
+                && bytes.len() <= SECTOR_BYTES
+                && load(disk)?.len() == generations.len() =>
+        {
+            let file = disk.open(NAME)?;
+            file.write_all_at(&bytes, 0).and_then(|()| file.sync_data())
+        }
+        written => written,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::memory_fs::MemoryFs;
+
+    #[test]
+    fn generations_advance_on_a_full_disk() -> io::Result<()> {
+        let memory_fs = MemoryFs::default();
+        let disk = memory_fs.disk("data");
+        for own in 1..=3 {
+            store(&*disk, &[(2, PeerGenerations { own, seen: 0 })].into())?;
+            assert_eq!(load(&*disk)?[&2].own, own);
+            memory_fs.set_capacity(Some(memory_fs.used()));
+        }
+        Ok(())
+    }
 }

@@ -108,7 +108,8 @@ impl<T: Runtime> MemberState<T> {
 
     /// Handles [`Request::Health`]. A node whose addition is not known here yet needs a response before it votes.
     pub(super) fn handle_health(&self, from: MemberId, report: &HealthReport) -> Response {
-        if self.cluster_membership.is_member(from) {
+        // A node that has seen a generation was a member, even if this disk has forgotten that.
+        if self.cluster_membership.is_member(from) || report.receiver_generation > 0 {
             self.health.record::<T>(from, report, None);
             self.health.compare_clocks::<T>(&self.cluster_membership.others());
         }

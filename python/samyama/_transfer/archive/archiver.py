@@ -23,6 +23,7 @@ from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.background import in_background
+from samyama._transfer.archive.clock import ObservedClock
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.sources import Archived, Report, Source, request_report
@@ -49,9 +50,6 @@ MEMBERS_EVERY_S = 10
 STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
 #: The minimum pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
-#: Expiry counts at most this much of the time since the last run, because the clock may have jumped.
-DOWNTIME_US_MAX = 86_400_000_000
-
 
 log = logging.getLogger("samyama.archive")
 
@@ -70,19 +68,13 @@ class Archiver:
         first = self._first_report()
         #: The id of the cluster, and its clock when the archiver began.
         self._id, self._began_us = first.cluster, first.now_us
-        #: The cluster's clock at the last round.
-        self._now_us = first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
         layout.claim(store, self._id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         self._list()
         stored = self._followers[SYSTEM].progress if SYSTEM in self._followers else None
-        resumed_us = (
-            stored.complete_us + DOWNTIME_US_MAX if stored and stored.complete_us else first.now_us
-        )
-        #: The times from which expiry counts.
-        self._started_at = (min(first.now_us, resumed_us), time.monotonic())
+        self._clock = ObservedClock(first.now_us, stored.complete_us if stored else 0)
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
         self._listed: dict[Database, int | None] = {}
         self._listed_at = -1
@@ -201,7 +193,7 @@ class Archiver:
             # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
         ages_ms = {
-            database: abs(self._now_us - follower.verified_us) // 1_000
+            database: abs(self._clock.now_us - follower.verified_us) // 1_000
             for database, follower in self._followers.items()
             if follower.verified_us
         }
@@ -222,8 +214,10 @@ class Archiver:
             list(self._members),
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
-        for follower in self._followers.values() if valid else ():
-            follower.unreported_failures = 0
+        if valid:
+            self._clock.observe(min(report.now_us for report in valid))
+            for follower in self._followers.values():
+                follower.unreported_failures = 0
         # A download would wait for a member that hangs.
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
@@ -237,7 +231,8 @@ class Archiver:
         list(
             pool.map(
                 lambda step: self._attempt(
-                    step[0].timeline.database.name, lambda: step[0].step(step[1])
+                    step[0].timeline.database.name,
+                    lambda: step[0].step(step[1], doubts_clock=self._clock.is_doubted),
                 ),
                 steps,
             )
@@ -248,10 +243,10 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        self._now_us = now_us = min(report.now_us for report in valid)
+        now_us = self._clock.now_us
         self._began_us = min(self._began_us, now_us)
         self._start_snapshot(now_us)
-        self._attempt("the store", lambda: self._maintain(now_us))
+        self._attempt("the store", self._maintain)
         self._verifier.step([self._follower(database) for database in self._listed], now_us)
 
     def _follower(self, database: Database) -> Follower:
@@ -388,7 +383,7 @@ class Archiver:
             new = Follower(self._store, timeline, status.get(database))
             self._followers.setdefault(database, new).timeline = timeline
 
-    def _maintain(self, now_us: int) -> None:
+    def _maintain(self) -> None:
         """Write ``STATUS``. Periodically delete expired objects."""
         if (
             self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
@@ -397,9 +392,7 @@ class Archiver:
             self._done_at["expire"] = time.monotonic()
             # Another archiver may have been given a new retention.
             self._keep_s = retention.read(self._store)
-            # A clock that jumps ahead must not expire the archive. If it stays there, this catches up gradually.
-            slewed_us = self._started_at[0] + 2e6 * (time.monotonic() - self._started_at[1])
-            self._expire(int(min(now_us, slewed_us) - self._keep_s * 1e6))
+            self._expire(self._clock.expiry_us - int(self._keep_s * 1e6))
         status = {
             database: follower.progress
             for database, follower in self._followers.items()

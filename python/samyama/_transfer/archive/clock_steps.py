@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from samyama._core import now_us
-from samyama._transfer.archive.layout import FUTURE_US_MAX, format_time
+from samyama._transfer.archive.layout import FUTURE_US_MAX, SYSTEM, format_time
 from samyama._transfer.archive.replay import Replay
 
 __all__ = ["describe_ambiguity"]
@@ -16,11 +16,15 @@ def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
         last, _, reliable_from_us = _surrounding(replay, high_us)
         if reliable_until_us < time_us <= (reliable_from_us or time_us):
             name = replay.timeline.database.name
+            advice = (
+                f"restore each database with --database, or the cluster until {format_time(reliable_until_us)}"
+                if replay.timeline.database == SYSTEM
+                else "list them with `samyama history`, and pass --database and a number to --until"
+            )
             return (
                 f"{format_time(time_us)} is ambiguous for `{name}`, because the clock jumped: commit times from"
                 f" {format_time(low_us)} to {format_time(high_us)} are unreliable."
-                f" The candidates are the transactions {first + 1} to {last}:"
-                " list them with `samyama history`, and pass --database and a number to --until"
+                f" The candidates are the transactions {first + 1} to {last}: {advice}"
             )
     return None
 

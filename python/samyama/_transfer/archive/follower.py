@@ -77,6 +77,7 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
+        self._doubts_clock = False
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
         #: The failures that the members have not been told of, and those since the last successful verification.
@@ -85,8 +86,9 @@ class Follower:
         self.corrupt_logs: list[LogFile] = []
         self.verified_us = progress.verified_us if progress else 0
 
-    def step(self, sources: list[Source]) -> None:
+    def step(self, sources: list[Source], *, doubts_clock: bool) -> None:
         """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
+        self._doubts_clock = doubts_clock
         try:
             self._catch_up(sorted(sources, key=lambda source: -source.last))
         except Diverged:
@@ -217,6 +219,8 @@ class Follower:
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
         file = LogFile.of(wal, len(content))
+        if self._doubts_clock:
+            file = file.with_clock_step(wal.positions()[0][1] - 1, file.time_us)
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if len(content) >= MERGED_BYTES_MAX // 2:
@@ -226,8 +230,9 @@ class Follower:
         small_bytes = sum(part.size_bytes for part, _ in self._small)
         if len(self._small) >= MERGED_FILES_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
-            merged = b"".join(content for _, content in small)
-            self._add_log(LogFile.of(HistoryLog(merged), len(merged)), merged)
+            merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
+            merged = merged.with_clock_step(*(us for part, _ in small for us in part.clock_step_us))
+            self._add_log(merged, b"".join(content for _, content in small))
             for part, _ in small:
                 self._delete(part)
 

@@ -117,6 +117,11 @@ class LogFile(NamedTuple):
     def of(cls, wal: HistoryLog, size_bytes: int) -> LogFile:
         return cls(wal.base[0] + 1, wal.last[0], wal.last[1], size_bytes, wal.clock_step_us or ())
 
+    def with_clock_step(self, *times_us: int) -> LogFile:
+        """Widen the unreliable range to include these times."""
+        times_us += self.clock_step_us
+        return self._replace(clock_step_us=times_us and (min(times_us), max(times_us)))
+
     def name(self, database: Database) -> str:
         times = "-".join(map(str, (self.time_us, *self.clock_step_us)))
         return f"{database.folder}/{self.first:020}-{self.last:020}-{times}.run"

@@ -25,7 +25,7 @@ __all__ = ["Verifier", "check_stored"]
 
 #: The pause after the store has failed.
 RETRY_AFTER_S = 60
-#: It takes this many verifications to read all older objects.
+#: It takes this many intervals to read all older objects.
 ROTATION = 24
 
 log = logging.getLogger("samyama.archive")
@@ -47,7 +47,7 @@ class _CorruptObjects(CorruptBackup):
         self.logs = logs
 
 
-def _check_restore(store: Store, timeline: Timeline, progress: Progress, turn: int) -> None:
+def _check_restore(store: Store, timeline: Timeline, progress: Progress, turns: range) -> None:
     """Restore the latest state, and read the new log files and the older objects whose turn it is."""
     database, replay, problems = (
         timeline.database,
@@ -56,7 +56,7 @@ def _check_restore(store: Store, timeline: Timeline, progress: Progress, turn: i
     )
 
     def has_turn(file: LogFile | SnapshotFile) -> bool:
-        return zlib.crc32(file.name(database).encode()) % ROTATION == turn % ROTATION
+        return (zlib.crc32(file.name(database).encode()) - turns.start) % ROTATION < len(turns)
 
     for wal in timeline.logs:
         if wal.time_us >= progress.verified_us or has_turn(wal):
@@ -123,7 +123,7 @@ class Verifier:
                         self._store,
                         deepcopy(follower.timeline),
                         progress,
-                        int(now_us / 1e6 / self._every_s),
+                        range(self._turn(progress.verified_us), self._turn(progress.complete_us)),
                     )
                 )
                 self._running = (
@@ -131,6 +131,9 @@ class Verifier:
                     check,
                     partial(follower.mark_verified, progress.complete_us),
                 )
+
+    def _turn(self, time_us: int) -> int:
+        return int(time_us / 1e6 / self._every_s)
 
     def _is_due(self, follower: Follower, now_us: int) -> bool:
         is_old = (
