@@ -424,7 +424,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let reason = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(reason.contains("has format version 1, but this program reads 7"), "{reason}");
+        assert!(reason.contains("has format version 1, but this program reads 8"), "{reason}");
         assert!(reason.contains("samyama backup"), "{reason}");
     }
 }

@@ -33,7 +33,7 @@ pytestmark = pytest.mark.cluster
 
 class Case(NamedTuple):
     line: str
-    #: The exit code after the leader is killed. Creating a database needs every member.
+    #: The exit code after the leader is killed.
     without_leader: int = 0
     #: For a command that reads a graph: matches its output if no relationship is missing.
     complete: str = ""
@@ -66,16 +66,14 @@ CASES = [
         interrupted=(3,),
     ),
     Case(
-        "import --nodes {files}/nodes.csv --to {uri} --database imported --timeout-s 2",
-        3,
+        "import --nodes {files}/nodes.csv --to {uri} --database imported --timeout-s 60",
         midway="/seed",
-        interrupted=(5,),
+        interrupted=(3, 5),
     ),
     Case(
-        "restore {files}/backup --to {uri} --database neo4j --as restored --timeout-s 2",
-        3,
+        "restore {files}/backup --to {uri} --database neo4j --as restored --timeout-s 60",
         midway="/backup/system",
-        interrupted=(4, 5),
+        interrupted=(3, 4, 5),
     ),
     Case("cluster status {http}", 1),
     Case("cluster members {http}"),
@@ -83,6 +81,7 @@ CASES = [
     Case("cluster verify --timeout-s 0 {http}", 1, midway="leader /fingerprints"),
     Case("cluster can-stop {follower.id} {http}", 1),
     Case("cluster rebuild neo4j {follower.id} {http}", 4),
+    Case("cluster promote neo4j {http}", 4),
     Case("cluster add {follower.http} {http}"),
     Case("cluster replace {follower.id} {leader.http} {http}", 3),
     Case("cluster remove 9 {http}", 4),
@@ -213,7 +212,6 @@ def test_a_leader_lost_during_and_before_a_command(cluster: Cluster, run: Run) -
                 case.line,
                 result.output,
             )
-        # `cluster add` would wait for their missing replicas.
         for name in ("imported", "restored"):
             administer(cluster.leader(), f"DROP DATABASE {name} IF EXISTS")
         for case in CASES:

@@ -189,8 +189,9 @@ def test_one_old_snapshot_of_a_large_graph_does_not_stop_other_tenants() -> None
             with connect(node) as administrator:
                 rewrite_with_open_reader(administrator, 2)
                 administrator.commit()
+            # With the old snapshot the node was above 90 %. Without it, fragmentation leaves 77 to 84 %.
             wait_until(
-                "free memory", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120
+                "free memory", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.85, 120
             )
             with connect(node, "rewriter") as reader:
                 rewrite_with_open_reader(reader, 3)

@@ -49,6 +49,7 @@ class Promotion:
         if 2 * len(usable) > len(database.voters):
             raise Rejected(
                 f"a majority of the primaries of `{name}` is up, so it recovers without losing data"
+                " once they can reach their peers. To give up on one, stop its process first"
             )
         if not database.replicas:
             raise Rejected(
@@ -61,7 +62,8 @@ class Promotion:
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
             f"Any later transaction that node {lost} has acknowledged will be LOST. If that node returns, its replica"
-            " is deleted, so copy its directory first. An archive may have more: see `samyama history`.\n"
+            " is deleted, so copy its directory first. An archive may have more:"
+            " see `samyama history --until TIME`.\n"
             "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
         )
 
