@@ -230,10 +230,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
                 )
             deadline += time.monotonic() - began
             is_equal = outcome.equal and not (missing or problems or database.quarantined)
-            results[database.name] = {
-                "equal": is_equal,
-                **msgspec.to_builtins(outcome),
-            }
+            results[database.name] = {"equal": is_equal, **msgspec.to_builtins(outcome)}
             lines = (
                 [] if problems and outcome.equal else list(_describe_verification(outcome, missing))
             )

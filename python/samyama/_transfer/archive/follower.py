@@ -115,9 +115,9 @@ class Follower:
         self.has_diverged = False
         while self.corrupt_logs:
             corrupt = self.corrupt_logs[-1]
-            if (files := self._fetch_again(corrupt.first, corrupt.last, sources)) and corrupt[
-                :3
-            ] not in (file[:3] for file in files):
+            files = self._fetch_again(corrupt.first, corrupt.last, sources)
+            names = {file.name(self.timeline.database) for file in files}
+            if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
         for first, last in list(self.timeline.gaps()):
@@ -126,10 +126,8 @@ class Follower:
 
     def _fetch_again(self, first: int, last: int, sources: list[Source]) -> list[LogFile]:
         """Store these transactions, if a member still has them."""
-        sources, files = (
-            [source for source in sources if source.base < first and last <= source.last],
-            [],
-        )
+        sources = [source for source in sources if source.base < first and last <= source.last]
+        files = []
         while sources and first <= last:
             wal, content = fetch_log(self.timeline.database, first - 1, sources)
             files.append(LogFile.of(wal, len(content)))

@@ -49,11 +49,8 @@ class _CorruptObjects(CorruptBackup):
 
 def _check_restore(store: Store, timeline: Timeline, progress: Progress, turns: range) -> None:
     """Restore the latest state, and read the new log files and the older objects whose turn it is."""
-    database, replay, problems = (
-        timeline.database,
-        Replay(store, timeline, progress, lambda _: None),
-        [],
-    )
+    database, problems = timeline.database, []
+    replay = Replay(store, timeline, progress, lambda _: None)
 
     def has_turn(file: LogFile | SnapshotFile) -> bool:
         return (zlib.crc32(file.name(database).encode()) - turns.start) % ROTATION < len(turns)
