@@ -161,10 +161,11 @@ impl HistoryLog {
         position(self.0[self.0.len() - 1].last)
     }
 
-    /// If the clock was far behind any commit time: its lowest reading, and the last such commit time.
+    /// The range of the unreliable commit times, and how far off they can be.
     #[getter]
-    fn clock_step_us(&self) -> Option<(u64, u64)> {
-        self.records().map(|record| Anomalies::of(&record)).reduce(Anomalies::merge)?.clock_step_us
+    fn clock_step_us(&self) -> Option<(u64, u64, u64)> {
+        let step = self.records().map(|record| Anomalies::of(&record)).reduce(Anomalies::merge)?.clock_step?;
+        Some((step.from_us, step.until_us, step.error_us))
     }
 
     /// Returns the position after each transaction.

@@ -22,7 +22,7 @@ use std::path::Path;
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
 use samyama_base::directory::Directory;
-use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh};
+use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh, verify_checksum};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
@@ -193,9 +193,7 @@ pub(crate) fn scrub_metadata(disk: &dyn Disk) -> io::Result<()> {
         ("GENERATIONS", false),
     ] {
         let is_intact = match names.iter().any(|listed| listed == name) {
-            true => read_file(disk, name)?
-                .split_last_chunk()
-                .is_some_and(|(content, crc)| crc32c::crc32c(content).to_le_bytes() == *crc),
+            true => verify_checksum(&read_file(disk, name)?).is_some(),
             false => !is_required,
         };
         if !is_intact {

@@ -118,10 +118,15 @@ pub trait StateMachine: Send + 'static {
     /// must not touch the current state.
     fn decode_snapshot(&self) -> Decode;
 
-    /// Returns the function that verifies a snapshot that was written or received. Its result is dropped,
-    /// so it should not build a large state.
+    /// Returns the function that verifies a snapshot that was written or received. Its result only goes to
+    /// `is_missing_from`, so it should not build a large state.
     fn check_snapshot(&self) -> Decode {
         self.decode_snapshot()
+    }
+
+    /// Returns whether a checked snapshot lacks a write that this state has, although it is not older.
+    fn is_missing_from(&self, _checked: &StagedState) -> bool {
+        false
     }
 
     /// Frees the memory of the current state, because a snapshot is about to be decoded. The next call is `install`.

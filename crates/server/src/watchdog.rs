@@ -83,6 +83,11 @@ impl Watchdog {
         for (part, probe) in &mut self.probes {
             observe(part.clone(), probe.pending(), ROUNDS_PER_TIMEOUT);
         }
+        observe(
+            Stall::FileSystem,
+            node_context.health().and_then(|health| health.storing.current()),
+            LONG_STEP_ROUNDS,
+        );
         observe(Stall::Planner, node_context.planner.progress(), LONG_STEP_ROUNDS);
         if let Some(log) = node_context.system().raft.member().map(|member| member.log()) {
             let status = log.status();

@@ -475,9 +475,11 @@ pub fn not_initialized() -> Failure {
 
 /// The node cannot tell whether a database still exists.
 pub fn catalog_lease_expired() -> Failure {
-    let message = "Nothing was done: this node has no contact with a leader and a quorum of its cluster. Use another node.";
+    let message = "Nothing was done: this node has no contact with a leader and a quorum of its cluster. \
+                   Use another node for writes and linearizable reads, or set samyama.read = \"stale\".";
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
+
 #[cfg(test)]
 mod tests {
     use samyama_replica::writer::Rejection;

@@ -129,6 +129,10 @@ impl StateMachine for ObservedMachine {
         self.inner.check_snapshot()
     }
 
+    fn is_missing_from(&self, checked: &samyama_raft::StagedState) -> bool {
+        self.inner.is_missing_from(checked)
+    }
+
     fn release(&mut self) {
         self.inner.release();
     }

@@ -216,6 +216,12 @@ def _verify_archive(location: str) -> None:
     help="Stop just before this time, or this transaction of --database. Archives only.",
 )
 @click.option(
+    "--exclude-database",
+    "excluded",
+    multiple=True,
+    help="Omit this database from a full restore. Repeatable. Archives only.",
+)
+@click.option(
     "--timeout-s",
     type=click.IntRange(min=1),
     help=f"How long to wait for replication (default: {RESTORE_TIMEOUT_S}).",
@@ -226,6 +232,7 @@ def restore(
     database: str | None,
     name: str | None,
     until: Target | None,
+    excluded: tuple[str, ...],
     timeout_s: int | None,
 ) -> None:
     """Restore from a backup or archive.
@@ -247,6 +254,8 @@ def restore(
     is_online = (is_archive or source.is_dir()) and "://" in target
     if "://" not in target:
         check_local()
+    if excluded and (database is not None or not is_archive):
+        raise click.UsageError("--exclude-database requires a full restore from an archive")
     if until is not None and not is_archive:
         raise click.UsageError("--until requires an archive")
     if until is not None and until.number is not None and database is None:
@@ -262,7 +271,7 @@ def restore(
     with ExitStack() as stack:
         if is_archive:
             directory = stack.enter_context(scratch_directory())
-            saved = _replay_archive(location, directory, until, database)
+            saved = _replay_archive(location, directory, until, database, excluded)
         elif source.is_dir():
             saved = _directory(source)
         else:
@@ -275,7 +284,11 @@ def restore(
 
 
 def _replay_archive(
-    location: str, directory: Path, until: Target | None, database: str | None
+    location: str,
+    directory: Path,
+    until: Target | None,
+    database: str | None,
+    excluded: tuple[str, ...],
 ) -> BackupDirectory:
     from samyama._transfer.archive import Archive, Target
 
@@ -283,7 +296,12 @@ def _replay_archive(
     try:
         with status_line("listing the archive") as progress:
             warnings = (archive := Archive(archive_store(location), progress)).notes
-            saved = archive.as_backup(directory, until or Target(), database and database.lower())
+            saved = archive.as_backup(
+                directory,
+                until or Target(),
+                database and database.lower(),
+                {*map(str.lower, excluded)},
+            )
     finally:
         for warning in dict.fromkeys(warnings):
             echo(f"Warning: {warning}", err=True)

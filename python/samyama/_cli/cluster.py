@@ -13,7 +13,6 @@ from rich.table import Table
 from rich.text import Text
 
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
-from samyama._base.directory import scratch_directory
 from samyama._base.exit_codes import Exit
 from samyama._cli import creation, replicas
 from samyama._cli import members as members_commands
@@ -21,12 +20,12 @@ from samyama._cli.connection import cluster_options, current_login, http_address
 from samyama._cli.output import describe_size, echo, echo_json, json_option
 from samyama._cli.progress import status_line
 from samyama._cli.terminal import Console
-from samyama._client.admin import Admin, Member
+from samyama._client.admin import Admin
 from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
-from samyama._ops.cluster.verification import SCRUB_TIMEOUT_S, VerifyResult, scrub, verify
+from samyama._ops.cluster.verification import VerifyResult, scrub, verify
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["command"]
@@ -205,12 +204,15 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     \b
     Example: samyama cluster verify 10.0.0.1:7474
     """
+    from samyama._transfer.backup.cluster.stopped import verify_stopped
+
     state, deadline = _state(addresses), time.monotonic() + timeout_s
     http_by_id = {response.id: response.http for response in state.responses}
     results: dict[str, dict[str, Any]] = {}
     for database in by_database(state):
         if database.is_stopped:
-            problems = _load_stopped(state, database.name)
+            with status_line(f"loading {database.name}") as progress:
+                problems = verify_stopped(state, current_login(), database.name, progress)
             results[database.name] = {
                 "equal": not (database.quarantined or problems),
                 "stopped": True,
@@ -246,31 +248,6 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     if as_json:
         echo_json({"equal": is_equal, "databases": results})
     sys.exit(Exit.OK if is_equal else Exit.FAILED)
-
-
-def _load_stopped(state: ClusterState, name: str) -> dict[int, list[str]]:
-    """Load each replica of a stopped database from its files. Returns the problems by node id."""
-    from samyama._transfer.backup.cluster.download import Download, NoReplica
-
-    problems = {}
-    replicas = [
-        (status, entry.group)
-        for status in state.statuses
-        for entry in status.placements
-        if (entry.name, entry.state) == (name, "stopped")
-    ]
-    with scratch_directory() as directory, status_line(f"loading {name}") as progress:
-        for status, group in replicas:
-            member = Member(
-                status.id, True, status.bolt, Admin(state.addresses[status.id], current_login())
-            )
-            try:
-                Download(name, group, directory / "graph", SCRUB_TIMEOUT_S, progress).run(
-                    [member], retries=False
-                )
-            except NoReplica as error:
-                problems[status.id] = [error.message]
-    return problems
 
 
 for _subcommand in (

@@ -163,16 +163,10 @@ def promote(
     echo(promotion.describe_loss())
     if not is_accepted:
         raise Rejected("nothing was changed: add --accept-data-loss to promote it")
-    number, (state, leader) = (
-        promotion.replica.transaction_number,
-        members.wait_for(lambda *found: found),
-    )
+    state, leader = members.wait_for(lambda *found: found)
     client = connect(f"neo4j{'+s' * state.addresses[leader.id].startswith(HTTPS)}://{leader.bolt}")
-    backup = backup_to or Path(f"{name}-{number}")
+    backup = backup_to or Path(f"{name}-{promotion.replica.transaction_number}")
     with status_line("saving the replica") as progress:
-        notes = promotion.run(client, backup, progress, timeout_s)
-    for line in (
-        f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
-        *notes,
-    ):
+        lines = promotion.run(client, backup, progress, timeout_s)
+    for line in lines:
         echo(line)

@@ -61,7 +61,9 @@ class ReplicaStream:
     #: Raises Unreachable, but may also end early without an error.
     chunks: Iterator[bytes]
     #: For a running database, the Unix time of its last commit.
-    commit_us: int | None = None
+    commit_us: int | None
+    #: The voters as of ``last_entry``: two sets during a change, none if the replica has no part in a quorum.
+    voters: list[set[int]]
 
 
 @dataclass(frozen=True)
@@ -123,17 +125,9 @@ class Admin:
 
     @contextmanager
     def open_replica(
-        self,
-        database: str,
-        group: int,
-        timeout_s: float,
-        after: int | None = None,
-        *,
-        is_stale: bool = False,
+        self, database: str, group: int, timeout_s: float, after: int | None = None
     ) -> Iterator[ReplicaStream | None]:
         """Stream the node's replica, or its transactions ``after`` a number. Yields None if it has none.
-
-        With ``is_stale`` no quorum is needed, and acknowledged writes may be missing.
 
         Raises: DatabaseGone: the database no longer has this Raft group.
         """
@@ -144,9 +138,7 @@ class Admin:
                     yield chunk
 
         name = f"{quote(database)}/{group}"
-        path = (
-            f"/backup/{name}{'?stale' * is_stale}" if after is None else f"/history/{name}/{after}"
-        )
+        path = f"/backup/{name}" if after is None else f"/history/{name}/{after}"
         with self._request("POST", path, timeout_s) as response:
             if response.status == 200:
                 last = response.getheader("X-Samyama-Last-Entry")
@@ -155,6 +147,9 @@ class Admin:
                     None if last is None else tuple(map(int, filter(None, last.split("/")))),
                     chunks(),
                     None if commit_us is None else int(commit_us),
+                    msgspec.json.decode(
+                        response.getheader("X-Samyama-Voters", "[]"), type=list[set[int]]
+                    ),
                 )
                 return
             body = self._read(response)

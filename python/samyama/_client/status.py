@@ -98,6 +98,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     seed_bytes_max: int = 0
     #: The part of the node that makes no progress.
     stall: str | None = None
+    #: Whether it has no contact with a leader of ``system``, and so serves only stale reads.
+    is_cut_off: bool = False
     #: How far the system clock is ahead of the cluster's time, or 0 if they agree.
     clock_offset_ms: int = 0
     #: The members that have reported that their disks were rolled back.

@@ -6,6 +6,7 @@ import shutil
 import stat
 import subprocess
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -24,15 +25,17 @@ from tests.cluster.security.tenants import (
 from tests.support.command import samyama_command
 
 import samyama
-from samyama._client.admin import Admin
+from samyama._client.admin import Admin, Member
 from samyama._client.login import PASSWORD_VARIABLE, USER_VARIABLE
 from samyama._core import LoadedGraph
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
+from samyama._transfer.backup.cluster.download import Download
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.ports import PortBlock
 
 pytestmark = pytest.mark.cluster
 
@@ -252,13 +255,19 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
     for i in range(1, 31):
         run_query(second, f"CREATE (:N {{i: {i}}})", "late")
     run_query(second, "STOP DATABASE late WAIT")
-    with pytest.raises(Rejected, match="any member may have its last writes"):
-        create_backup(samyama.connect(second.bolt_uri), tmp_path / "early", ["late"], print, 1)
-    assert list(tmp_path.iterdir()) == []
+    early, _ = create_backup(
+        samyama.connect(second.bolt_uri), tmp_path / "early", ["late"], print, 120
+    )
+    assert early.graphs["late"].nodes == 31
     source.start()
+    [group] = [entry.group for entry in second.status().placements if entry.name == "late"]
+    with closing(PortBlock(1)) as unused:
+        addresses = (first.http, f"127.0.0.1:{unused.ports[0]}")
+        members = [Member(id, True, "", Admin(http)) for id, http in enumerate(addresses, 1)]
+        with pytest.raises(Rejected, match="only a majority of its primaries"):
+            Download("late", group, tmp_path / "graph", 120, print).run(members, retries=False)
 
     def last_entry(node: Node) -> Any:
-        [group] = [entry.group for entry in second.status().placements if entry.name == "late"]
         with Admin(node.http).open_replica("late", group, 120) as replica:
             return replica and replica.last_entry
 

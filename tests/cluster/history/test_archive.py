@@ -24,6 +24,7 @@ import samyama
 from samyama._client.login import PASSWORD_VARIABLE
 from samyama._transfer.archive import Archive, Archiver, Policy, Target, follower, open_store
 from samyama._transfer.archive.layout import (
+    ClockRecord,
     Database,
     Progress,
     format_time,
@@ -405,10 +406,12 @@ def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
     source.archive()
     status = read_status(source.store)
     films = max(entry for entry in status if entry.name == "films")
-    write_status(source.store, status | {films: Progress(status[films].last, 1)})
+    write_status(source.store, status | {films: Progress(status[films].last, 1)}, ClockRecord())
     assert "`films` is only known to be complete until 1970" in source.problems()
     write_status(
-        source.store, {entry: watermark for entry, watermark in status.items() if entry != films}
+        source.store,
+        {entry: watermark for entry, watermark in status.items() if entry != films},
+        ClockRecord(),
     )
     shutil.rmtree(source.directory / "archive" / films.folder)
     assert "`films` is listed in `system`, and was never archived" in source.problems()

@@ -13,6 +13,7 @@ from urllib.parse import urlencode
 from urllib.request import urlopen
 
 import pytest
+from tests.cluster.recovery.helpers import archive_once
 from tests.support.paths import ROOT
 
 from samyama._engine.observability import ALERTS
@@ -58,6 +59,7 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
             driver.execute_query("CREATE DATABASE shop WAIT", database_="system")
             for database in ("neo4j", "shop"):
                 driver.execute_query("CREATE (:Seen)", database_=database)
+        archive_once(cluster, folder / "archive")
         targets = [{"targets": [node.http for node in cluster]}]
         job = {"job_name": "samyama", "scrape_interval": "1s", "static_configs": targets}
         settings = {

@@ -13,6 +13,7 @@ from tests.cluster.recovery.helpers import TIMEOUT_S, injected, wait_healthy
 from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node
 from samyama.testing.faults import BlockedLog, Pause, StuckThreads, instrument
+from samyama.testing.faults.disk import FailingDisk
 
 
 def faulty_cluster(size: int, **raft: int) -> Cluster:
@@ -30,10 +31,23 @@ def _blocked_at(failpoint: str, cluster: Cluster) -> Iterator[Node]:
     leader.start()
 
 
+@contextmanager
+def _hung_file_system(cluster: Cluster) -> Iterator[Node]:
+    """The log is preallocated and uses ``fdatasync``, so it keeps working."""
+    disk = FailingDisk(node := cluster.followers()[0])
+    node.restart(TIMEOUT_S)
+    wait_healthy(cluster)
+    Admin(cluster.leader().http).transfer_leadership(node.id, TIMEOUT_S)
+    disk.delay("fsync", 3_600_000)
+    yield node
+    disk.remove()
+
+
 STALLS: dict[str, Callable[[Cluster], AbstractContextManager[Node]]] = {
     "serving threads": lambda cluster: injected(cluster, StuckThreads("serve")),
     "planner": lambda cluster: injected(cluster, StuckThreads("planner")),
     "log disk": lambda cluster: injected(cluster, StuckThreads("log")),
+    "file system": _hung_file_system,
     "consensus thread": lambda cluster: injected(cluster, StuckThreads("raft")),
     "apply": partial(_blocked_at, "apply"),
     "writer": partial(_blocked_at, "writer"),

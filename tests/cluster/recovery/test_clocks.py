@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import time
+from datetime import datetime, timedelta
 from pathlib import Path
 from unittest.mock import patch
 
@@ -97,11 +98,16 @@ def test_a_step_between_two_commits_is_noticed(offset_s: int, tmp_path: Path) ->
     with instrument(Cluster(1)) as cluster:
         archive_once(cluster, tmp_path)
         with injected(cluster, ClockJump(offset_s)):
-            query(cluster, ORDERS, count=1)
-        afterwards = now()
+            [stamp] = query(cluster, "CREATE () RETURN toString(datetime())")
+        afterwards = (datetime.fromisoformat(stamp) + timedelta(seconds=1)).isoformat()
         archive_once(cluster, tmp_path)
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, afterwards)
+        # An idle database has no later commit, so only the size of the step ends the ambiguity.
+        time.sleep(2 * abs(offset_s))
+        later = now()
+        archive_once(cluster, tmp_path)
+        assert restored_nodes(tmp_path, later) == 1
 
 
 def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_path: Path) -> None:
@@ -115,6 +121,7 @@ def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_
             patch.dict(os.environ, node.environment),
         ):
             archive_once(cluster, tmp_path)
+            archive_once(cluster, tmp_path)
         assert restored_nodes(tmp_path, 2) == 1
         with pytest.raises(Rejected, match="only known to be complete until"):
             restored_nodes(tmp_path, now())
@@ -126,6 +133,7 @@ def test_the_archiver_notices_a_node_that_starts_in_the_past(tmp_path: Path) -> 
         before_the_write = now()
         with injected(cluster, ClockJump(-EIGHT_HOURS_S)) as node:
             node.restart(TIMEOUT_S)
+            archive_once(cluster, tmp_path)
             query(cluster, ORDERS, count=1)
             archive_once(cluster, tmp_path)
         archive_once(cluster, tmp_path)

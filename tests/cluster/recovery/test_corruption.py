@@ -25,10 +25,10 @@ from tests.cluster.recovery.helpers import (
 )
 from tests.cluster.steady import STEADY
 
+import samyama
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama._ops.inspect import replay, verify
-from samyama._ops.inspect.identity import read_generations
+from samyama._ops.inspect import verify
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
 from samyama.testing.faults import (
@@ -160,6 +160,18 @@ def test_the_archiver_finds_its_own_corrupt_files(cluster: Cluster, tmp_path: Pa
     assert restored_nodes(tmp_path) == 3
 
 
+def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
+    with Cluster(1, settings={"history": {"retention_ms": 1_000}}) as cluster:
+        for _ in range(3):
+            query(cluster, "CREATE ()")
+            archive_once(cluster, tmp_path)
+        retained = "CALL samyama.history.transactions() YIELD txId RETURN txId"
+        wait_until("expiry", lambda: 2 not in query(cluster, retained), TIMEOUT_S)
+        min(tmp_path.glob("neo4j_*/*.run")).unlink()
+        assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
+        assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
+
+
 def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster) -> None:
     write_note(cluster)
     write_many(cluster)
@@ -252,7 +264,11 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
                 for other in cluster:
                     other.kill()
                 others[0].start()
-        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S)
+        # It may find out before or after it has finished starting.
+        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S) in (
+            Exit.REJECTED,
+            Exit.DISK_FAILED,
+        )
         assert f"the disk of node {node.id} was rolled back" in administer(
             cluster, "status", code=Exit.FAILED
         )
@@ -266,25 +282,44 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
         wait_healthy(cluster)
 
 
-def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept() -> None:
-    with Cluster(3) as cluster:
+@pytest.mark.parametrize("later_writes", [1, 75], ids=["entries", "snapshot"])
+def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
+    later_writes: int, tmp_path: Path
+) -> None:
+    with Cluster(3, settings={"raft": SNAPSHOTS}) as cluster:
         witness, rolled_back, absent = cluster.nodes
         cluster.wait_converged(TIMEOUT_S)
         absent.stop()
         with injected(cluster, RolledBackDisk(lambda *_: [rolled_back])):
             write_many(cluster)
-            wait_until(
-                "a new generation", lambda: could_detect_rollback(witness, rolled_back), TIMEOUT_S
-            )
+            cluster.wait_converged(TIMEOUT_S)
+            lost_term = witness.status().term
+            rolled_back.kill()
             witness.stop()
         absent.start()
-        cluster.leader(TIMEOUT_S)
-        _, lost = read_generations(witness.directory / "data")[rolled_back.id]
-        while read_generations(rolled_back.directory / "data").get(absent.id, (0, 0))[0] <= lost:
+        while (leader := cluster.leader(TIMEOUT_S)).status().term <= lost_term:
+            Admin(leader.http).transfer_leadership(None, TIMEOUT_S)
+        for _ in range(later_writes):
             query(cluster, "CREATE (:Later)")
-        witness.start()
-        wait_until("both to exit", lambda: rolled_back.exit_code and witness.exit_code, TIMEOUT_S)
-        assert (
-            "may have LOST acknowledged writes" in (witness.directory / "data/REFUSED").read_text()
+        # Only the logs show what has happened.
+        rolled_back.kill()
+        for _ in range(2):
+            witness.start()
+            wait_until(
+                "the report",
+                lambda: (
+                    "LOST committed"
+                    in (
+                        administer(cluster, "status", code=None)
+                        if witness.alive
+                        else witness.log_tail()
+                    )
+                ),
+                TIMEOUT_S,
+            )
+            witness.stop()
+        cli(
+            "log", "salvage", witness.directory / "data", "--standalone", "--to", tmp_path / "saved"
         )
-        assert len(replay(witness.directory / "data").graph.nodes) == 25
+        with samyama.open(tmp_path / "saved") as saved:
+            assert saved.execute("MATCH (n:!Later) RETURN count(n)").value() == [25]

@@ -11,7 +11,9 @@ import pytest
 from tests.cluster.recovery.helpers import (
     TIMEOUT_S,
     administer,
+    archive_once,
     cli,
+    now,
     query,
     wait_healthy,
 )
@@ -111,6 +113,27 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
         assert query(cluster, "SHOW PRIVILEGES AS COMMANDS", "system") == privileges
         administer(cluster, *replace, TIMEOUT_S)
         wait_healthy(cluster)
+
+
+def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: Path) -> None:
+    query(cluster, "CREATE DATABASE duo TOPOLOGY 2 PRIMARIES WAIT", "system")
+    archive_once(cluster, archive := tmp_path / "archive")
+    with BoltConnection(
+        (lost := cluster.leader(database="duo")).bolt, timeout_s=TIMEOUT_S
+    ) as client:
+        client.run("CREATE ()", db="duo")
+        # The survivor has not been told of the commit yet.
+        lost.kill()
+    during_the_outage = now()
+    administer(cluster, "promote", "duo", "--accept-data-loss", "--backup-to", tmp_path / "duo")
+    lost.restart(TIMEOUT_S)
+    assert query(cluster, COUNT, "duo") == [1]
+
+    archive_once(cluster, archive)
+    with Cluster(1) as new:
+        restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
+        assert "--exclude-database" in cli(*restore, code=Exit.REJECTED)
+        assert "no graph of `duo`" in cli(*restore, "--exclude-database", "duo")
 
 
 def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) -> None:
@@ -221,6 +244,10 @@ def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluste
     cluster.links.cut(system.id, cut_off.id)
     cluster.links.cut(cut_off.id, system.id)
     cluster.wait_for_leader(cut_off.id, TIMEOUT_S)
+    assert f"node {cut_off.id} cannot reach the leader of system" in administer(
+        cluster, "status", code=Exit.FAILED
+    )
+    assert Admin(cut_off.http).get("/health/ready?database=neo4j", TIMEOUT_S)[0] == 503
     with BoltConnection(third.bolt, timeout_s=TIMEOUT_S) as client:
         client.run("CREATE (n) DELETE n")
     cluster.heal()

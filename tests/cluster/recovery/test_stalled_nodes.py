@@ -39,6 +39,7 @@ def test_writes_continue_while_the_leader_is_stuck(cluster: Cluster, kind: str) 
     [before] = query(cluster, "MATCH (n) RETURN count(n)")
     with STALLS[kind](cluster) as node:
         time_write(cluster, node)
+        cluster.wait_for_leader(node.id, TIMEOUT_S)
     wait_healthy(cluster)
     assert query(cluster, "MATCH (n) RETURN count(n)") == [before + 1]
 

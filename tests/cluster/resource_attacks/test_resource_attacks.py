@@ -162,9 +162,9 @@ def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable()
             follower.kill()
         assert connection.run("SHOW TRANSACTIONS YIELD status").value == "Running"
         assert "not found" in connection.run("TERMINATE TRANSACTION 'x' YIELD message").value
-        with pytest.raises(BoltFailure, match="General.DatabaseUnavailable"):
+        with pytest.raises(BoltFailure, match="linearizable"):
             connection.run("SHOW TRANSACTIONS YIELD status WHERE EXISTS { () }")
-        with pytest.raises(BoltFailure, match="General.DatabaseUnavailable"):
+        with pytest.raises(BoltFailure, match="linearizable"):
             connection.run("SHOW TRANSACTIONS", tx_metadata={"samyama.read": "linearizable"})
 
 

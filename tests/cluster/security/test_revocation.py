@@ -321,7 +321,7 @@ def test_an_isolated_member_is_reported_and_rejects_users(
             opened.run("CREATE ()")
             cluster.isolate(isolated.id)
             wait_until("the lease to expire", lambda: is_rejected(idle))
-            with pytest.raises(BoltFailure, match="no contact with a leader"):
+            with pytest.raises(BoltFailure, match="staleness_max_ms"):
                 opened.commit()
             warning = administrator.run("DROP USER ada", db="system").summary["statuses"][-1]
             assert str(isolated.id) in warning["status_description"].partition(".")[0]

@@ -13,6 +13,7 @@ use openraft::{AsyncRuntime, ReadPolicy};
 use samyama_base::failpoints::{self, Failpoint};
 use tokio::sync::{Mutex, oneshot};
 
+use super::apply::SharedMachine;
 use super::apply::header_to_meta;
 use super::convert::*;
 use super::history_transfer;
@@ -42,6 +43,10 @@ enum Incoming {
     },
 }
 
+/// Why a replica rejects a log or snapshot that contradicts its committed entries.
+pub(crate) const LOST_WRITES: &str = "its leader has LOST committed entries, as after a rolled-back disk. This may be \
+     the only copy of acknowledged writes: save them with `samyama log salvage --standalone`";
+
 /// Handles the requests that peers send to this node.
 pub(crate) struct Server<T: Runtime> {
     pub(crate) raft: Raft<T>,
@@ -49,6 +54,7 @@ pub(crate) struct Server<T: Runtime> {
     leases: Arc<Leases>,
     pub(crate) snapshots: Option<SnapshotStore>,
     pub(crate) history: Option<Arc<dyn HistoryFiles>>,
+    machine: SharedMachine,
     /// Verifies a snapshot without loading it.
     pub(crate) check: Decode,
     pub(crate) frees_space: FreesSpace,
@@ -64,10 +70,12 @@ impl<T: Runtime> Server<T> {
         leases: Arc<Leases>,
         snapshots: Option<SnapshotStore>,
         history: Option<Arc<dyn HistoryFiles>>,
-        check: Decode,
-        frees_space: FreesSpace,
-    ) -> Self {
-        Server {
+        machine: SharedMachine,
+    ) -> io::Result<Self> {
+        let (check, frees_space) =
+            machine.with(|machine| (machine.check_snapshot(), machine.frees_space()))?;
+        Ok(Server {
+            machine,
             raft,
             log,
             leases,
@@ -77,7 +85,7 @@ impl<T: Runtime> Server<T> {
             frees_space,
             incoming: Mutex::default(),
             runtime: PhantomData,
-        }
+        })
     }
 
     pub(crate) async fn handle(&self, request: Request) -> Response {
@@ -246,7 +254,8 @@ impl<T: Runtime> Server<T> {
         }
         let (sender, response) = oneshot::channel();
         *incoming = Incoming::Installing { name: chunk.name, response };
-        let installation = install::<T>(self.raft.clone(), self.check, current, chunk.vote);
+        let installation =
+            install::<T>(self.raft.clone(), self.machine.clone(), self.check, current, chunk.vote);
         // The receiver may have been dropped.
         drop(T::Rt::spawn(async move { drop(sender.send(installation.await)) }));
         self.poll_installation(&mut incoming, chunk.total).await
@@ -279,6 +288,7 @@ fn transfer_rejection(error: io::Error) -> String {
 /// Verifies and installs a fully received snapshot.
 async fn install<T: Runtime>(
     raft: Raft<T>,
+    machine: SharedMachine,
     check: Decode,
     received: PartialSnapshot,
     leader: Vote,
@@ -286,7 +296,11 @@ async fn install<T: Runtime>(
     // This is offloaded, because reading and flushing a large snapshot takes seconds.
     let (file, header) = offloaded::<T, _>(move || {
         failpoints::hit(Failpoint::SnapshotInstall);
-        received.finish(check)
+        received.finish(|input| {
+            let checked = check(input)?;
+            let is_lost = machine.with(|machine| machine.is_missing_from(&checked))?;
+            if is_lost { Err(io::Error::other(LOST_WRITES)) } else { Ok(()) }
+        })
     })
     .await??;
     let snapshot = Snapshot {

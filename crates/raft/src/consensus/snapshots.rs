@@ -148,7 +148,12 @@ impl SnapshotStore {
         }
     }
 
-    fn verify(&self, name: &str, input: &mut dyn Read, check: Decode) -> io::Result<SnapshotHeader> {
+    fn verify<S>(
+        &self,
+        name: &str,
+        input: &mut dyn Read,
+        check: impl FnOnce(&mut dyn Read) -> io::Result<S>,
+    ) -> io::Result<SnapshotHeader> {
         let header = self.read_header(name, input)?;
         check(input).map(|_| header)
     }
@@ -380,7 +385,10 @@ impl PartialSnapshot {
     ///
     /// # Errors
     /// When the snapshot is corrupt, or the disk fails.
-    pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHeader)> {
+    pub(crate) fn finish<S>(
+        self,
+        decode: impl FnOnce(&mut dyn Read) -> io::Result<S>,
+    ) -> io::Result<(SnapshotFile, SnapshotHeader)> {
         let receiving = format!("{}.recv", self.name);
         let finished = self.read(decode).and_then(|decoded| {
             self.content.sync_data()?;
@@ -400,7 +408,7 @@ impl PartialSnapshot {
         }
     }
 
-    fn read(&self, decode: Decode) -> io::Result<SnapshotHeader> {
+    fn read<S>(&self, decode: impl FnOnce(&mut dyn Read) -> io::Result<S>) -> io::Result<SnapshotHeader> {
         let mut input = FileReader::new(&self.content)?;
         self.store.verify(&self.name, &mut input, decode).map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);

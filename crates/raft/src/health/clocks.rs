@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use samyama_base::clock::Epochs;
-use samyama_base::clock::SKEW_MAX;
+use samyama_base::clock::{Epochs, SKEW_MAX};
 
 /// How long the time is in doubt after a majority of the clocks has stepped.
 const DOUBT: Duration = Duration::from_secs(600);
@@ -16,11 +15,16 @@ pub(super) struct ClockState {
     pub agreed_us: Option<i64>,
     /// The majority's epoch before a possible step, and when the majority last agreed with it.
     steady: Option<(i64, Duration)>,
+    has_peers: bool,
 }
 
 impl ClockState {
     /// `epochs_us` are the known clocks, the local one first.
     pub fn compare(&mut self, epochs_us: &[i64], members: usize, now: Duration) -> Epochs {
+        // A node that waits to be added is its own majority. Joining is not a step of the cluster's time.
+        if !std::mem::replace(&mut self.has_peers, members > 1) && self.has_peers {
+            self.steady = None;
+        }
         let majority_us = majority_epoch(epochs_us, members);
         if let Some(current_us) = majority_us {
             self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, current_us) || now - *at > DOUBT);
@@ -63,6 +67,13 @@ mod tests {
             });
             assert_eq!(rivals, [0, 9, 9, 1 << 30].map(Some));
         }
+    }
+
+    #[test]
+    fn the_clock_of_a_joining_node_is_no_rival() {
+        let mut clocks = ClockState::default();
+        clocks.compare(&[1 << 30], 1, Duration::ZERO);
+        assert_eq!(clocks.compare(&[1 << 30, 7, 7], 3, Duration::ZERO).rival_us, Some(7));
     }
 
     #[test]

@@ -11,6 +11,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use samyama_base::activity::Activity;
 use samyama_base::clock::SKEW_MAX;
 
 use self::clocks::ClockState;
@@ -36,8 +37,8 @@ pub struct NodeHealth {
     is_cut_off: AtomicBool,
     /// The evidence that this node's disk was rolled back.
     pub(crate) rollback: OnceLock<String>,
-    /// A rolled-back member that has run while this node, which knew better, was away.
-    missed_rollback: OnceLock<MemberId>,
+    /// Its steps are the writes of `GENERATIONS`, which show whether the file system responds.
+    pub storing: Activity,
     table: Mutex<HealthTable>,
 }
 
@@ -47,7 +48,7 @@ struct HealthTable {
     peers: BTreeMap<MemberId, PeerHealth>,
     /// The members that have not compared generations with this process yet.
     unchecked: BTreeSet<MemberId>,
-    has_participated: bool,
+
     clocks: ClockState,
     clock_offset_us: i64,
 }
@@ -85,21 +86,21 @@ impl NodeHealth {
         self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
     }
 
+    pub fn is_cut_off(&self) -> bool {
+        self.is_cut_off.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn must_resign(&self) -> bool {
-        self.is_stalled.load(Ordering::Relaxed) || self.is_cut_off.load(Ordering::Relaxed)
+        self.is_stalled.load(Ordering::Relaxed) || self.is_cut_off()
     }
 
     /// Returns why this node must stop, and not start again on its directory.
     pub(crate) fn refusal(&self) -> Option<String> {
-        let own = self.rollback.get().map(|evidence| format!(
-"the disk of this node was rolled back: {evidence}. It has lost votes or acknowledged entries, and \
-                 cannot rejoin under its id: replace it with a new node (samyama cluster replace)"));
-        own.or_else(|| {
-            self.missed_rollback.get().map(|node| format!(
-"node {node} has run on a rolled-back disk while this node was away, so the cluster may have LOST \
-                     acknowledged writes that only this directory has. Save them with `samyama log salvage \
-                     --standalone`. Delete this file to start the node anyway"))
-        })
+        let evidence = self.rollback.get()?;
+        Some(format!(
+            "the disk of this node was rolled back: {evidence}. It has lost votes or acknowledged entries, \
+             and cannot rejoin under its id: replace it with a new node (samyama cluster replace)"
+        ))
     }
 
     pub(crate) fn has_reported(&self, node: MemberId) -> bool {
@@ -118,11 +119,16 @@ impl NodeHealth {
     /// Returns whether a peer has reported that it cannot serve.
     pub fn is_unfit(&self, node: MemberId) -> bool {
         let peer = self.peer(node);
-        peer.is_stalled || peer.is_rolled_back || peer.is_cut_off && !self.is_cut_off.load(Ordering::Relaxed)
+        peer.is_stalled || peer.is_rolled_back || peer.is_cut_off && !self.is_cut_off()
+    }
+
+    /// While `system` has no leader, all nodes are cut off, and a transfer would only abort transactions.
+    pub(crate) fn may_lead(&self, node: MemberId) -> bool {
+        !self.is_unfit(node) && !self.peer(node).is_cut_off
     }
 
     pub(crate) fn is_on_probation<T: Runtime>(&self, node: MemberId) -> bool {
-        T::lease_clock() < self.peer(node).probation_until || self.is_unfit(node)
+        T::lease_clock() < self.peer(node).probation_until || !self.may_lead(node)
     }
 
     pub fn is_rolled_back(&self, node: MemberId) -> bool {
@@ -155,8 +161,8 @@ impl NodeHealth {
                 .agreed_us
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
             is_stalled: self.is_stalled.load(Ordering::Relaxed),
-            is_cut_off: self.is_cut_off.load(Ordering::Relaxed),
-            has_participated: table.has_participated,
+            is_cut_off: self.is_cut_off(),
+
             is_rolled_back: self.rollback.get().is_some(),
         }
     }
@@ -176,9 +182,6 @@ impl NodeHealth {
         }
         table.unchecked.remove(&from);
         let highest = &mut table.generations.entry(from).or_default().seen;
-        if report.is_rolled_back && report.has_participated && report.generation < *highest {
-            self.missed_rollback.get_or_init(|| from);
-        }
         *highest = report.generation.max(*highest);
         // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
         let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
@@ -243,10 +246,8 @@ impl NodeHealth {
             |all: &mut Generations| advanced.iter().for_each(|node| all.entry(*node).or_default().own += 1);
         let mut all = self.generations();
         advance(&mut all);
-        self.disk.iter().try_for_each(|disk| generations::store(&**disk, &all))?;
-        let mut table = self.table.lock();
-        advance(&mut table.generations);
-        table.has_participated |= !advanced.is_empty();
+        self.storing.step(|| self.disk.iter().try_for_each(|disk| generations::store(&**disk, &all)))?;
+        advance(&mut self.table.lock().generations);
         Ok(all)
     }
 }

@@ -19,6 +19,7 @@
 use openraft::async_runtime::WatchReceiver;
 
 use super::state::MemberState;
+use crate::consensus::serve::LOST_WRITES;
 use crate::limits::TERMS_AHEAD_MAX;
 use crate::log::{LogId, Vote};
 use crate::membership::SenderStatus;
@@ -54,28 +55,22 @@ impl<T: Runtime> MemberState<T> {
             _ => self.raft.metrics().borrow_watched().current_term,
         };
         check_vote(from, &request, term)?;
-        self.check_committed(from, &request)?;
+        self.check_committed(&request)?;
         Ok(request)
     }
 
-    /// Stops this replica if the leader's log contradicts a committed entry, which openraft assumes it never does.
-    fn check_committed(&self, from: MemberId, request: &Request) -> Result<(), String> {
+    /// Fails if the leader's log contradicts a committed entry, which openraft assumes it never does.
+    fn check_committed(&self, request: &Request) -> Result<(), String> {
         let Request::Append { vote, previous, entries, .. } = request else { return Ok(()) };
         let Some(committed) = self.log.committed() else { return Ok(()) };
         let mut ids = previous.iter().copied().chain(entries.iter().map(|entry| entry.id));
-        let conflicts = |id: &LogId| {
+        let conflicts = |id: LogId| {
             id.index <= committed.index
-                && self.log.id_at(id.index).map_or(id.leader > committed.leader, |local| local != *id)
+                && self.log.id_at(id.index).map_or(id.leader > committed.leader, |local| local != id)
         };
         // A deposed leader may have other entries, and is rejected for its term.
-        let is_current = |_: &LogId| self.log.vote().is_some_and(|local| local.leader <= vote.leader);
-        let Some(LogId { index, .. }) = ids.find(conflicts).filter(is_current) else { return Ok(()) };
-        let reason = format!(
-            "the leader, node {from}, has LOST the committed entry {index}, as after a rolled-back disk. This may be \
-             the only copy of acknowledged writes: save them with `samyama log salvage --standalone`"
-        );
-        self.report_corruption(reason.clone());
-        Err(reason)
+        let is_current = || self.log.vote().is_some_and(|local| local.leader <= vote.leader);
+        if ids.any(conflicts) && is_current() { Err(LOST_WRITES.into()) } else { Ok(()) }
     }
 }
 

@@ -112,7 +112,7 @@ impl<T: Runtime> MemberState<T> {
         let contact_age_max = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
         let (replication, responses) = (current.replication.as_ref()?, current.heartbeat.as_ref()?);
         let eligible = other_voters(self.id, current)
-            .filter(|id| to.is_none_or(|to| to == *id) && !self.health.is_unfit(*id))
+            .filter(|id| to.is_none_or(|to| to == *id) && self.health.may_lead(*id))
             .filter_map(|id| {
                 let matched = replication.get(&id)?.as_ref()?.index();
                 let responded = responses.get(&id)?.as_ref()?.elapsed();

@@ -130,7 +130,6 @@ impl<T: Runtime> Member<T> {
         };
         let fingerprints = machine.fingerprints();
         let watched = Watched::default();
-        let (check, frees_space) = (machine.check_snapshot(), machine.frees_space());
         let traces = Arc::new(EntryTraces::new(T::now));
         let mut machine = Machine::<T>::open(
             machine,
@@ -201,9 +200,8 @@ impl<T: Runtime> Member<T> {
                 Arc::clone(&leases),
                 snapshots,
                 history,
-                check,
-                frees_space,
-            )),
+                shared_machine.clone(),
+            )?),
             machine: shared_machine,
             network,
             health: environment.health,

@@ -9,6 +9,7 @@ use samyama_base::panics;
 use super::Member;
 use super::change::Change;
 use crate::Reason;
+use crate::consensus::serve::LOST_WRITES;
 use crate::messages::{Request, Response};
 use crate::network::GroupHandler;
 use crate::runtime::Runtime;
@@ -79,6 +80,9 @@ impl<T: Runtime> Member<T> {
                 // snapshot that is being received is removed while a chunk is added to it, so after a panic
                 // it is received again from the start.
                 let reply = panics::contained_future(handler).await;
+                if matches!(&reply, Ok(Response::Rejected(reason)) if reason.ends_with(LOST_WRITES)) {
+                    inner.report_corruption(LOST_WRITES.into());
+                }
                 reply
                     .unwrap_or_else(|id| {
                         Response::Rejected(format!("internal error on the peer; see {id} in its log"))

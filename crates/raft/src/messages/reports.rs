@@ -70,8 +70,6 @@ pub struct HealthReport {
     pub cluster_time_us: Option<i64>,
     pub is_stalled: bool,
     pub is_rolled_back: bool,
-    /// Whether this process has written its log after a peer accepted its generation.
-    pub has_participated: bool,
     /// Whether it cannot serve, because it has no contact with the leader of the system group.
     pub is_cut_off: bool,
 }

@@ -57,17 +57,23 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
         let samples: Vec<_> = members.into_iter().filter_map(sample).collect();
         for (comparison, group, index, local) in join_all(samples).await {
             match comparison {
-                Comparison::Equal => { verified_at.insert(group, index); disputed.remove(&group); }
-Comparison::Disputed => {
-if *disputed.entry(group).and_modify(|rounds| *rounds += 1).or_insert(1) % RESCRUB_ROUNDS == DISPUTE_ROUNDS { node.suspects.lock().insert(group); }
-}
-Comparison::Diverged(other) => node.quarantine(
-                    group,
-                    format!(
-                        "its graph differs at log index {index}: the fingerprint is {local:032x} here, and {other:032x} on a \
-                         majority"
-                    ),
-                ),
+                Comparison::Equal => {
+                    verified_at.insert(group, index);
+                    disputed.remove(&group);
+                }
+                Comparison::Disputed => {
+                    let rounds = disputed.entry(group).and_modify(|rounds| *rounds += 1).or_insert(1);
+                    if *rounds % RESCRUB_ROUNDS == DISPUTE_ROUNDS {
+                        node.suspects.lock().insert(group);
+                    }
+                }
+                Comparison::Diverged(other) => {
+                    let reason = format!(
+                        "its graph differs at log index {index}: the fingerprint is {local:032x} here, and \
+                         {other:032x} on a majority"
+                    );
+                    node.quarantine(group, reason);
+                }
                 Comparison::Undecided => {}
             }
         }

@@ -18,6 +18,7 @@ use tracing::Instrument;
 use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, DesiredGroup, DesiredState, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
 use crate::consensus::apply::apply_panic_message;
+use crate::consensus::serve::LOST_WRITES;
 use crate::disk::{is_corruption, is_no_space};
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
@@ -138,7 +139,9 @@ impl<T: Runtime> Reconciler<T> {
         for CopyRequest { group, bytes_max, reply } in requests {
             let copy = match self.node.state(group) {
                 None => Ok(None),
-                Some(ReplicaStatus::Stopped) => self.node.read_copy(group, bytes_max).await.map(Some),
+                Some(ReplicaStatus::Stopped) => {
+                    self.node.read_copy(group, self.tombstone(group), bytes_max).await.map(Some)
+                }
                 Some(ReplicaStatus::Quarantined(reason)) => {
                     Err(io::Error::other(format!("its replica is quarantined, because {reason}")))
                 }
@@ -211,6 +214,11 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Opens the local replica if its database is running, and closes it otherwise.
     async fn open_or_close(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
+        if let Some(reason) = self.open.get(&group).and_then(OpenReplica::failure)
+            && reason == LOST_WRITES
+        {
+            self.node.quarantine(group, reason);
+        }
         self.record_divergence(group).await?;
         match self.phase(group) {
             Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
@@ -377,7 +385,7 @@ impl<T: Runtime> Reconciler<T> {
         node.requests.lock().rebuild.retain(is_quarantined);
         let mut rebuilds = node.requests.lock().rebuild.clone();
         let is_damaged = |group: &GroupId| {
-            matches!(self.phase(*group), Some(Phase::Quarantined(_)))
+            matches!(self.phase(*group), Some(Phase::Quarantined(reason)) if reason != LOST_WRITES)
                 || self.failures.get(group).is_some_and(|failure| failure.is_corrupt)
         };
         let damaged = desired.groups.keys().copied().filter(is_damaged).filter(is_quarantined);

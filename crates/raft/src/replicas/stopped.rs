@@ -1,9 +1,10 @@
 //! Copies the snapshot and the log of a stopped replica for a backup, without loading its state.
 //!
 //! A stopped group has no leader, so no member knows which of its entries are committed. But the log with the
-//! highest last entry among all members contains every committed one. The backup takes that copy, and replays
+//! highest last entry among a quorum contains every committed one. The backup takes that copy, and replays
 //! it outside of the node. `docs/format/cluster_backup.md` describes the stream.
 
+use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 use std::sync::Arc;
 
@@ -12,12 +13,14 @@ use samyama_bytes::{FormatError, read_block, write_block};
 use tokio::sync::oneshot;
 
 use super::{ReplicaManager, Replicas};
+use crate::consensus::convert::decode_membership;
 use crate::consensus::initial_state::check_no_gap;
 use crate::consensus::snapshot_header::read_header;
 use crate::consensus::snapshots::{SnapshotFile, SnapshotStore};
 use crate::log::{EntryKind, Log, LogEntry, LogId};
+use crate::replica_records::Tombstone;
 use crate::runtime::Runtime;
-use crate::{CommittedEntry, GroupId, StateMachine};
+use crate::{CommittedEntry, GroupId, MemberId, StateMachine};
 
 const MAGIC: [u8; 8] = *b"SAMYCOPY";
 const VERSION: u8 = 1;
@@ -29,6 +32,8 @@ const BATCH_ENTRIES: usize = 1_024;
 pub struct StoppedCopy {
     /// The last entry that the copy covers, or None if the replica is empty.
     pub last: Option<LogId>,
+    /// The voters as of `last`: two sets during a change, and none if this replica must not count toward a quorum.
+    pub voters: Vec<BTreeSet<MemberId>>,
     snapshot: Option<SnapshotFile>,
     entries: Vec<LogEntry>,
 }
@@ -55,7 +60,12 @@ impl<T: Runtime> Replicas<T> {
 
 impl<T: Runtime> ReplicaManager<T> {
     /// Reads the copy of a replica that is closed.
-    pub(super) async fn read_copy(&self, group: GroupId, bytes_max: u64) -> io::Result<StoppedCopy> {
+    pub(super) async fn read_copy(
+        &self,
+        group: GroupId,
+        tombstone: Option<Tombstone>,
+        bytes_max: u64,
+    ) -> io::Result<StoppedCopy> {
         let (disks, cluster) =
             (Arc::clone(&self.disks), self.environment.cluster_membership.identity().cluster);
         let log = self.environment.log.group(group)?;
@@ -69,19 +79,29 @@ impl<T: Runtime> ReplicaManager<T> {
         };
         let copy = self.run_disk_io(read).await;
         log.close().await;
-        copy
+        let mut copy = copy?;
+        // A recreated replica has forgotten what it acknowledged before its removal.
+        if copy.last < tombstone.map(|tombstone| tombstone.removed_by) {
+            copy.voters.clear();
+        }
+        Ok(copy)
     }
+}
+
+fn voters(membership: Option<&Bytes>) -> io::Result<Vec<BTreeSet<MemberId>>> {
+    membership.map_or(Ok(Vec::new()), |bytes| Ok(decode_membership(bytes)?.get_joint_config().clone()))
 }
 
 impl StoppedCopy {
     fn read(store: &SnapshotStore, log: &Log, bytes_max: u64) -> io::Result<Self> {
         let (snapshot, header) = store.newest()?.unzip();
-        let covered = header.and_then(|header| header.last);
+        let covered = header.as_ref().and_then(|header| header.last);
+        let membership = header.as_ref().map(|header| &header.membership);
         check_no_gap(covered, log)?;
         let (_, last) = log.bounds();
         // A log that does not contain the snapshot's last entry is older, or conflicts with it and can never be committed.
         let Some(last) = last.filter(|_| covered.is_none_or(|id| log.id_at(id.index) == Some(id))) else {
-            return Ok(Self { last: covered, snapshot, entries: Vec::new() });
+            return Ok(Self { last: covered, voters: voters(membership)?, snapshot, entries: Vec::new() });
         };
         if log.bytes_up_to(last.index) - covered.map_or(0, |id| log.bytes_up_to(id.index)) > bytes_max {
             return Err(io::Error::other("its log does not fit in the free memory of this node"));
@@ -90,7 +110,9 @@ impl StoppedCopy {
         if entries.last().map(|entry| entry.id).or(covered) != Some(last) {
             return Err(io::Error::other("its log was not read to the end"));
         }
-        Ok(Self { last: Some(last), snapshot, entries })
+        let change = entries.iter().rfind(|entry| entry.kind == EntryKind::Membership);
+        let voters = voters(change.map(|entry| &entry.payload).or(membership))?;
+        Ok(Self { last: Some(last), voters, snapshot, entries })
     }
 
     /// Writes the stream that [`replay`] reads.

@@ -11,8 +11,32 @@ pub struct Anomalies {
     /// The latest transaction whose recorded fingerprint differed from this replica's. Its leader's graph or
     /// this one was corrupt, so a restore cannot be verified across it.
     pub last_diverged: u64,
-    /// Commit times after the first of these, up to the second, are unreliable: the clock went back over them.
-    pub clock_step_us: Option<(u64, u64)>,
+    pub clock_step: Option<ClockStep>,
+}
+
+/// The commit times after `from_us`, up to `until_us`, are unreliable.
+#[derive(Clone, Copy, Debug, BorshSerialize, BorshDeserialize)]
+pub struct ClockStep {
+    pub from_us: u64,
+    pub until_us: u64,
+    /// How far off they can be. `u64::MAX` if only the neighboring commits bound that.
+    pub error_us: u64,
+}
+
+impl ClockStep {
+    /// Returns whether one of these commits may really be on the other side of a time.
+    pub fn affects(&self, time_us: u64) -> bool {
+        (self.from_us.saturating_sub(self.error_us)..=self.until_us.saturating_add(self.error_us))
+            .contains(&time_us)
+    }
+
+    fn merge(self, other: Self) -> Self {
+        Self {
+            from_us: self.from_us.min(other.from_us),
+            until_us: self.until_us.max(other.until_us),
+            error_us: self.error_us.max(other.error_us),
+        }
+    }
 }
 
 impl Anomalies {
@@ -20,17 +44,16 @@ impl Anomalies {
         Self {
             last_uncaptured: if record.changes.is_none() { record.position.number } else { 0 },
             last_diverged: 0,
-            clock_step_us: record.clock_us.map(|clock_us| (clock_us, record.position.commit_us)),
+            clock_step: record.clock_step,
         }
     }
 
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
-        let steps = self.clock_step_us.into_iter().chain(other.clock_step_us);
         Self {
             last_uncaptured: self.last_uncaptured.max(other.last_uncaptured),
             last_diverged: self.last_diverged.max(other.last_diverged),
-            clock_step_us: steps.reduce(|first, second| (first.0.min(second.0), first.1.max(second.1))),
+            clock_step: self.clock_step.into_iter().chain(other.clock_step).reduce(ClockStep::merge),
         }
     }
 }

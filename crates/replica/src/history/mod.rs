@@ -107,7 +107,7 @@ impl History {
     pub(crate) fn append(self: &Arc<Self>, EntryRecords { bytes, last, anomalies }: EntryRecords) {
         let mut index = self.index.lock();
         let oldest_us = index.base().commit_us;
-        index.anomalies.clock_step_us.take_if(|(_, until_us)| *until_us < oldest_us);
+        index.anomalies.clock_step.take_if(|step| step.until_us < oldest_us);
         index.anomalies = index.anomalies.merge(anomalies);
         index.unflushed_bytes += bytes.len();
         index.buffer.append(bytes, last);

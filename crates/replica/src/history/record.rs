@@ -7,13 +7,14 @@ use samyama_base::clock::SKEW_MAX;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use samyama_graph::{Draft, Effect, Map, Value, decode_effect, decode_value, encode_value};
 
+use super::anomalies::ClockStep;
 use super::changes::{self, CaptureMode};
 use super::segment::Position;
 
 /// Deeper parts of the metadata are recorded as null.
 const METADATA_DEPTH_MAX: usize = 16;
 
-/// Set in the capture mode's byte if the clock's reading follows.
+/// Set in the capture mode's byte if the bounds of an unreliable commit time follow.
 const HAS_CLOCK: u8 = 0x80;
 /// Two leaders that agree with the cluster's time can differ by this much.
 pub const CLOCK_SKEW_US_MAX: u64 = 2 * SKEW_MAX.as_micros() as u64;
@@ -138,7 +139,7 @@ fn count(effects: &[Effect]) -> [u64; COUNTER_NAMES.len()] {
 pub(crate) struct Description<'a> {
     /// The graph after the transaction, with its undo log.
     draft: &'a Draft,
-    clock_us: Option<u64>,
+    clock_step: Option<ClockStep>,
     commit_us: u64,
     origin: &'a Origin,
     mode: CaptureMode,
@@ -159,14 +160,17 @@ impl<'a> Description<'a> {
         let changes = undo_log.filter(|_| mode != CaptureMode::Off).and_then(|undo_log| {
             changes::encode(draft, undo_log, mode, &mut |bytes| admit(undo_log.len() + bytes))
         });
-        Self { draft, clock_us: None, commit_us, origin, mode, undo_log, changes }
+        Self { draft, clock_step: None, commit_us, origin, mode, undo_log, changes }
     }
 
-    /// See [`Record::clock_us`].
+    /// See [`Record::clock_step`].
     pub(crate) fn with_clocks(self, clock_us: u64, rival_us: Option<u64>) -> Self {
-        let is_unreliable = rival_us.is_some() || clock_us + CLOCK_SKEW_US_MAX < self.commit_us;
-        let earliest_us = clock_us.min(rival_us.unwrap_or(clock_us)).min(self.commit_us - 1);
-        Self { clock_us: is_unreliable.then_some(earliest_us), ..self }
+        let (other_us, until_us) = (rival_us.unwrap_or(clock_us), self.commit_us);
+        // If all clocks are behind the previous commit, none of them may be right.
+        let is_behind = clock_us.max(other_us) + CLOCK_SKEW_US_MAX < until_us;
+        let error_us = if is_behind { u64::MAX } else { clock_us.abs_diff(other_us) };
+        let step = ClockStep { from_us: clock_us.min(other_us).min(until_us - 1), until_us, error_us };
+        Self { clock_step: (error_us > 0).then_some(step), ..self }
     }
 
     /// Returns whether committing it would leave a gap in the change feed.
@@ -176,14 +180,17 @@ impl<'a> Description<'a> {
 
     /// Appends the bytes that [`Record::parse`] reads.
     pub(crate) fn write(&self, effects: &[Effect], out: &mut Vec<u8>) {
-        let Self { draft, clock_us, commit_us, origin, mode, undo_log, ref changes } = *self;
+        let Self { draft, clock_step, commit_us, origin, mode, undo_log, ref changes } = *self;
         // One allocation, because growing a large buffer in steps copies it.
         let large_bytes = undo_log.map_or(0, <[u8]>::len) + changes.as_ref().map_or(0, Vec::len);
         out.reserve(large_bytes + large_bytes / 64);
         out.put_uint(commit_us);
         out.put_slice(&draft.fingerprint().to_le_bytes());
-        out.push(mode as u8 | clock_us.map_or(0, |_| HAS_CLOCK));
-        clock_us.into_iter().for_each(|clock_us| out.put_uint(clock_us));
+        out.push(mode as u8 | clock_step.map_or(0, |_| HAS_CLOCK));
+        if let Some(step) = clock_step {
+            out.put_uint(step.from_us);
+            out.put_uint(step.error_us);
+        }
         count(effects).into_iter().for_each(|count| out.put_uint(count));
         put_optional(undo_log, out);
         put_optional(changes.as_deref(), out);
@@ -205,8 +212,8 @@ fn take_optional<'a>(bytes: &mut &'a [u8]) -> Result<Option<&'a [u8]>, FormatErr
 pub struct Record<'a> {
     /// The state after it.
     pub position: Position,
-    /// The earliest possible time, if the leader's clock was in doubt or far behind the previous commit time.
-    pub clock_us: Option<u64>,
+    /// Set if the leader's clock was in doubt or far behind the previous commit time.
+    pub clock_step: Option<ClockStep>,
     pub mode: CaptureMode,
     /// How many of its effects are of each kind in [`COUNTER_NAMES`].
     pub counts: [u64; COUNTER_NAMES.len()],
@@ -226,7 +233,14 @@ impl<'a> Record<'a> {
             fingerprint: u128::from_le_bytes(bytes.take_array()?),
         };
         let flags = bytes.take_u8()?;
-        let clock_us = (flags & HAS_CLOCK != 0).then(|| bytes.take_uint()).transpose()?;
+        let clock_step = match flags & HAS_CLOCK {
+            0 => None,
+            _ => Some(ClockStep {
+                from_us: bytes.take_uint()?,
+                until_us: position.commit_us,
+                error_us: bytes.take_uint()?,
+            }),
+        };
         let Some(&mode) = CaptureMode::ALL.get(usize::from(flags & !HAS_CLOCK)) else {
             return malformed("a transaction has an unknown capture mode");
         };
@@ -235,7 +249,7 @@ impl<'a> Record<'a> {
             *count = bytes.take_uint()?;
         }
         let (undo_log, changes) = (take_optional(&mut bytes)?, take_optional(&mut bytes)?);
-        Ok(Self { position, clock_us, mode, counts, effects, undo_log, changes, origin: bytes })
+        Ok(Self { position, clock_step, mode, counts, effects, undo_log, changes, origin: bytes })
     }
 
     pub fn origin(&self) -> Result<Origin, FormatError> {

@@ -480,7 +480,11 @@ impl StateMachine for Machine {
     }
 
     fn check_snapshot(&self) -> Decode {
-        |input| snapshot::check(input).map(|()| Box::new(()) as StagedState)
+        |input| snapshot::check(input).map(|state| Box::new(state) as StagedState)
+    }
+
+    fn is_missing_from(&self, checked: &StagedState) -> bool {
+        checked.downcast_ref().is_some_and(|other| self.state.is_missing_from(other))
     }
 
     fn release(&mut self) {

@@ -12,7 +12,7 @@ use crate::entry::EntryHeader;
 use crate::history::HistoryCheckpoint;
 use crate::keys::KeyTable;
 use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
-use crate::state::Outcomes;
+use crate::state::{Outcomes, TransactionOutcome};
 
 const MAGIC: &[u8; 4] = b"SMYC";
 const VERSION: u8 = 6;
@@ -28,6 +28,20 @@ pub struct SnapshotState {
     pub outcomes: Outcomes,
     /// The buffered parts of an incomplete large entry.
     pub parts: Option<PartialEntry>,
+}
+
+impl SnapshotState {
+    /// Returns whether `other` has passed the last transaction of this state without applying it.
+    pub fn is_missing_from(&self, Self { applied, outcomes, .. }: &Self) -> bool {
+        self.outcomes.ranges.back().is_some_and(|range| {
+            let has_passed =
+                (outcomes.last_leader, *applied) >= (Some(range.epoch.leader), Some(range.index));
+            let is_evicted = outcomes.ranges.len() == EPOCHS_MAX && range.last < outcomes.ranges[0].first;
+            has_passed
+                && !is_evicted
+                && !matches!(outcomes.outcome(range.epoch, range.last), TransactionOutcome::Applied(_))
+        })
+    }
 }
 
 /// The leading parts of a large entry, in log format.
@@ -60,8 +74,9 @@ pub fn read(input: &mut dyn Read) -> io::Result<Content> {
 }
 
 /// Verifies a snapshot's CRCs and fingerprint without building the graph.
-pub fn check(input: &mut dyn Read) -> io::Result<()> {
-    read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default())).map(drop)
+pub fn check(input: &mut dyn Read) -> io::Result<SnapshotState> {
+    read_with(input, |graph| samyama_graph::check_snapshot(graph).map(|()| View::default()))
+        .map(|content| content.state)
 }
 
 fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {

@@ -10,8 +10,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use samyama_base::clock::microseconds;
-use samyama_base::clock::rival_ns;
+use samyama_base::clock::{microseconds, rival_ns};
 use samyama_exec::ExecError;
 use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 

@@ -41,17 +41,13 @@ pub async fn respond(
         return text(StatusCode::FORBIDDEN, reason.into()).map(Either::Left);
     }
     let response = match route {
-        Some(PostRoute::Backup) => {
-            match backup::respond(handlers, permission, parameter, request.uri().query() == Some("stale"))
-                .await
-            {
-                Ok(download) => {
-                    return download
-                        .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
-                }
-                Err(rejection) => rejection,
+        Some(PostRoute::Backup) => match backup::respond(handlers, permission, parameter).await {
+            Ok(download) => {
+                return download
+                    .map(|body| Either::Right(body.map_err(|never| match never {}).boxed_unsync()));
             }
-        }
+            Err(rejection) => rejection,
+        },
         Some(PostRoute::History) => match archive::history(handlers, permission, parameter).await {
             Ok(download) => {
                 return download

@@ -1,8 +1,7 @@
 //! `POST /backup/DATABASE/GROUP` streams the local replica of a database (`docs/format/cluster_backup.md`).
 //!
 //! A running database is backed up after a read index, so the backup includes every write acknowledged before
-//! the request. The Raft group in the path distinguishes databases that reuse a name. With `?stale`, it has
-//! what this replica has applied, which needs no quorum.
+//! the request. The Raft group in the path distinguishes databases that reuse a name.
 
 use std::convert::Infallible;
 use std::io::{self, Write};
@@ -36,6 +35,8 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 const CHUNK_BYTES_MAX: usize = 256 * 1024;
 /// The response header for a stopped database: `term/node/index`, or empty if the log has no entries.
 const LAST_ENTRY: &str = "x-samyama-last-entry";
+/// The voters as of that entry, as a JSON list of lists.
+const VOTERS: &str = "x-samyama-voters";
 /// The response header for a running database, in microseconds since the Unix epoch.
 const COMMIT_TIME: &str = "x-samyama-commit-time";
 
@@ -51,20 +52,15 @@ pub async fn respond(
     handlers: &Handlers,
     permission: Permission,
     database_id: &str,
-    is_stale: bool,
 ) -> Result<Response<Download>, ErrorResponse> {
     let slot = slot(handlers)?;
-    let copy = find(&handlers.node_context, database_id, is_stale).await?;
-    let header = match &copy {
-        DatabaseCopy::Stopped(StoppedCopy { last, .. }) => {
-            (LAST_ENTRY, last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index)))
-        }
-        DatabaseCopy::Running(_, commit_us) => (COMMIT_TIME, Some(commit_us.to_string())),
-    };
-    let value = HeaderValue::try_from(header.1.unwrap_or_default())
-        .map_err(|error| unavailable(&error.to_string()))?;
+    let copy = find(&handlers.node_context, database_id).await?;
+    let headers = copy.headers();
     let mut response = send(move |out| copy.write(out), slot, permission, database_id);
-    response.headers_mut().insert(header.0, value);
+    for (name, value) in headers {
+        let value = HeaderValue::try_from(value).map_err(|error| unavailable(&error.to_string()))?;
+        response.headers_mut().insert(name, value);
+    }
     Ok(response)
 }
 
@@ -107,18 +103,14 @@ pub(super) fn send(
     Response::new(Download(chunks))
 }
 
-async fn find(
-    node_context: &NodeContext,
-    database_id: &str,
-    is_stale: bool,
-) -> Result<DatabaseCopy, ErrorResponse> {
+async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseCopy, ErrorResponse> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
         return Err(unavailable("this node cannot reach the leader of `system`"));
     }
     if let Some(database) =
         node_context.databases().into_iter().find(|database| *database.bookmark_prefix == *database_id)
     {
-        return newest_view(node_context, &database, is_stale).await;
+        return newest_view(node_context, &database).await;
     }
     let catalog = node_context.catalog();
     let record = catalog
@@ -135,16 +127,8 @@ async fn find(
         .ok_or_else(|| error_response(StatusCode::NOT_FOUND, "this node has no replica", None))
 }
 
-async fn newest_view(
-    node_context: &NodeContext,
-    database: &Database,
-    is_stale: bool,
-) -> Result<DatabaseCopy, ErrorResponse> {
-    let index = if is_stale {
-        0
-    } else {
-        database.read_index().await.map_err(|error| unavailable(&error.to_string()))?
-    };
+async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
+    let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
     let published = database.published();
     if let Some(reason) = node_context.quarantined(database.group) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
@@ -167,6 +151,16 @@ pub(super) fn unavailable(reason: &str) -> ErrorResponse {
 }
 
 impl DatabaseCopy {
+    fn headers(&self) -> Vec<(&'static str, String)> {
+        match self {
+            Self::Running(_, commit_us) => vec![(COMMIT_TIME, commit_us.to_string())],
+            Self::Stopped(StoppedCopy { last, voters, .. }) => {
+                let last = last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index));
+                vec![(LAST_ENTRY, last.unwrap_or_default()), (VOTERS, serde_json::json!(voters).to_string())]
+            }
+        }
+    }
+
     fn write(&self, out: &mut Output) -> io::Result<()> {
         match self {
             Self::Running(view, _) => samyama_graph::write_snapshot(view, out)?,

@@ -38,6 +38,7 @@ pub fn page(handlers: &Handlers) -> String {
         "sync_pending_ms": status.sync_pending_ms,
         "seed_bytes_max": handlers.node_context.memory.seed_headroom(),
         "stall": lifecycle.stall.load_full().map(|stall| stall.to_string()),
+        "is_cut_off": health.is_some_and(NodeHealth::is_cut_off),
         "clock_offset_ms": health.map_or(0, NodeHealth::clock_offset_ms),
         "rolled_back_members": rolled_back,
         "log_corruption": *handlers.scrubber.log_corruption.lock(),
@@ -271,5 +272,10 @@ async fn readiness_error(node_context: &NodeContext, lookup: DatabaseLookup) -> 
 
     // A partitioned node may still believe that it knows, or is, the leader.
     let reading = database.read_index_within(READY_TIMEOUT).await;
-    reading.err().map(|error| format!("linearizable reads are not possible: {error}"))
+    if let Err(error) = reading {
+        return Some(format!("linearizable reads are not possible: {error}"));
+    }
+    let lease = &node_context.security.lease;
+    let has_lease = lease.is_catalog_current() || lease.catch_up(READY_TIMEOUT).await;
+    (!has_lease).then(|| "this node cannot reach the leader of `system`".into())
 }

@@ -151,6 +151,8 @@ impl ClientContext {
     pub(crate) async fn require_running(&self, database: &Database) -> Result<(), Failure> {
         let (lease, timeout) = (&self.node_context.security.lease, self.node_context.settings.read_timeout);
         if !lease.is_catalog_current() && !self.interrupt.guard(Box::pin(lease.catch_up(timeout))).await? {
+            // The advice to read stale data would not help a user whose privileges cannot be checked.
+            self.identity.principal().user().map_or(Ok(()), |_| lease.check_lease())?;
             return Err(failures::catalog_lease_expired());
         }
         if databases::is_closed(&self.node_context, database) {

@@ -15,6 +15,8 @@ use crate::memory::MemoryManager;
 use crate::node::NodeContext;
 
 const INTERVAL: Duration = Duration::from_millis(250);
+/// For this long after a machine boots, its clock may not be synchronized yet.
+const TIME_SYNC_DELAY: Duration = Duration::from_secs(600);
 /// Memory counts as full when the headroom for graph growth is below this percentage of the limit.
 const FULL_BELOW_PERCENT: u64 = 2;
 /// The histories may keep this much even on a full disk.
@@ -52,18 +54,32 @@ pub fn limits(config: &Config, memory: &Arc<MemoryManager>) -> HistoryLimits {
     }
 }
 
+/// The time from which retention counts. A clock that is wrongly ahead must not expire the history.
+#[derive(Default)]
+struct RetentionClock(Option<(i128, Duration)>);
+
+impl RetentionClock {
+    /// Returns the oldest commit time to retain. It follows a forward step at twice the normal speed.
+    fn oldest_us(&mut self, now_ns: i128, uptime: Duration, retention: Duration) -> u64 {
+        if uptime < TIME_SYNC_DELAY.min(retention) {
+            return 0;
+        }
+        let (previous_ns, at) = self.0.unwrap_or((now_ns, uptime));
+        let time_ns = now_ns.clamp(previous_ns, previous_ns + 2 * (uptime - at).as_nanos().cast_signed());
+        self.0 = Some((time_ns, uptime));
+        microseconds(time_ns.min(now_ns) - retention.as_nanos().cast_signed())
+    }
+}
+
 /// Runs until the node stops.
 pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration) {
-    let (mut time_ns, mut uptime) = (now_ns(), since_boot());
+    let mut clock = RetentionClock::default();
     loop {
-        tokio::time::sleep(INTERVAL).await;
-        // A clock that jumps ahead must not expire the history. If it stays there, this catches up gradually.
-        let previous = std::mem::replace(&mut uptime, since_boot());
-        time_ns = now_ns().min(time_ns + 2 * (uptime - previous).as_nanos().cast_signed()).max(time_ns);
-        let oldest_us = microseconds(time_ns.min(now_ns()) - retention.as_nanos().cast_signed());
+        let oldest_us = clock.oldest_us(now_ns(), since_boot(), retention);
         let node_context = Arc::clone(&node_context);
         let round = panics::with_current_handler(move || enforce(&node_context, oldest_us));
         drop(tokio::task::spawn_blocking(round).await);
+        tokio::time::sleep(INTERVAL).await;
     }
 }
 
@@ -122,6 +138,16 @@ fn fair_share(mut budget: u64, demands: impl Iterator<Item = u64>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_clock_that_boots_or_jumps_ahead_expires_nothing_early() {
+        let mut clock = RetentionClock::default();
+        let oldest_s = [(1 << 30, 5), (5_000, 600), (1 << 30, 610), (5_020, 620)].map(|(now_s, uptime_s)| {
+            let [uptime, retention] = [uptime_s, 1_000].map(Duration::from_secs);
+            clock.oldest_us(now_s * 1_000_000_000, uptime, retention) / 1_000_000
+        });
+        assert_eq!(oldest_s, [0, 4_000, 4_020, 4_020]);
+    }
 
     #[test]
     fn archived_files_give_way_to_free_space_before_unarchived_ones() {

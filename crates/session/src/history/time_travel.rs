@@ -10,6 +10,7 @@ use samyama_base::clock::{microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::{ExecError, Reservation, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
+use samyama_replica::history::anomalies::ClockStep;
 use samyama_replica::history::record::CLOCK_SKEW_US_MAX;
 use samyama_replica::history::segment::Position;
 use samyama_replica::history::time_travel::{TimeTravelError, graph_after};
@@ -66,7 +67,7 @@ pub fn resolve_transaction(
                     Err(invalid(format!("The database was created later, at {}.", format_time(created_us))))
                 }
                 Some(position) => {
-                    check_unambiguous(history, position, io).map(|()| position.number.min(last))
+                    check_unambiguous(history, time_us, position, io).map(|()| position.number.min(last))
                 }
                 None => Err(history_expired(history)),
             }
@@ -75,10 +76,15 @@ pub fn resolve_transaction(
 }
 
 /// Fails if the time of the last transaction before a target, or of the next one, is unreliable.
-fn check_unambiguous(history: &History, before: Position, io: Io) -> Result<(), ExecError> {
+fn check_unambiguous(history: &History, time_us: u64, before: Position, io: Io) -> Result<(), ExecError> {
     let (now_us, last) = (microseconds(now_ns()), history.last());
-    let future = (last.commit_us > now_us + CLOCK_SKEW_US_MAX).then_some((now_us, last.commit_us));
-    for (from_us, until_us) in history.anomalies().clock_step_us.into_iter().chain(future) {
+    let future = (last.commit_us > now_us + CLOCK_SKEW_US_MAX).then_some(ClockStep {
+        from_us: now_us,
+        until_us: last.commit_us,
+        error_us: u64::MAX,
+    });
+    let recorded = history.anomalies().clock_step.filter(|step| step.affects(time_us));
+    for ClockStep { from_us, until_us, .. } in recorded.into_iter().chain(future) {
         let after = history.position(before.number + 1, io)?.unwrap_or(before);
         if after.commit_us > from_us && before.commit_us <= until_us {
             let number_at = |time_us| {

@@ -13,6 +13,8 @@ use tokio::sync::watch;
 pub enum Stall {
     #[error("a write to its log has not completed")]
     Disk,
+    #[error("a write to its data directory has not completed")]
+    FileSystem,
     #[error("its consensus thread is stuck")]
     Consensus,
     #[error("its serving threads are stuck")]
@@ -65,7 +67,7 @@ impl Lifecycle {
 
     /// Returns why the process should be restarted. That would not help with a stalled disk.
     pub fn liveness_failure(&self) -> Option<Arc<Stall>> {
-        self.stall.load_full().filter(|stall| **stall != Stall::Disk)
+        self.stall.load_full().filter(|stall| !matches!(**stall, Stall::Disk | Stall::FileSystem))
     }
 
     pub fn start_draining(&self) {

@@ -243,19 +243,9 @@ impl Session for ClientSession {
     }
 
     fn has_pending_outcome(&self) -> bool {
-        let has_started = |result: &ResultState| match result {
-            ResultState::Pending(pending) => pending.submitted.is_some(),
-            ResultState::Running(running) => !running.read,
-            ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
-            ResultState::Proxied { auto_commit, .. } => {
-                auto_commit.as_ref().is_some_and(|remote| remote.commits_on_pull())
-            }
-        };
         // Work terminated between requests leaves a failure, which may indicate that it committed.
         self.ended.as_ref().is_some_and(|reason| !reason.is_terminated())
-            || self.open.is_none()
-                && (self.pipeline.submitted() > 0
-                    || self.results.iter().any(|(_, result)| has_started(result)))
+            || self.has_auto_commit_write(|pending| pending.submitted.is_some())
     }
 
     fn delivery_failure(&self, cause: Failure) -> Failure {
@@ -383,8 +373,13 @@ impl ClientSession {
 
     /// Returns whether the next `run` or `pull` may commit something. It may if an auto-commit write is open.
     pub fn may_commit(&self) -> bool {
+        self.has_auto_commit_write(|pending| pending.admitted.prepared.plan.kind() != PlanKind::Read)
+    }
+
+    /// `counts` decides for a statement that has no result yet.
+    fn has_auto_commit_write(&self, counts: fn(&Pending) -> bool) -> bool {
         let writes = |result: &ResultState| match result {
-            ResultState::Pending(pending) => pending.admitted.prepared.plan.kind() != PlanKind::Read,
+            ResultState::Pending(pending) => counts(pending),
             ResultState::Running(running) => !running.read,
             ResultState::Forwarded(_) | ResultState::Remote { .. } => true,
             ResultState::Proxied { auto_commit, .. } => {

@@ -255,12 +255,10 @@ def _wait_until_placed(members: Members, id: int, outcome: str) -> None:
             is_assigned = id in database.primaries + database.secondaries
             if database.leader is None and is_assigned:
                 raise Unavailable(f"the database {database.name} has no leader")
-            # A database that was restored while a member was down lacks that primary until it returns.
-            absent = {*database.primaries} - {*database.voters, *state.addresses, id}
-            awaits_absent = bool(absent) and {*database.voters, *absent} == {*database.primaries}
-            if (database.is_moving and not awaits_absent) or is_assigned != any(
-                member.id == id for member in database.members
-            ):
+            is_moving = database.is_moving and not database.awaits_only_absent(
+                [*state.addresses, id]
+            )
+            if is_moving or is_assigned != any(member.id == id for member in database.members):
                 raise Unavailable(f"the database {database.name} is still being moved")
             if is_assigned and id in state.addresses and id not in database.replicas:
                 raise Unavailable(f"node {id} does not serve the database {database.name}")

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._base.quorum import is_quorum
 from samyama._client.status import DatabasePlacement, DatabaseStatus, MemberStatus
 from samyama._ops.cluster.state import ClusterState
 
@@ -70,13 +73,18 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def has_quorum(self) -> bool:
         """Whether a majority of the voters serves the database."""
-        return 2 * len(self.replicas.keys() & self.voters) > len(self.voters)
+        return is_quorum(self.replicas, self.voters)
 
     @property
     def is_moving(self) -> bool:
         """True while the voters differ from the intended primaries, or a membership change is in progress."""
         is_changing = self.leader is not None and self.replicas[self.leader].change is not None
         return is_changing or set(self.voters) != set(self.primaries)
+
+    def awaits_only_absent(self, present: Collection[int]) -> bool:
+        """Return whether it only lacks primaries that are down, as after a restore without them."""
+        voters, primaries = set(self.voters), set(self.primaries)
+        return voters < primaries and (primaries - voters).isdisjoint(present)
 
 
 def by_database(state: ClusterState) -> list[DatabaseState]:
@@ -142,7 +150,9 @@ class Blocker(msgspec.Struct, frozen=True, kw_only=True):
 def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
     """Return the running databases that would lose quorum if a node stopped now."""
     unhealthy = {
-        s.id for s in state.statuses if s.draining or s.fatal or s.disk_full_reason or s.stall
+        s.id
+        for s in state.statuses
+        if s.draining or s.fatal or s.disk_full_reason or s.stall or s.is_cut_off
     }
     found = []
     for database in by_database(state):

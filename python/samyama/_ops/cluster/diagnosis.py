@@ -138,6 +138,16 @@ def _failures(state: ClusterState) -> Iterator[Finding]:
                 text=f"node {status.id}{', a leader,' * leads} is stalled: {status.stall}",
                 advice="it gives up leadership; restart it if this persists",
             )
+        elif (
+            status.is_cut_off
+            and status.membership_state == "member"
+            and state.leader not in (None, status)
+        ):
+            yield Finding(
+                severity="critical" if leads else "warning",
+                text=f"node {status.id} cannot reach the leader of system, so it serves only stale reads",
+                advice="check its peer network (listen.peer)",
+            )
         if status.draining:
             yield Finding(
                 severity="note",

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Protocol
 
 from samyama._base.database_names import name_error
+from samyama._base.quorum import is_quorum
 from samyama._client.admin import CHUNK_BYTES, Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
@@ -66,7 +67,10 @@ class Seeder:
         self.down: dict[Member, str] = {}
         self.members = list_members(client)
         voters = [member for member in self._statuses() if member.is_voter]
-        if 2 * len(voters) <= sum(member.is_voter for member in self.members):
+        if not is_quorum(
+            (voter.id for voter in voters),
+            [member.id for member in self.members if member.is_voter],
+        ):
             raise Unreachable(
                 "\n".join([*self.down.values(), "a majority of the voters must be reachable"])
             )
@@ -172,9 +176,7 @@ def _has_quorum(statuses: list[NodeStatus], name: str) -> bool:
     """Return whether these members are a majority of a database's primaries."""
     ids = {status.id for status in statuses}
     placements = (entry for status in statuses for entry in status.placements if entry.name == name)
-    return any(
-        2 * len(ids.intersection(entry.primaries)) > len(entry.primaries) for entry in placements
-    )
+    return any(is_quorum(ids, entry.primaries) for entry in placements)
 
 
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:

@@ -4,6 +4,7 @@
 - ``layout`` names them, and derives from the names what can be restored (``docs/format/archive.md``).
 - ``sources`` asks the members of a cluster for their histories.
 - ``follower`` keeps the archive of one database up to date, and ``archiver`` does so for a cluster.
+- ``verifier`` reads it back. ``clock`` notices steps of the cluster's time, and ``clock_steps`` refuses such times.
 - ``replay`` builds the graph of one database at a point in time.
 - ``reader`` turns a point in time into a cluster backup, lists transactions, and verifies an archive.
 """

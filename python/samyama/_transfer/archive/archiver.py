@@ -21,9 +21,8 @@ from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
-from samyama._transfer.archive import layout, retention
+from samyama._transfer.archive import clock, layout, retention
 from samyama._transfer.archive.background import in_background
-from samyama._transfer.archive.clock import ObservedClock
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.sources import Archived, Report, Source, request_report
@@ -73,8 +72,7 @@ class Archiver:
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         self._list()
-        stored = self._followers[SYSTEM].progress if SYSTEM in self._followers else None
-        self._clock = ObservedClock(first.now_us, stored.complete_us if stored else 0)
+        self._clock, self._now_us = layout.read_clock(store), first.now_us
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
         self._listed: dict[Database, int | None] = {}
         self._listed_at = -1
@@ -122,6 +120,8 @@ class Archiver:
                     or (began - healthy_at > until_complete_s and not is_in_progress)
                 )
                 if is_last or is_done:
+                    if any(follower.unreported_failures for follower in self._followers.values()):
+                        self._exchange(pool)
                     return self._is_complete()
                 pause_s = began + self._policy.interval_s - time.monotonic()
                 stop.wait(
@@ -193,7 +193,7 @@ class Archiver:
             # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
         ages_ms = {
-            database: abs(self._clock.now_us - follower.verified_us) // 1_000
+            database: abs(self._now_us - follower.verified_us) // 1_000
             for database, follower in self._followers.items()
             if follower.verified_us
         }
@@ -204,8 +204,8 @@ class Archiver:
             for database, number in archived.items()
         }
 
-    def _round(self, pool: ThreadPoolExecutor) -> None:
-        self._collect()
+    def _exchange(self, pool: ThreadPoolExecutor) -> list[Report]:
+        """Tell the members the state of the archive, and return their reports."""
         self._login_error, archived = None, self._positions()
         reports = pool.map(
             lambda member: self._attempt(
@@ -215,7 +215,9 @@ class Archiver:
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
         if valid:
-            self._clock.observe(min(report.now_us for report in valid))
+            self._now_us = min(times_us := [report.now_us for report in valid])
+            # Reports are capped at the local clock, so only one that is behind can be an outlier.
+            self._clock = clock.observe(self._clock, max(times_us), int(self._keep_s * 1e6))
             for follower in self._followers.values():
                 follower.unreported_failures = 0
         # A download would wait for a member that hangs.
@@ -224,6 +226,12 @@ class Archiver:
         )
         if not valid and self._login_error:
             raise self._login_error
+        return valid
+
+    def _round(self, pool: ThreadPoolExecutor) -> None:
+        self._collect()
+        valid = self._exchange(pool)
+        doubts_clock = self._clock.observed_us < self._clock.doubted_until_us
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
@@ -232,7 +240,7 @@ class Archiver:
             pool.map(
                 lambda step: self._attempt(
                     step[0].timeline.database.name,
-                    lambda: step[0].step(step[1], doubts_clock=self._clock.is_doubted),
+                    lambda: step[0].step(step[1], doubts_clock=doubts_clock),
                 ),
                 steps,
             )
@@ -243,7 +251,7 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        now_us = self._clock.now_us
+        now_us = self._now_us
         self._began_us = min(self._began_us, now_us)
         self._start_snapshot(now_us)
         self._attempt("the store", self._maintain)
@@ -392,7 +400,7 @@ class Archiver:
             self._done_at["expire"] = time.monotonic()
             # Another archiver may have been given a new retention.
             self._keep_s = retention.read(self._store)
-            self._expire(self._clock.expiry_us - int(self._keep_s * 1e6))
+            self._expire(clock.expiry_us(self._clock, int(self._keep_s * 1e6)))
         status = {
             database: follower.progress
             for database, follower in self._followers.items()
@@ -405,7 +413,7 @@ class Archiver:
             or not self._is_complete()
             or (self._verifier.is_idle and not self._is_verified())
         ):
-            layout.write_status(self._store, status)
+            layout.write_status(self._store, status, self._clock)
             self._written, self._stored_status = written, status
 
     def _expire(self, before_us: int) -> None:

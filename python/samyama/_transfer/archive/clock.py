@@ -1,35 +1,41 @@
 """The cluster's time as an archiver sees it. Unlike a node, it also sees steps across a restart."""
 
-import time
+from samyama._transfer.archive.layout import ClockRecord
 
-__all__ = ["ObservedClock"]
+__all__ = ["expiry_us", "observe"]
 
 #: Members and archivers may differ by this much.
 SKEW_US_MAX = 2_000_000
-#: How long commit times are unreliable after the time has gone back.
-DOUBT_S = 600
-#: Expiry counts at most this much of the time since the last run, because the clock may have jumped.
-DOWNTIME_US_MAX = 86_400_000_000
+#: Commit times are unreliable for at least this long after the time has gone back.
+DOUBT_US = 600_000_000
+#: A longer time between two observations may be a step forward.
+GAP_US_MIN = 600_000_000
 
 
-class ObservedClock:
-    """``stored_us`` is the last time that any archiver has recorded, or 0."""
+def observe(clock: ClockRecord, now_us: int, keep_us: int) -> ClockRecord:
+    previous_us, gap_us, doubted_until_us = (
+        clock.observed_us or now_us,
+        clock.gap_us,
+        clock.doubted_until_us,
+    )
+    if now_us < previous_us - SKEW_US_MAX:
+        # Unless this undoes a step forward, the times up to the previous one occur twice.
+        repeated_until_us = 0 if gap_us[0] <= now_us < gap_us[1] else previous_us
+        doubted_until_us = max(doubted_until_us, repeated_until_us, now_us + DOUBT_US)
+    elif now_us - previous_us > max(GAP_US_MIN, _discount_us(gap_us, now_us, keep_us)):
+        gap_us = (previous_us, now_us)
+    return ClockRecord(now_us, gap_us, doubted_until_us)
 
-    def __init__(self, now_us: int, stored_us: int) -> None:
-        self.now_us, self._previous_us = now_us, stored_us or now_us
-        self._resumed_us = min(now_us, self._previous_us + DOWNTIME_US_MAX)
-        self._resumed_at = self._doubted_until = time.monotonic()
 
-    def observe(self, now_us: int) -> None:
-        if now_us < self._previous_us - SKEW_US_MAX:
-            self._doubted_until = time.monotonic() + DOUBT_S
-        self.now_us = self._previous_us = now_us
+def expiry_us(clock: ClockRecord, keep_us: int) -> int:
+    """Return the time before which restore points expire. A gap does not count toward the retention.
 
-    @property
-    def is_doubted(self) -> bool:
-        return time.monotonic() < self._doubted_until
+    >>> [expiry_us(ClockRecord(now_us, gap_us=(50, 1_000)), keep_us=10) for now_us in (1_000, 1_009, 1_010)]
+    [40, 49, 1000]
+    """
+    return clock.observed_us - keep_us - _discount_us(clock.gap_us, clock.observed_us, keep_us)
 
-    @property
-    def expiry_us(self) -> int:
-        """The time from which retention counts. It follows a forward step at twice the normal speed."""
-        return min(self.now_us, self._resumed_us + int(2e6 * (time.monotonic() - self._resumed_at)))
+
+def _discount_us(gap_us: tuple[int, int], now_us: int, keep_us: int) -> int:
+    start_us, end_us = gap_us
+    return max(0, min(end_us, now_us) - start_us) if now_us < end_us + keep_us else 0

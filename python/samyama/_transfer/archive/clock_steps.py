@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from samyama._core import now_us
-from samyama._transfer.archive.layout import FUTURE_US_MAX, SYSTEM, format_time
+from samyama._transfer.archive.layout import FUTURE_US_MAX, SYSTEM, ClockStep, format_time
 from samyama._transfer.archive.replay import Replay
 
 __all__ = ["describe_ambiguity"]
@@ -11,7 +11,9 @@ __all__ = ["describe_ambiguity"]
 
 def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
     """Return the candidate transactions if one with an unreliable time is next to ``time_us``."""
-    for low_us, high_us in _steps(replay):
+    for low_us, high_us, error_us in _steps(replay):
+        if not low_us - error_us <= time_us <= high_us + error_us:
+            continue
         first, reliable_until_us, _ = _surrounding(replay, low_us)
         last, _, reliable_from_us = _surrounding(replay, high_us)
         if reliable_until_us < time_us <= (reliable_from_us or time_us):
@@ -29,16 +31,16 @@ def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
     return None
 
 
-def _steps(replay: Replay) -> list[tuple[int, int]]:
+def _steps(replay: Replay) -> list[ClockStep]:
     """Return the disjoint ranges of unreliable commit times."""
     logs = replay.timeline.logs
-    steps = [wal.clock_step_us for wal in logs if wal.clock_step_us]
+    steps = [wal.clock_step for wal in logs if wal.clock_step]
     if (newest_us := max((wal.time_us for wal in logs), default=0)) > now_us() + FUTURE_US_MAX:
-        steps.append((now_us(), newest_us))
-    merged: list[tuple[int, int]] = []
-    for low_us, high_us in sorted(steps):
-        earlier = merged.pop() if merged and low_us <= merged[-1][1] else (low_us, high_us)
-        merged.append((earlier[0], max(earlier[1], high_us)))
+        steps.append(ClockStep(now_us(), newest_us))
+    merged: list[ClockStep] = []
+    for step in sorted(steps):
+        overlaps = merged and step.low_us <= merged[-1].high_us
+        merged.append(merged.pop().merge(step) if overlaps else step)
     return merged
 
 

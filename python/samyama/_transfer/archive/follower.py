@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from samyama._core import HistoryLog
 from samyama._transfer.archive.layout import (
+    ClockStep,
     LogFile,
     Progress,
     SnapshotFile,
@@ -84,6 +85,7 @@ class Follower:
         self.unreported_failures = self.recent_failures = 0
         #: The log files to fetch again.
         self.corrupt_logs: list[LogFile] = []
+        self._reported_gaps: set[int] = set()
         self.verified_us = progress.verified_us if progress else 0
 
     def step(self, sources: list[Source], *, doubts_clock: bool) -> None:
@@ -113,24 +115,37 @@ class Follower:
         ):
             raise _mismatch(end)
         self.has_diverged = False
+        self._repair(sources)
+        self._mark_complete(leader)
+
+    def _repair(self, sources: list[Source]) -> None:
         while self.corrupt_logs:
             corrupt = self.corrupt_logs[-1]
-            files = self._fetch_again(corrupt.first, corrupt.last, sources)
+            files = self._fetch_again(corrupt.first, corrupt.last, sources, corrupt.clock_step)
             names = {file.name(self.timeline.database) for file in files}
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
         for first, last in list(self.timeline.gaps()):
-            self._fetch_again(first, last, sources)
-        self._mark_complete(leader)
+            if not self._fetch_again(first, last, sources) and first not in self._reported_gaps:
+                self._reported_gaps.add(first)
+                self.unreported_failures += 1
+                log.error(
+                    "%s: transactions %d to %d are missing, and no member has them",
+                    self.timeline.database.name,
+                    first,
+                    last,
+                )
 
-    def _fetch_again(self, first: int, last: int, sources: list[Source]) -> list[LogFile]:
+    def _fetch_again(
+        self, first: int, last: int, sources: list[Source], step: ClockStep | None = None
+    ) -> list[LogFile]:
         """Store these transactions, if a member still has them."""
         sources = [source for source in sources if source.base < first and last <= source.last]
         files = []
         while sources and first <= last:
             wal, content = fetch_log(self.timeline.database, first - 1, sources)
-            files.append(LogFile.of(wal, len(content)))
+            files.append(LogFile.of(wal, len(content)).with_clock_steps(step))
             self._add_log(files[-1], content)
             first = files[-1].last + 1
         return files
@@ -218,7 +233,7 @@ class Follower:
             raise _mismatch(base)
         file = LogFile.of(wal, len(content))
         if self._doubts_clock:
-            file = file.with_clock_step(wal.positions()[0][1] - 1, file.time_us)
+            file = file.with_clock_steps(ClockStep(wal.positions()[0][1] - 1, file.time_us))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if len(content) >= MERGED_BYTES_MAX // 2:
@@ -229,7 +244,7 @@ class Follower:
         if len(self._small) >= MERGED_FILES_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
             merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
-            merged = merged.with_clock_step(*(us for part, _ in small for us in part.clock_step_us))
+            merged = merged.with_clock_steps(*(part.clock_step for part, _ in small))
             self._add_log(merged, b"".join(content for _, content in small))
             for part, _ in small:
                 self._delete(part)
@@ -237,7 +252,7 @@ class Follower:
     def _add_log(self, file: LogFile, content: bytes) -> None:
         self._store.write(file.name(self.timeline.database), content)
         if file not in self.timeline.logs:
-            bisect.insort(self.timeline.logs, file)
+            bisect.insort(self.timeline.logs, file, key=lambda wal: (wal.first, wal.last))
 
     def _delete(self, file: LogFile | SnapshotFile) -> None:
         self._store.delete(file.name(self.timeline.database))

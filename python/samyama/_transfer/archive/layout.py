@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
+from functools import reduce
 from typing import NamedTuple
 
 import msgspec
@@ -21,6 +23,10 @@ __all__ = [
     "FUTURE_US_MAX",
     "STATUS",
     "SYSTEM",
+    "UNBOUNDED_US",
+    "ClockRecord",
+    "ClockStep",
+    "read_clock",
     "Database",
     "Progress",
     "LogFile",
@@ -40,6 +46,8 @@ STATUS = "STATUS"
 FORMAT, STATUS_FORMAT = ("samyama-archive", 3), ("samyama-archive-status", 2)
 #: A time this far ahead of the local clock is unreliable.
 FUTURE_US_MAX = 60_000_000
+#: The error of a commit time that only its neighbors bound.
+UNBOUNDED_US = 2**64 - 1
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NAME = re.compile(
@@ -103,6 +111,21 @@ class SnapshotFile(NamedTuple):
         return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}.{kind}"
 
 
+class ClockStep(NamedTuple):
+    """The commit times after ``low_us``, up to ``high_us``, may be off by ``error_us``."""
+
+    low_us: int
+    high_us: int
+    error_us: int = UNBOUNDED_US
+
+    def merge(self, other: ClockStep) -> ClockStep:
+        return ClockStep(
+            min(self.low_us, other.low_us),
+            max(self.high_us, other.high_us),
+            max(self.error_us, other.error_us),
+        )
+
+
 class LogFile(NamedTuple):
     """The transactions from ``first`` to ``last``, which was committed at ``time_us``."""
 
@@ -110,20 +133,21 @@ class LogFile(NamedTuple):
     last: int
     time_us: int
     size_bytes: int
-    #: If the clock went back: the range of commit times that are unreliable.
-    clock_step_us: tuple[int, ...] = ()
+    clock_step: ClockStep | None = None
 
     @classmethod
     def of(cls, wal: HistoryLog, size_bytes: int) -> LogFile:
-        return cls(wal.base[0] + 1, wal.last[0], wal.last[1], size_bytes, wal.clock_step_us or ())
+        step_us = wal.clock_step_us
+        return cls(
+            wal.base[0] + 1, wal.last[0], wal.last[1], size_bytes, step_us and ClockStep(*step_us)
+        )
 
-    def with_clock_step(self, *times_us: int) -> LogFile:
-        """Widen the unreliable range to include these times."""
-        times_us += self.clock_step_us
-        return self._replace(clock_step_us=times_us and (min(times_us), max(times_us)))
+    def with_clock_steps(self, *steps: ClockStep | None) -> LogFile:
+        found = [step for step in (self.clock_step, *steps) if step]
+        return self._replace(clock_step=reduce(ClockStep.merge, found)) if found else self
 
     def name(self, database: Database) -> str:
-        times = "-".join(map(str, (self.time_us, *self.clock_step_us)))
+        times = "-".join(map(str, (self.time_us, *(self.clock_step or ()))))
         return f"{database.folder}/{self.first:020}-{self.last:020}-{times}.run"
 
 
@@ -184,8 +208,9 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             database = Database(match[1], int(match[2]))
             timeline = timelines.setdefault(database, Timeline(database))
             match [int(number) for number in match[3].split("-")], match[4]:
-                case [first, last, time_us, *step_us], "run" if len(step_us) in (0, 2):
-                    timeline.logs.append(LogFile(first, last, time_us, size, tuple(step_us)))
+                case [first, last, time_us, *step_us], "run" if len(step_us) in (0, 3):
+                    step = ClockStep(*step_us) if step_us else None
+                    timeline.logs.append(LogFile(first, last, time_us, size, step))
                 case [number, time_us, checksum], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
                         SnapshotFile(number, time_us, checksum, kind == "stopped", size)
@@ -231,24 +256,41 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     verified_us: int = 0
 
 
+class ClockRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What archivers have seen of the cluster's time."""
+
+    observed_us: int = 0
+    #: The longest recent period that nobody observed: downtime, or a step forward.
+    gap_us: tuple[int, int] = (0, 0)
+    #: After a step back, new commit times are unreliable until then.
+    doubted_until_us: int = 0
+
+
 class _Status(msgspec.Struct, forbid_unknown_fields=True):
     format: str
     version: int
     databases: dict[str, Progress]
+    clock: ClockRecord
+
+
+def _load_status(store: Store) -> _Status:
+    return load_checked(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
 
 
 def read_status(store: Store) -> dict[Database, Progress]:
     """Raises: CorruptBackup, FileNotFoundError, OSError."""
-    status = load_checked(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
-    return {Database.parse(name): progress for name, progress in status.databases.items()}
+    return {
+        Database.parse(name): progress for name, progress in _load_status(store).databases.items()
+    }
 
 
-def write_status(store: Store, status: dict[Database, Progress]) -> None:
-    store.write(
-        STATUS,
-        dump_checked(
-            _Status(
-                *STATUS_FORMAT, {str(database): status[database] for database in sorted(status)}
-            )
-        ),
-    )
+def read_clock(store: Store) -> ClockRecord:
+    """Raises: OSError."""
+    with suppress(FileNotFoundError, CorruptBackup):
+        return _load_status(store).clock
+    return ClockRecord()
+
+
+def write_status(store: Store, status: dict[Database, Progress], clock: ClockRecord) -> None:
+    databases = {str(database): status[database] for database in sorted(status)}
+    store.write(STATUS, dump_checked(_Status(*STATUS_FORMAT, databases, clock)))

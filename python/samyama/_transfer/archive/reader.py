@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -129,8 +129,10 @@ class Archive:
         time_us = self._write(SYSTEM, until, directory)
         return Catalog.read(graph_path(directory, SYSTEM.name)), time_us
 
-    def as_backup(self, directory: Path, until: Target, name: str | None) -> BackupDirectory:
-        """Write a point-in-time backup into an empty directory: of all databases, or of the one with this name."""
+    def as_backup(
+        self, directory: Path, until: Target, name: str | None, excluded: Collection[str] = ()
+    ) -> BackupDirectory:
+        """Write a point-in-time backup into an empty directory: of one database, or of all but the ``excluded``."""
         if name is not None and until.time_us is None:
             return self._backup_database(directory, until, self._find_database(name))
         if ambiguity := self._ambiguity(SYSTEM, until):
@@ -140,11 +142,15 @@ class Archive:
             self.notes.append(ambiguity)
         catalog, time_us = self._catalog(until, directory)
         listed = _listed_databases(catalog)
-        if name is not None and name not in listed:
+        if unknown := {*filter(None, [name]), *excluded} - listed.keys():
             raise Rejected(
-                f"there was no database `{name}` at {until}; available: {', '.join(listed)}"
+                f"there was no database `{min(unknown)}` at {until}; available: {', '.join(listed)}"
             )
-        selected = [database for database in listed.values() if name in (None, database.name)]
+        selected = [
+            database
+            for database in listed.values()
+            if name in (None, database.name) and database.name not in excluded
+        ]
         if ambiguities := [
             text for database in selected if (text := self._ambiguity(database, until))
         ]:
@@ -163,10 +169,14 @@ class Archive:
             for name, entry in catalog.standard.items()
             if entry.stopped and until.time_us
         }
-        times_us = [
-            self._write(database, until, directory, stopped_us.get(database.name))
-            for database in selected
-        ]
+        try:
+            times_us = [
+                self._write(database, until, directory, stopped_us.get(database.name))
+                for database in selected
+            ]
+        except (Rejected, CorruptBackup):
+            self.notes += ["--exclude-database restores the rest of the cluster."] * (name is None)
+            raise
         backup = self._finish(
             directory, selected, min(filter(None, [time_us, *times_us]), default=0)
         )

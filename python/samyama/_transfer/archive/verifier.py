@@ -55,15 +55,17 @@ def _check_restore(store: Store, timeline: Timeline, progress: Progress, turns: 
     def has_turn(file: LogFile | SnapshotFile) -> bool:
         return (zlib.crc32(file.name(database).encode()) - turns.start) % ROTATION < len(turns)
 
-    for wal in timeline.logs:
-        if wal.time_us >= progress.verified_us or has_turn(wal):
-            replay.read(wal)
     try:
         replay.state_at(Target(progress.last + 1))
         for snapshot in filter(has_turn, timeline.snapshots):
             check_stored(store, database, snapshot)
     except (CorruptBackup, Rejected) as error:
         problems.append(str(error))
+    for wal in timeline.logs:
+        if wal.name(database) not in replay.was_read and (
+            wal.time_us >= progress.verified_us or has_turn(wal)
+        ):
+            replay.read(wal)
     if problems := problems or [*replay.corrupt.values()]:
         raise _CorruptObjects(
             problems, [wal for wal in timeline.logs if wal.name(database) in replay.corrupt]

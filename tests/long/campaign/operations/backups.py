@@ -6,11 +6,18 @@ from contextlib import closing
 from dataclasses import replace
 
 from tests.long.campaign.check import check_all
-from tests.long.campaign.model import ADMIN, Database, Model
+from tests.long.campaign.model import ADMIN, Batch, Database, Model
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
 
 from samyama.testing import Cluster
+
+
+def as_backed_up(database: Database, earlier: dict[int, set[Batch | None]]) -> Database:
+    """Return what a backup may have that has just ended, and began when the batches were ``earlier``."""
+    later = database.batches.copy()
+    batches = {number: later[number] | earlier.get(number, {None}) for number in later}
+    return replace(database, batches=batches, schema=dict(database.schema))
 
 
 def _back_up(run: Run) -> tuple[str, dict[Database, Database]]:
@@ -23,11 +30,7 @@ def _back_up(run: Run) -> tuple[str, dict[Database, Database]]:
     timeout_s = 2 if run.has_fault else int(run.timeout_s)
     if not run.command("backup create", uri, "--to", name, "--timeout-s", timeout_s):
         raise Skip
-    saved = {}
-    for database, earlier in before.items():
-        later = database.batches.copy()
-        batches = {number: later[number] | earlier.get(number, {None}) for number in later}
-        saved[database] = replace(database, batches=batches, schema=dict(database.schema))
+    saved = {database: as_backed_up(database, earlier) for database, earlier in before.items()}
     run.recover()
     run.command("backup verify", name)
     return name, saved

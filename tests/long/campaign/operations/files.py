@@ -79,8 +79,8 @@ def dump_and_load(run: Run) -> None:
     )
 
 
-def _import(run: Run, database: Database, *, is_large: bool) -> bool:
-    """All members must run for an import."""
+def import_batch(run: Run, database: Database, *, is_large: bool) -> bool:
+    """Create the database from CSV files."""
     if run.has_fault:
         run.recover()
     number = run.model.number()
@@ -103,14 +103,14 @@ def _import(run: Run, database: Database, *, is_large: bool) -> bool:
 @operation()
 def import_files(run: Run) -> None:
     database = Database(f"db{run.model.number()}")
-    keep_or_drop(run, database, _import(run, database, is_large=run.pick([False, True])))
+    keep_or_drop(run, database, import_batch(run, database, is_large=run.pick([False, True])))
 
 
 @operation(0.5)
 def migrate(run: Run) -> None:
     """The source is not in the model, so that no client in the background writes to it."""
     source, copy = (Database(f"db{run.model.number()}") for _ in range(2))
-    uri, is_done = run.cluster.uri, _import(run, source, is_large=False)
+    uri, is_done = run.cluster.uri, import_batch(run, source, is_large=False)
     origin = [uri, "--source-database", source.name]
     sides = [*origin, "--to", uri, "--database", copy.name]
     # An election changes the bookmark, which the command mistakes for a write.

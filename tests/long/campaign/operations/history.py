@@ -89,13 +89,13 @@ def _archive_all(run: Run) -> None:
         raise Skip
 
 
-def _may_be_evicted(run: Run) -> bool:
+def may_be_evicted(run: Run) -> bool:
     return bool(LIMITS & run.settings.keys())
 
 
 def archive_may_have_gaps(run: Run) -> bool:
     is_bounded = "history.unarchived_bytes_max" in run.settings
-    return run.settings.get("history.bytes_max") == 0 or (is_bounded and _may_be_evicted(run))
+    return run.settings.get("history.bytes_max") == 0 or (is_bounded and may_be_evicted(run))
 
 
 def _live_checkpoints(run: Run) -> list[Checkpoint]:
@@ -181,7 +181,7 @@ def _graph_at(run: Run, name: str, number: int) -> Any:
         tx_metadata={"samyama.read": "linearizable", "samyama.as_of": number},
     )
     if (
-        outcome := run.send(read, expected="HistoryNotRetained" if _may_be_evicted(run) else None)
+        outcome := run.send(read, expected="HistoryNotRetained" if may_be_evicted(run) else None)
     ).status != "acknowledged":
         raise Skip
     return entities(outcome.value)
@@ -232,7 +232,7 @@ def read_a_checkpoint(run: Run) -> None:
 def compare_the_histories_of_all_members(run: Run) -> None:
     """However a member has caught up, it lists the same transactions."""
     database = run.pick(run.model.started())
-    if _may_be_evicted(run):
+    if may_be_evicted(run):
         raise Skip
     run.recover()
     query = "CALL samyama.history.transactions() YIELD txId, commitTime RETURN txId, toString(commitTime)"
@@ -280,7 +280,7 @@ def copy_a_checkpoint(run: Run) -> None:
         db="system",
     )
     if (
-        run.send(create, expected="HistoryNotRetained" if _may_be_evicted(run) else None).status
+        run.send(create, expected="HistoryNotRetained" if may_be_evicted(run) else None).status
         != "acknowledged"
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=parameters["name"])
@@ -361,7 +361,7 @@ def _follow(run: Run, database: Database) -> None:
         except (SamyamaError, OSError) as error:
             run.trace(f"the feed of {database.name}: {error}")
             code_name = getattr(error, "code", "").rpartition(".")[2]
-            if code_name in ("ScanFailure", "HistoryNotRetained") and _may_be_evicted(run):
+            if code_name in ("ScanFailure", "HistoryNotRetained") and may_be_evicted(run):
                 mirrors.pop(database, None)
             elif code_name in ("ScanFailure", "InvalidIdentifier") or not (
                 run.has_fault or code_name in run.allowed_rejections()
@@ -417,7 +417,7 @@ def print_changes(run: Run) -> None:
         json.dumps({"select": "r"}),
     )
     run.command(
-        "changes", run.pick(run.cluster).neo4j_uri, *arguments, may_reject=_may_be_evicted(run)
+        "changes", run.pick(run.cluster).neo4j_uri, *arguments, may_reject=may_be_evicted(run)
     )
 
 

@@ -8,17 +8,26 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
+from tests.cluster.recovery.helpers import flip_bit
 from tests.long.campaign.check import LOCAL, check_all, check_rows
 from tests.long.campaign.generators import draw_use, new_batch
 from tests.long.campaign.model import CONTENT, Batch, Database
+from tests.long.campaign.operations.backups import as_backed_up
 from tests.long.campaign.operations.faults import inject, stopped
-from tests.long.campaign.operations.history import ARCHIVE, archive_may_have_gaps, history_state
+from tests.long.campaign.operations.files import import_batch, keep_or_drop
+from tests.long.campaign.operations.history import (
+    ARCHIVE,
+    archive_may_have_gaps,
+    history_state,
+    may_be_evicted,
+)
 from tests.long.campaign.operations.members import addresses
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 import samyama
 from samyama._transfer.archive.layout import format_time
+from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.faults import (
     BlockedLog,
@@ -54,7 +63,10 @@ def block_a_log_reader(run: Run) -> None:
 def block_threads(run: Run) -> None:
     """A database with a majority of healthy primaries must accept writes meanwhile."""
     check_all(run)
-    inject(run, StuckThreads(run.pick(["serve", "serve", "log", "raft"]), _choice(run)))
+    kinds = ["serve", "serve", "log", "raft"]
+    # A stuck planner is only noticed after 15 timeouts.
+    kinds += ["planner"] * (run.settings.get("raft.stall_timeout_ms", 0) <= 2_000)
+    inject(run, StuckThreads(run.pick(kinds), _choice(run)))
     for database in run.model.writable():
         if min(len(run.cluster.nodes), (database.topology or [3])[0]) >= 3:
             run.wait("no failover", lambda database=database: _write_error(run, database))
@@ -82,14 +94,14 @@ def trust_the_tools(run: Run) -> None:
     _check_archive(run, database)
 
 
-def _archive(run: Run) -> None:
+def _archive(run: Run, *options: str) -> None:
     # During an outage, the archiver would only wait for its timeout.
     if run.has_fault and not run.command(
         "cluster wait", "--leader", "--timeout-s", 0, *addresses(run), may_reject=True
     ):
         raise Skip
     if not run.command(
-        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
+        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms", *options
     ):
         raise Skip
 
@@ -205,12 +217,69 @@ def promote_a_secondary(run: Run) -> None:
     """The former primary returns afterwards, and must not bring its replica back."""
     if len(run.cluster.nodes) < 3:
         raise Skip
-    with _scratch_database(run, (1, run.pick([1, 2]))) as database:
+    with _scratch_database(run, run.pick([(1, 1), (1, 2), (2, 0)])) as database:
         check_all(run)
         with stopped(run, run.cluster.leader(run.timeout_s, database=database.name)):
             arguments = (database.name, "--accept-data-loss", "--timeout-s", run.timeout_s)
             if run.command("cluster promote", *arguments, *addresses(run)):
                 _write_error(run, database)
+
+
+@operation()
+def copy_without_a_member(run: Run) -> None:
+    """Backup, restore and import need only a majority, even for a stopped database."""
+    if len(run.cluster.nodes) < 3:
+        raise Skip
+    with _scratch_database(run, (3, 0)) as source:
+        check_all(run)
+        with stopped(run):
+            if run.pick([False, True]):
+                run.administer("STOP DATABASE $name", name=source.name)
+                source.is_stopped = True
+            name, uri = f"db{run.model.number()}", run.cluster.uri
+            options = ("--database", source.name, "--timeout-s", int(run.timeout_s))
+            # Clients in the background may write to the source.
+            before = source.batches.copy()
+            if not run.command("backup create", uri, "--to", name, *options):
+                raise Finding("backup create failed", "a majority was up")
+            copy = replace(as_backed_up(source, before), name=name, is_stopped=False)
+            imported = Database(f"db{run.model.number()}")
+            is_restored = run.command("restore", name, "--to", uri, "--as", name, *options)
+            is_imported = import_batch(run, imported, is_large=False)
+        for database, is_complete in ((copy, is_restored), (imported, is_imported)):
+            with suppress(Skip):
+                keep_or_drop(run, database, is_complete)
+
+
+@operation()
+def damage_the_archive(run: Run) -> None:
+    """A log file is fetched again, as long as the members have its transactions."""
+    history_state(run)
+    if may_be_evicted(run):
+        raise Skip
+    with _scratch_database(run, (len(run.cluster.nodes), 0)) as database:
+        for _ in range(3):
+            _write_error(run, database)
+            _archive(run)
+        file = run.pick(sorted((run.directory / ARCHIVE).glob(f"{database.name}_*/*.run"))[:-1])
+        # The running archiver may have merged it.
+        with suppress(FileNotFoundError):
+            run.pick([file.unlink, lambda: flip_bit(file, -5)])()
+        # The final `backup verify` fails unless this repairs it.
+        _archive(run, "--verify-every", "1ms")
+
+
+@operation(0.5)
+def restore_the_archive_without_a_database(run: Run) -> None:
+    history_state(run)
+    run.recover()
+    excluded = run.pick(run.model.databases)
+    _archive(run)
+    with Cluster(1, settings={"security": {"authentication": "off"}}) as cluster:
+        if run.command("restore", ARCHIVE, "--to", cluster.uri, "--exclude-database", excluded):
+            names = {entry.name for entry in cluster.node(1).status().placements}
+            if names != run.model.databases.keys() - {excluded}:
+                raise Finding("wrong content", f"without {excluded}, the restore has {names}")
 
 
 @operation()

@@ -6,6 +6,8 @@
 - ``create`` takes a backup.
 - ``commands`` computes the commands that give a new cluster the catalog of a backup.
 - ``restore`` restores a cluster or one database.
+- ``promotion`` replaces a database that has lost its quorum with a surviving replica.
+- ``stopped`` verifies the replicas of a stopped database.
 """
 
 from samyama._transfer.backup.cluster.create import create_backup

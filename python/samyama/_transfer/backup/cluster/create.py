@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
@@ -31,16 +31,18 @@ def create_backup(
     names: Sequence[str],
     progress: Progress,
     timeout_s: float,
+    lost: Collection[int] = (),
 ) -> tuple[BackupDirectory, list[str]]:
     """Copy ``system``, and the databases with these names or else all, into a new directory.
 
     The directory appears atomically. It omits the databases that no member can send, whose errors are returned.
+    It ignores the replicas on the ``lost`` members, so a stopped database may lack their writes.
 
     Raises: FileExistsError: ``target`` exists. Rejected: no database can be copied. SamyamaError, OSError.
     """
     began = datetime.now(UTC)
     with staged_directory(target) as directory:
-        databases, errors = _copy_all(client, directory, names, progress, timeout_s)
+        databases, errors = _copy_all(client, directory, names, progress, timeout_s, lost)
         if errors and not databases:
             raise Rejected("\n".join(errors))
         progress("syncing the files")
@@ -54,6 +56,7 @@ def _copy_all(
     names: Sequence[str],
     progress: Progress,
     timeout_s: float,
+    lost: Collection[int],
 ) -> tuple[list[str], list[str]]:
     """Copy the databases, and last a ``system`` that lists them. Returns the names of the copies, and the errors."""
     system = graph_path(directory, SYSTEM_DATABASE)
@@ -62,7 +65,8 @@ def _copy_all(
     members: list[Member] = []
     errors: dict[str, str] = {}
     for _ in range(ROUNDS_MAX):
-        if set(current := list_members(client)) != set(members):
+        current = [member for member in list_members(client) if member.id not in lost]
+        if set(current) != set(members):
             members = current
         Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
         selected = _select_databases(Catalog.read(system), names)
@@ -78,7 +82,8 @@ def _copy_all(
             return saved, [errors[name] for name in selected if name in errors]
         for database in missing:
             if not {*database.primaries, *database.secondaries} <= {
-                member.id for member in members
+                *lost,
+                *(member.id for member in members),
             }:
                 continue  # The members have changed, and the next round knows the new ones.
             with suppress(DatabaseGone):

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, scratch_directory
+from samyama._base.quorum import is_quorum
 from samyama._client.admin import Member, ReplicaStream
 from samyama._client.retry import RetryPolicy
 from samyama._core import LoadedGraph
@@ -39,8 +40,6 @@ class Download:
     earlier_fingerprint: int | None = None
     #: Set by ``run``: the time of the last commit, in microseconds. None if the database is stopped.
     commit_us: int | None = None
-    #: Accept a replica without a quorum, which may lack acknowledged writes.
-    is_stale: bool = False
 
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Try each member until one sends the graph, retrying for ``timeout_s``.
@@ -66,23 +65,28 @@ class Download:
         """Return the errors, or an empty list on success."""
         problems: list[str] = []
         stopped: dict[Member, tuple[int, ...]] = {}
+        voters: dict[int, list[set[int]]] = {}
         for member in list(members):
             try:
                 with member.admin.open_replica(
-                    self.database, self.group, self.timeout_s, is_stale=self.is_stale
+                    self.database, self.group, self.timeout_s
                 ) as replica:
                     if replica is not None and replica.last_entry is not None:
-                        stopped[member] = replica.last_entry
+                        stopped[member], voters[member.id] = replica.last_entry, replica.voters
                     elif replica is not None:
                         self._save(member, replica)
                         return []
             except Unavailable as error:
                 problems.append(str(error))
                 members[:] = sorted(members, key=member.__eq__)
-        if stopped and problems:
-            advice = "It is stopped, so any member may have its last writes. START DATABASE needs only a majority."
-            return [*problems, advice]
-        return problems or self._download_newest(stopped)
+        if not stopped:
+            return problems or ["none of them has a replica"]
+        if problems and not _could_be_elected(max(stopped, key=stopped.__getitem__).id, voters):
+            return [
+                *problems,
+                "It is stopped, and only a majority of its primaries is certain to have its last writes.",
+            ]
+        return self._download_newest(stopped)
 
     def _download_newest(self, stopped: dict[Member, tuple[int, ...]]) -> list[str]:
         """The log with the highest last entry has every committed entry (Raft's election restriction)."""
@@ -98,7 +102,7 @@ class Download:
                 problems.append(f"{member.http}: its replica has changed")
             except Unavailable as error:
                 problems.append(str(error))
-        return problems or ["none of them has a replica"]
+        return problems
 
     def _save(self, member: Member, replica: ReplicaStream) -> None:
         self.commit_us = replica.commit_us
@@ -120,6 +124,12 @@ class Download:
                 self.earlier_fingerprint = fingerprint
         except OSError as error:
             raise Unavailable(f"{member.http}: its replica cannot be used: {error}") from None
+
+
+def _could_be_elected(id: int, voters: dict[int, list[set[int]]]) -> bool:
+    """``voters`` has :attr:`ReplicaStream.voters` of each member whose log is not newer."""
+    supporters = [member for member, known in voters.items() if known]
+    return bool(voters[id]) and all(is_quorum(supporters, half) for half in voters[id])
 
 
 def download_catalog(members: list[Member], timeout_s: float) -> Catalog:

@@ -7,18 +7,15 @@ form a second majority.
 from __future__ import annotations
 
 from contextlib import suppress
-from datetime import UTC, datetime
 from pathlib import Path
 
-from samyama import __version__
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._base.directory import staged_directory
+from samyama._base.quorum import is_quorum
 from samyama._client.admin import list_members
 from samyama._client.client import Client
 from samyama._ops.cluster.change import Members
 from samyama._ops.cluster.databases import DatabaseState, by_database
-from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
-from samyama._transfer.backup.cluster.download import Download
+from samyama._transfer.backup.cluster.create import create_backup
 from samyama._transfer.backup.cluster.restore import Restore
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, SamyamaError
@@ -45,8 +42,7 @@ class Promotion:
                 f"there is no running database `{name}`; a stopped one needs START DATABASE"
             )
         # A primary that responds, and is not quarantined, is still opening its replica.
-        usable = (state.addresses.keys() - database.quarantined.keys()) & {*database.voters}
-        if 2 * len(usable) > len(database.voters):
+        if is_quorum(state.addresses.keys() - database.quarantined.keys(), database.voters):
             raise Rejected(
                 f"a majority of the primaries of `{name}` is up, so it recovers without losing data"
                 " once they can reach their peers. To give up on one, stop its process first"
@@ -61,40 +57,30 @@ class Promotion:
         lost, number = " and ".join(map(str, self._lost)), self.replica.transaction_number
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
-            f"Any later transaction that node {lost} has acknowledged will be LOST. If that node returns, its replica"
+            f"Any later transaction that only node {lost} has will be LOST. If that node returns, its replica"
             " is deleted, so copy its directory first. An archive may have more:"
             " see `samyama history --until TIME`.\n"
             "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
         )
 
     def run(self, client: Client, backup: Path, progress: Progress, timeout_s: float) -> list[str]:
-        """Save the replica in the new directory ``backup``, and restore it from there. Returns warnings."""
-        name, members = (
-            self._name,
-            [member for member in list_members(client) if member.id == self.node],
-        )
-        with staged_directory(backup) as directory:
-            for saved, group in ((name, self.replica.group), (SYSTEM_DATABASE, 0)):
-                Download(
-                    saved, group, graph_path(directory, saved), timeout_s, progress, is_stale=True
-                ).run(members)
-            write_manifest(
-                directory, [SYSTEM_DATABASE, name], f"samyama {__version__}", datetime.now(UTC)
-            )
-        restore = Restore(BackupDirectory(backup), client, progress, timeout_s)
-        self._check_unchanged()
-        # This fences a primary that returns now, and frees the memory of the old replicas.
+        """Save the replica in the new directory ``backup``, and restore it from there. Returns the report."""
+        name, survivors = self._name, self._lost_database().replicas
+        if survivors.get(self.node) is None or survivors[self.node].group != self.replica.group:
+            raise Rejected(f"`{name}` has changed meanwhile, and was not replaced")
+        lost = {member.id for member in list_members(client)} - survivors.keys()
+        # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
+        # stopped database also has the entries whose commit its survivors were not told of.
         client.execute_query("STOP DATABASE $name", name=name, database_=SYSTEM_DATABASE)
         try:
-            restore.replace(name)
+            saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost)
+            (restore := Restore(saved, client, progress, timeout_s)).replace(name)
         except BaseException:
             with suppress(SamyamaError):
                 client.execute_query("START DATABASE $name", name=name, database_=SYSTEM_DATABASE)
             raise
-        return restore.notes
-
-    def _check_unchanged(self) -> None:
-        replicas = self._lost_database().replicas.values()
-        newest = max((replica.group, replica.transaction_number) for replica in replicas)
-        if newest != (self.replica.group, self.replica.transaction_number):
-            raise Rejected(f"`{self._name}` has changed meanwhile, and was not replaced")
+        number = saved.graphs[name].transaction_number
+        return [
+            f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
+            *restore.notes,
+        ]

@@ -113,7 +113,7 @@ class Restore:
                 is_free = all(
                     database.uuid != saved.uuid for database in current.databases.values()
                 )
-                self._check_memory(name, saved, seed)
+                self._check_memory(name, saved, seed, current)
                 create = self._upload(name, saved, seed, keeps_uuid=is_free and name == source)
                 self._commit([create, *((denial, {}) for denial in denied)])
             self._finish(name, saved, seed)
@@ -124,6 +124,7 @@ class Restore:
     def replace(self, name: str) -> None:
         """Replace a stopped database with its saved graph. Privileges and aliases stay."""
         seed, saved = self._checked_seed(name), self._saved.databases[name]
+        self._check_memory(name, saved, seed, self._saved)
         create = self._upload(name, saved, seed, keeps_uuid=False)
         commands = replacement_commands(self._current_catalog(), name, create)
         with self._report_unfinished(
@@ -132,10 +133,14 @@ class Restore:
             self._commit(commands)
             self._finish(name, saved, seed)
 
-    def _check_memory(self, name: str, saved: DatabaseNode, seed: Seed) -> None:
+    def _check_memory(self, name: str, saved: DatabaseNode, seed: Seed, current: Catalog) -> None:
+        """The hosts of a database that is being replaced have shown that it fits."""
         self._progress(f"{name}: estimating its memory")
-        placement = self._future_placement(self._fit_topology(name, saved))
-        self._seeder.check_memory(seed, placement.primaries + placement.secondaries)
+        old = current.databases.get(name, DatabaseNode(name))
+        new = self._future_placement(self._fit_topology(name, saved), current)
+        self._seeder.check_memory(
+            seed, {*new.primaries, *new.secondaries} - {*old.primaries, *old.secondaries}
+        )
 
     def _finish(self, name: str, saved: DatabaseNode, seed: Seed) -> None:
         self._wait(name, seed)
@@ -210,7 +215,8 @@ class Restore:
     def _upload(self, name: str, saved: DatabaseNode, seed: Seed, *, keeps_uuid: bool) -> Command:
         """Send a seed to a future host, so that no other member needs memory for it. Returns its command."""
         new, down = self._fit_topology(name, saved), {member.id for member in self._seeder.down}
-        host = min({*self._future_placement(new).primaries} - down, default=None)
+        placement = self._future_placement(new, self._current_catalog())
+        host = min({*placement.primaries} - down, default=None)
         id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"), host)
         options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
         options += ", uuid: $uuid" * keeps_uuid
@@ -234,9 +240,9 @@ class Restore:
         secondaries = min(saved.secondaries_count or 0, len(members) - primaries)
         return DatabaseNode(name, primaries_count=primaries, secondaries_count=secondaries)
 
-    def _future_placement(self, new: DatabaseNode) -> Placement:
+    def _future_placement(self, new: DatabaseNode, current: Catalog) -> Placement:
         """Return where the cluster will place a new database."""
-        others = without(self._current_catalog(), [new.name]).standard.values()
+        others = without(current, [new.name]).standard.values()
         by_age = sorted(others, key=lambda database: database.group or 0)
         votes = {member.id: member.is_voter for member in self._seeder.members}
         requests = [database.placement_request() for database in (*by_age, new)]
