@@ -383,7 +383,8 @@ groups:
         corrupt log or insufficient memory.
       runbook: docs/operations/alerts/restart_loop.md
   - alert: SamyamaArchiveLagging
-    expr: min by (job, database) (samyama_archive_lag_ms) > 60000
+    expr: min by (job, database) (samyama_archive_lag_ms) > 60000 or max by (job,
+      database) (samyama_archive_lag_ms and samyama_raft_is_leader == 1) > 60000
     for: 60s
     labels:
       severity: warning

@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use samyama_base::panics;
 use samyama_base::ticks::TimeSlice;
 use samyama_raft::GroupId;
+use samyama_raft::disk::is_no_space;
 use samyama_replica::host::{Host, Tokio};
 use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
@@ -105,12 +106,19 @@ impl Scrubber {
                 member.report_corruption(reason.clone());
                 self.node_context.replicas().inspect(|replicas| replicas.reconcile_now());
             }
-            problems.extend(member.scrub_snapshot(pace).err().map(|error| error.to_string()));
-            problems.extend(database.replica.history.scrub(pace));
+            let mut errors = database.replica.history.scrub(pace);
+            errors.extend(member.scrub_snapshot(pace).err());
             if database.group == GroupId::SYSTEM {
-                let corruption = member.scrub_shared_files(pace).err().map(|error| error.to_string());
-                self.log_corruption.lock().clone_from(&corruption);
-                problems.extend(corruption);
+                let error = member.scrub_shared_files(pace).err();
+                if !error.as_ref().is_some_and(is_no_space) {
+                    *self.log_corruption.lock() = error.as_ref().map(ToString::to_string);
+                }
+                errors.extend(error);
+            }
+            // Running out of file descriptors says nothing about the files.
+            problems.extend(errors.iter().filter(|error| !is_no_space(error)).map(ToString::to_string));
+            if problems.is_empty() && !errors.is_empty() {
+                return None;
             }
         }
         for problem in &problems {

@@ -90,14 +90,16 @@ impl Watchdog {
         );
         observe(Stall::Planner, node_context.planner.progress(), LONG_STEP_ROUNDS);
         if let Some(log) = node_context.system().raft.member().map(|member| member.log()) {
-            let status = log.status();
-            let is_writing = !status.sync_pending.is_zero() && log.disk_full_reason().is_none();
             // The followers commit without it, and an election on slow shared storage would only do harm.
-            observe(Stall::Disk, is_writing.then_some(status.bytes_written), LONG_STEP_ROUNDS);
+            observe(Stall::Disk, log.write_progress(), LONG_STEP_ROUNDS);
         }
         for database in node_context.databases() {
             let name = || Arc::clone(&database.name);
             observe(Stall::Writer(name()), database.writer.metrics.activity.current(), LONG_STEP_ROUNDS);
+            if let step @ Some(_) = database.replica.history.throttling.current() {
+                observe(Stall::History(name()), step, LONG_STEP_ROUNDS);
+                continue;
+            }
             // The leader only publishes the view that its writer has built.
             let rounds =
                 if database.has_applied_all_as_leader() { ROUNDS_PER_TIMEOUT } else { LONG_STEP_ROUNDS };

@@ -318,6 +318,13 @@ CASES = [
         series("samyama_process_start_time_seconds", step_at(3900, 3900)),
     ),
     AlertCase("SamyamaArchiveLagging", True, series("samyama_archive_lag_ms", growing(1_000))),
+    # An isolated member knows of no new transaction.
+    AlertCase(
+        "SamyamaArchiveLagging",
+        True,
+        series("samyama_archive_lag_ms", growing(1_000), constant(0))
+        + series("samyama_raft_is_leader", constant(1), constant(0)),
+    ),
     # A member that the archiver cannot reach reports stale progress.
     AlertCase(
         "SamyamaArchiveLagging",

@@ -99,14 +99,14 @@ def test_a_step_between_two_commits_is_noticed(offset_s: int, tmp_path: Path) ->
         archive_once(cluster, tmp_path)
         with injected(cluster, ClockJump(offset_s)):
             [stamp] = query(cluster, "CREATE () RETURN toString(datetime())")
-        afterwards = (datetime.fromisoformat(stamp) + timedelta(seconds=1)).isoformat()
-        archive_once(cluster, tmp_path)
-        with pytest.raises(Rejected, match="is ambiguous"):
-            restored_nodes(tmp_path, afterwards)
         # An idle database has no later commit, so only the size of the step ends the ambiguity.
-        time.sleep(2 * abs(offset_s))
+        time.sleep(2 * abs(offset_s) + 0.1)
         later = now()
         archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match="is ambiguous"):
+            restored_nodes(
+                tmp_path, (datetime.fromisoformat(stamp) + timedelta(seconds=1)).isoformat()
+            )
         assert restored_nodes(tmp_path, later) == 1
 
 
@@ -127,15 +127,18 @@ def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_
             restored_nodes(tmp_path, now())
 
 
-def test_the_archiver_notices_a_node_that_starts_in_the_past(tmp_path: Path) -> None:
+@pytest.mark.parametrize("runs_meanwhile", [False, True])
+def test_the_archiver_notices_a_node_that_starts_in_the_past(
+    runs_meanwhile: bool, tmp_path: Path
+) -> None:
     with instrument(Cluster(1)) as cluster:
         archive_once(cluster, tmp_path)
         before_the_write = now()
         with injected(cluster, ClockJump(-EIGHT_HOURS_S)) as node:
             node.restart(TIMEOUT_S)
-            archive_once(cluster, tmp_path)
+            if runs_meanwhile:
+                archive_once(cluster, tmp_path)
             query(cluster, ORDERS, count=1)
-            archive_once(cluster, tmp_path)
         archive_once(cluster, tmp_path)
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, before_the_write)

@@ -27,8 +27,12 @@ from tests.cluster.steady import STEADY
 
 import samyama
 from samyama._base.exit_codes import Exit
-from samyama._client.admin import Admin
+from samyama._client.admin import Admin, Member
 from samyama._ops.inspect import verify
+from samyama._transfer.archive import Policy, open_store
+from samyama._transfer.archive.follower import Follower
+from samyama._transfer.archive.layout import SYSTEM, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.sources import Source
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
 from samyama.testing.faults import (
@@ -170,6 +174,19 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
         min(tmp_path.glob("neo4j_*/*.run")).unlink()
         assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
         assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
+
+        min(tmp_path.glob("neo4j_*/*.graph")).unlink()
+        lost = "the snapshot of transaction 1 is missing"
+        assert lost in cli("backup", "verify", tmp_path, code=Exit.FAILED)
+        assert lost in archive_once(cluster, tmp_path)
+
+
+def test_the_status_of_an_archive_never_hides_a_lost_tail(tmp_path: Path) -> None:
+    timeline, progress = Timeline(SYSTEM, [SnapshotFile(5, 1, 0, False, 0)]), Progress(9, 2)
+    follower = Follower(open_store(str(tmp_path)), timeline, progress)
+    follower.step([Source(Member(1, True, "", Admin("unused:1")), 9, 9, 0, 3, 0)], 0)
+    assert (follower.progress, follower.unreported_failures) == (progress, 1)
+    assert follower.needs_snapshot(Policy(), 3)
 
 
 def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster) -> None:

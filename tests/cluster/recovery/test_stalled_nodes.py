@@ -5,7 +5,9 @@ from __future__ import annotations
 import socket
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
+from functools import partial
 
 import pytest
 from tests.cluster.recovery.failover import STALLS, faulty_cluster, time_write
@@ -23,6 +25,7 @@ from samyama.testing import Cluster, wait_until
 from samyama.testing.faults import (
     StuckThreads,
 )
+from samyama.testing.faults.disk import FailingDisk
 
 pytestmark = pytest.mark.cluster
 
@@ -42,6 +45,28 @@ def test_writes_continue_while_the_leader_is_stuck(cluster: Cluster, kind: str) 
         cluster.wait_for_leader(node.id, TIMEOUT_S)
     wait_healthy(cluster)
     assert query(cluster, "MATCH (n) RETURN count(n)") == [before + 1]
+
+
+def test_waiting_for_the_history_files_does_not_fail_the_liveness_probe() -> None:
+    with (
+        closing(faulty_cluster(1, stall_timeout_ms=400)) as cluster,
+        ThreadPoolExecutor() as threads,
+    ):
+        disk = FailingDisk(node := cluster.node(1))
+        cluster.start()
+        disk.delay("fsync", 3_600_000)
+        write = partial(
+            query, cluster, "MERGE (n) SET n.text = $text + rand()", text="x" * 1_000_000
+        )
+        writes = threads.submit(lambda: [write() for _ in range(24)])
+        try:
+            wait_until(
+                "the stall", lambda: "history of neo4j" in (node.status().stall or ""), TIMEOUT_S
+            )
+            assert Admin(node.http).get("/health/live", TIMEOUT_S)[0] == 200
+        finally:
+            disk.heal()
+        writes.result()
 
 
 def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None:

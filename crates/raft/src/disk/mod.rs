@@ -91,7 +91,7 @@ pub fn read_file(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
 }
 
 /// Returns whether a call failed for lack of space or file descriptors ([`OutOfFiles`]), and so is retryable.
-pub(crate) fn is_no_space(error: &io::Error) -> bool {
+pub fn is_no_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 

@@ -34,23 +34,22 @@ pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
         return Ok(Generations::new());
     }
     let bytes = read_file(disk, NAME)?;
-    let decoded =
-        open_envelope(MAGIC, VERSION, &bytes).ok().and_then(|content| borsh::from_slice(content).ok());
-    decoded.ok_or_else(|| {
+    let decoded = open_envelope(MAGIC, VERSION, &bytes)
+        .ok()
+        .and_then(|content| borsh::from_slice::<(_, Vec<u8>)>(content).ok());
+    decoded.map(|(generations, _padding)| generations).ok_or_else(|| {
         let reason = format!("{}: corrupt. Replace the node (samyama cluster replace)", disk.describe(NAME));
         io::Error::new(io::ErrorKind::InvalidData, reason)
     })
 }
 
 pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()> {
-    let bytes = envelope(MAGIC, VERSION, &to_borsh(generations));
+    let encode =
+        |padding_bytes| envelope(MAGIC, VERSION, &to_borsh(&(generations, vec![0_u8; padding_bytes])));
+    let bytes = encode(SECTOR_BYTES.saturating_sub(encode(0).len()));
     // The log is preallocated, so a node keeps acknowledging entries on a full disk.
     match write_atomically(disk, NAME, &bytes) {
-        Err(error)
-            if is_no_space(&error)
-                && bytes.len() <= SECTOR_BYTES
-                && load(disk)?.len() == generations.len() =>
-        {
+        Err(error) if is_no_space(&error) && bytes.len() <= SECTOR_BYTES && !load(disk)?.is_empty() => {
             let file = disk.open(NAME)?;
             file.write_all_at(&bytes, 0).and_then(|()| file.sync_data())
         }
@@ -68,8 +67,8 @@ mod tests {
         let memory_fs = MemoryFs::default();
         let disk = memory_fs.disk("data");
         for own in 1..=3 {
-            store(&*disk, &[(2, PeerGenerations { own, seen: 0 })].into())?;
-            assert_eq!(load(&*disk)?[&2].own, own);
+            store(&*disk, &(1..=own).map(|node| (node, PeerGenerations { own, seen: 0 })).collect())?;
+            assert_eq!(load(&*disk)?[&own].own, own);
             memory_fs.set_capacity(Some(memory_fs.used()));
         }
         Ok(())

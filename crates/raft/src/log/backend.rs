@@ -119,6 +119,8 @@ pub struct Repair {
 /// Metrics and status that a backend reports to the node.
 #[derive(Default)]
 pub struct LogMetrics {
+    /// The number of messages that the writer has taken from its queue.
+    pub(super) received: AtomicU64,
     fsyncs: AtomicU64,
     bytes: AtomicU64,
     is_disk_full: AtomicBool,

@@ -415,6 +415,14 @@ impl Log {
         node.reader.as_ref().map_or(Ok(()), |reader| reader.scrub(&node.groups(), pace))
     }
 
+    /// While the node's writer has work and space, returns a number that changes with each batch.
+    pub fn write_progress(&self) -> Option<u64> {
+        let node = &self.shared.node;
+        let received = node.metrics.received.load(Ordering::Relaxed);
+        let has_work = received < node.sent.load(Ordering::Acquire) || !node.metrics.sync_pending().is_zero();
+        (has_work && self.disk_full_reason().is_none()).then_some(received)
+    }
+
     pub fn status(&self) -> LogStatus {
         let state = self.shared.state.lock();
         let (fsyncs, bytes_written) = self.shared.node.metrics.written();

@@ -125,8 +125,6 @@ pub struct WriterLoop {
     /// Notified with every message, for a writer that runs as a task and must not block.
     wakeup: Arc<Notify>,
     marks: CommitMarks,
-    /// The number of messages that were taken from the queue.
-    received: u64,
     /// A batch for which there was no space. It is written before anything else.
     deferred: Option<QueuedBatch>,
     /// Whether the last message was taken.
@@ -147,19 +145,8 @@ impl WriterLoop {
         marks: CommitMarks,
         is_closing: Arc<AtomicBool>,
     ) -> Self {
-        let (received, deferred, is_closed, failed) = (0, None, false, None);
-        WriterLoop {
-            backend,
-            queue,
-            wakeup,
-            marks,
-            received,
-            deferred,
-            is_closed,
-            is_closing,
-            failed,
-            flushed: None,
-        }
+        let (deferred, is_closed, failed) = (None, false, None);
+        WriterLoop { backend, queue, wakeup, marks, deferred, is_closed, is_closing, failed, flushed: None }
     }
 
     /// Delegates callbacks to the receiver. Each callback wakes a task, which costs a system call from the
@@ -289,7 +276,7 @@ impl WriterLoop {
         let (mut batch, mut bytes) = (QueuedBatch::default(), 0);
         let mut next = first;
         while let Some(queued) = next {
-            self.received += 1;
+            self.backend.metrics().received.fetch_add(1, Ordering::Relaxed);
             for record in &queued.records {
                 if let LogRecord::Entry(entry) = record {
                     bytes += entry.payload.len();
@@ -301,7 +288,7 @@ impl WriterLoop {
             next = if bytes < BATCH_BYTES_MAX && !self.is_closed { self.queue.try_recv().ok() } else { None };
         }
         self.marks.lock().retain(|group, mark| {
-            let is_early = self.received < mark.sent_before;
+            let is_early = self.backend.metrics().received.load(Ordering::Relaxed) < mark.sent_before;
             if !is_early {
                 batch.records.push((*group, LogRecord::Committed(mark.id)));
             }

@@ -11,6 +11,7 @@ use samyama_base::panics::Fatal;
 
 use super::Member;
 use super::state::{MemberState, metrics};
+use crate::disk::is_no_space;
 use crate::identity::scrub_metadata;
 use crate::log::Vote;
 use crate::messages::{Request, Response};
@@ -29,6 +30,7 @@ impl<T: Runtime> Member<T> {
         let Some(store) = &server.snapshots else { return Ok(()) };
         let expected = metrics(&self.inner).snapshot.map(|id| id.index());
         match store.scrub(expected, server.check, pace) {
+            Err(error) if is_no_space(&error) => Err(error),
             Err(error) if !watched.is_stopping.load(Ordering::Acquire) => {
                 watched.is_snapshot_corrupt.store(true, Ordering::Relaxed);
                 idle.woken.notify_one();

@@ -125,7 +125,7 @@ impl History {
     /// Bounds the buffer by making the apply loop wait for the disk.
     pub(crate) fn throttle(&self) {
         if self.is_backlogged() {
-            self.with_backoff(|| self.flush());
+            self.throttling.step(|| self.with_backoff(|| self.flush()));
         }
     }
 

@@ -34,6 +34,7 @@ use std::sync::{Arc, OnceLock};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
+use samyama_base::activity::Activity;
 
 use self::anomalies::Anomalies;
 use self::buffer::Buffer;
@@ -53,6 +54,8 @@ pub struct History {
     directory: OnceLock<HistoryDirectory>,
     /// Held while the buffer is written to a file.
     flushing: Mutex<()>,
+    /// Its steps are the waits of the apply loop for the disk.
+    pub throttling: Activity,
     incoming: Mutex<Option<transfer::IncomingFile>>,
     host: Arc<dyn Host>,
 }
@@ -67,8 +70,8 @@ pub struct HistoryCheckpoint {
 
 impl History {
     pub(crate) fn new(host: Arc<dyn Host>) -> Arc<Self> {
-        let (index, directory, flushing, incoming) = Default::default();
-        Arc::new(Self { index, directory, flushing, incoming, host })
+        let (index, directory, flushing, throttling, incoming) = Default::default();
+        Arc::new(Self { index, directory, flushing, throttling, incoming, host })
     }
 
     pub fn configure(&self, limits: HistoryLimits) {

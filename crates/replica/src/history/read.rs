@@ -84,13 +84,13 @@ impl History {
     }
 
     /// Reads and verifies all files, and returns their errors. Blocks, and calls `pace` for each segment.
-    pub fn scrub(&self, pace: &mut dyn FnMut()) -> Vec<String> {
+    pub fn scrub(&self, pace: &mut dyn FnMut()) -> Vec<io::Error> {
         let files = self.index.lock().files.clone();
         let scrub = |file: HistoryFile| {
             let error = self.scrub_file(file, pace).err()?;
-            let message = format!("history file {}: {error}", file.name());
+            let described = io::Error::new(error.kind(), format!("history file {}: {error}", file.name()));
             drop(self.check_read::<()>(file, Err(error)));
-            Some(message)
+            Some(described)
         };
         files.into_iter().filter_map(scrub).collect()
     }

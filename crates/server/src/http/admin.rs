@@ -83,7 +83,7 @@ async fn scrub(handlers: &Handlers, database: Option<Arc<Database>>) -> Response
     let Some(database) = database else { return backup::unavailable(NOT_SERVED.trim_end()) };
     match Arc::clone(&handlers.scrubber).scrub_now(database).await {
         Some(problems) => json(json!({ "problems": problems }).to_string()),
-        None => backup::unavailable("its replica is being loaded or closed"),
+        None => backup::unavailable("its replica is being loaded or closed, or too many files are open"),
     }
 }
 

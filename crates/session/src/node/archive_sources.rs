@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -21,18 +22,23 @@ pub struct ArchiveSource {
     pub name: Arc<str>,
     pub group: GroupId,
     pub history: Arc<History>,
-    /// The history has every write that was acknowledged before this time. Only a leader can provide it.
+    /// The history has every transaction with an earlier commit time. Only a leader can provide it.
     pub complete_us: Option<u64>,
 }
 
 impl ArchiveSource {
     pub fn new(database: &Database) -> Self {
         let now_us = microseconds(now_ns());
+        // A transaction gets its commit time before it is replicated.
+        let is_writing = database.writer.metrics.activity.current().is_some()
+            || database.commits.entries_in_flight.load(Ordering::Relaxed) > 0;
+        let complete_us =
+            if is_writing { now_us.min(database.replica.history.last().commit_us) } else { now_us };
         Self {
             name: Arc::clone(&database.bookmark_prefix),
             group: database.group,
             history: Arc::clone(&database.replica.history),
-            complete_us: database.has_applied_all_as_leader().then_some(now_us),
+            complete_us: database.has_applied_all_as_leader().then_some(complete_us),
         }
     }
 }

@@ -15,6 +15,8 @@ pub enum Stall {
     Disk,
     #[error("a write to its data directory has not completed")]
     FileSystem,
+    #[error("a write to the history of {0} has not completed")]
+    History(Arc<str>),
     #[error("its consensus thread is stuck")]
     Consensus,
     #[error("its serving threads are stuck")]
@@ -67,7 +69,9 @@ impl Lifecycle {
 
     /// Returns why the process should be restarted. That would not help with a stalled disk.
     pub fn liveness_failure(&self) -> Option<Arc<Stall>> {
-        self.stall.load_full().filter(|stall| !matches!(**stall, Stall::Disk | Stall::FileSystem))
+        self.stall
+            .load_full()
+            .filter(|stall| !matches!(**stall, Stall::Disk | Stall::FileSystem | Stall::History(_)))
     }
 
     pub fn start_draining(&self) {

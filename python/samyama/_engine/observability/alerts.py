@@ -542,7 +542,8 @@ ALERTS = (
         "SamyamaArchiveLagging",
         "warning",
         60,
-        "min by (job, database) (samyama_archive_lag_ms) > 60000",
+        "min by (job, database) (samyama_archive_lag_ms) > 60000"
+        " or max by (job, database) (samyama_archive_lag_ms and samyama_raft_is_leader == 1) > 60000",
         "The archive of {{ $labels.database }} in {{ $labels.job }} is more than a minute behind.",
         "Transactions were committed that `samyama archive` has not stored. They are not protected "
         "against losing all disks.",

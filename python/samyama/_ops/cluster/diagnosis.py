@@ -231,7 +231,8 @@ def _contents(database: DatabaseState) -> Iterator[Finding]:
         advice = (
             f"run `samyama cluster replace {node} NEW`, and keep its files for a bug report"
             if name == SYSTEM_DATABASE
-            else f"damage is repaired automatically; `samyama cluster rebuild {name} {node}` discards the replica"
+            else "corruption is repaired automatically;"
+            f" otherwise `samyama cluster rebuild {name} {node}` discards the replica"
         )
         yield Finding(
             severity="critical",

@@ -80,7 +80,9 @@ def read_generations(directory: Path) -> dict[int, tuple[int, int]]:
     if not file.exists():
         return {}
     with _open_checked(file, b"SAMYGENS", 1) as cursor:
-        return {cursor.u64(): (cursor.u64(), cursor.u64()) for _ in range(cursor.u32())}
+        generations = {cursor.u64(): (cursor.u64(), cursor.u64()) for _ in range(cursor.u32())}
+        cursor.take(cursor.u32())  # Padding.
+        return generations
 
 
 def read_replicas(directory: Path) -> dict[int, str]:

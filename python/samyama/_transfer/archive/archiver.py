@@ -231,7 +231,6 @@ class Archiver:
     def _round(self, pool: ThreadPoolExecutor) -> None:
         self._collect()
         valid = self._exchange(pool)
-        doubts_clock = self._clock.observed_us < self._clock.doubted_until_us
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
@@ -240,7 +239,7 @@ class Archiver:
             pool.map(
                 lambda step: self._attempt(
                     step[0].timeline.database.name,
-                    lambda: step[0].step(step[1], doubts_clock=doubts_clock),
+                    lambda: step[0].step(step[1], self._clock.doubted_until_us),
                 ),
                 steps,
             )
@@ -410,6 +409,11 @@ class Archiver:
         if (
             self._is_due("status", STATUS_EVERY_S)
             or written != self._written
+            or any(
+                status[database].first != stored.first
+                for database, stored in self._stored_status.items()
+                if database in status
+            )
             or not self._is_complete()
             or (self._verifier.is_idle and not self._is_verified())
         ):
@@ -427,4 +431,5 @@ class Archiver:
                 follower.delete_all()
                 del self._followers[database]
             else:
+                follower.check_start(self._clock.observed_us - int(self._keep_s * 1e6))
                 self._verifier.request_expiry(follower, before_us)

@@ -2,7 +2,7 @@
 
 from samyama._transfer.archive.layout import ClockRecord
 
-__all__ = ["expiry_us", "observe"]
+__all__ = ["SKEW_US_MAX", "expiry_us", "observe"]
 
 #: Members and archivers may differ by this much.
 SKEW_US_MAX = 2_000_000

@@ -7,7 +7,8 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from samyama._core import HistoryLog
+from samyama._core import HistoryLog, now_us
+from samyama._transfer.archive.clock import SKEW_US_MAX
 from samyama._transfer.archive.layout import (
     ClockStep,
     LogFile,
@@ -78,7 +79,7 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
-        self._doubts_clock = False
+        self._doubted_until_us = 0
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
         #: The failures that the members have not been told of, and those since the last successful verification.
@@ -87,10 +88,11 @@ class Follower:
         self.corrupt_logs: list[LogFile] = []
         self._reported_gaps: set[int] = set()
         self.verified_us = progress.verified_us if progress else 0
+        self._first = progress.first if progress else None
 
-    def step(self, sources: list[Source], *, doubts_clock: bool) -> None:
+    def step(self, sources: list[Source], doubted_until_us: int) -> None:
         """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
-        self._doubts_clock = doubts_clock
+        self._doubted_until_us = doubted_until_us
         try:
             self._catch_up(sorted(sources, key=lambda source: -source.last))
         except Diverged:
@@ -126,16 +128,22 @@ class Follower:
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
-        for first, last in list(self.timeline.gaps()):
+        for first, last in list(self.timeline.gaps(self.progress.last if self.progress else 0)):
             if not self._fetch_again(first, last, sources) and first not in self._reported_gaps:
                 self._reported_gaps.add(first)
-                self.unreported_failures += 1
-                log.error(
-                    "%s: transactions %d to %d are missing, and no member has them",
-                    self.timeline.database.name,
-                    first,
-                    last,
+                self._report_failure(
+                    f"transactions {first} to {last} are missing, and no member has them"
                 )
+
+    def _report_failure(self, reason: str) -> None:
+        self.unreported_failures += 1
+        log.error("%s: %s", self.timeline.database.name, reason)
+
+    def check_start(self, expired_us: int) -> None:
+        """Report once if something other than expiry has deleted the oldest snapshot."""
+        if reason := self.timeline.describe_lost_start(self._first, expired_us):
+            self._report_failure(reason)
+        self._first = None
 
     def _fetch_again(
         self, first: int, last: int, sources: list[Source], step: ClockStep | None = None
@@ -159,12 +167,9 @@ class Follower:
 
     def require_base(self, reason: str) -> None:
         if not self.needs_base:
-            self.unreported_failures += 1
             self.recent_failures += 1
-            log.error(
-                "%s: %s. The archive is incomplete until a new snapshot is stored",
-                self.timeline.database.name,
-                reason,
+            self._report_failure(
+                f"{reason}. The archive is incomplete until a new snapshot is stored"
             )
         self.needs_base = True
 
@@ -231,9 +236,7 @@ class Follower:
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        file = LogFile.of(wal, len(content))
-        if self._doubts_clock:
-            file = file.with_clock_steps(ClockStep(wal.positions()[0][1] - 1, file.time_us))
+        file = LogFile.of(wal, len(content)).with_clock_steps(self._clock_step(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if len(content) >= MERGED_BYTES_MAX // 2:
@@ -249,6 +252,18 @@ class Follower:
             for part, _ in small:
                 self._delete(part)
 
+    def _clock_step(self, wal: HistoryLog) -> ClockStep | None:
+        """A cluster that starts with its clocks behind cannot know that, but its archive can."""
+        known = self.progress or Progress(0, 0)
+        times_us = [time_us for number, time_us, _ in wal.positions() if number > known.last]
+        if times_us and times_us[0] < self._doubted_until_us:
+            return ClockStep(times_us[0] - 1, times_us[-1])
+        if early_us := [
+            time_us for time_us in times_us if time_us < known.complete_us - SKEW_US_MAX
+        ]:
+            return ClockStep(early_us[0] - 1, early_us[-1], abs(now_us() - early_us[0]))
+        return None
+
     def _add_log(self, file: LogFile, content: bytes) -> None:
         self._store.write(file.name(self.timeline.database), content)
         if file not in self.timeline.logs:
@@ -263,10 +278,24 @@ class Follower:
 
     def _mark_complete(self, leader: Source) -> None:
         """Record how far the database can be restored."""
-        if (last := self.timeline.restorable()) is not None and not self.needs_base:
-            before = self.progress or Progress(0, 0)
-            complete_us = (leader.complete_us or 0) if leader.last <= last else 0
-            self.progress = Progress(last, complete_us or before.complete_us, self.verified_us)
+        if (last := self.timeline.restorable()) is None or self.needs_base:
+            return
+        before = self.progress or Progress(0, 0)
+        # Only the snapshot of a stopped database may be ahead. Otherwise files are missing, which STATUS must reveal.
+        if last < before.last and all(
+            snapshot.number != before.last for snapshot in self.timeline.snapshots
+        ):
+            return
+        complete_us = before.complete_us
+        if leader.complete_us and leader.last <= last:
+            has_gone_back = leader.complete_us < self._doubted_until_us
+            complete_us = max(leader.complete_us, 0 if has_gone_back else complete_us)
+        self._set_progress(last, complete_us)
+
+    def _set_progress(self, last: int, complete_us: int) -> None:
+        if self._first is None and (base := self.timeline.oldest_base()):
+            self._first = base.number
+        self.progress = Progress(last, complete_us, self.verified_us, self._first)
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
@@ -280,9 +309,7 @@ class Follower:
                 for snapshot in self.timeline.snapshots
                 if snapshot.time_us == stopped_us
             ]
-            self.progress = Progress(
-                max(*numbers, self.timeline.restorable() or 0), now_us, self.verified_us
-            )
+            self._set_progress(max(*numbers, self.timeline.restorable() or 0), now_us)
         return is_archived
 
     def needs_snapshot(self, policy: Policy, now_us: int) -> bool:
@@ -299,6 +326,7 @@ class Follower:
         """Delete the objects before a snapshot, which must have just been verified."""
         for file in self.timeline.superseded_by(base):
             self._delete(file)
+        self._first = base.number
 
     def delete_all(self) -> None:
         for snapshot in self.timeline.snapshots:

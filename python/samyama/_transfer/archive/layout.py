@@ -159,6 +159,9 @@ class Timeline:
     snapshots: list[SnapshotFile] = field(default_factory=list)
     logs: list[LogFile] = field(default_factory=list)
 
+    def oldest_base(self) -> SnapshotFile | None:
+        return next((snapshot for snapshot in self.snapshots if not snapshot.is_stopped), None)
+
     def newest_base(self) -> SnapshotFile | None:
         return next(
             (snapshot for snapshot in reversed(self.snapshots) if not snapshot.is_stopped), None
@@ -174,16 +177,24 @@ class Timeline:
                 number = wal.last
         return number
 
-    def gaps(self) -> Iterator[tuple[int, int]]:
-        """Yield the first and last transaction of each range that is missing before a log file."""
-        reached = min(
-            (snapshot.number for snapshot in self.snapshots if not snapshot.is_stopped),
-            default=1 << 64,
-        )
+    def gaps(self, last: int) -> Iterator[tuple[int, int]]:
+        """Yield the first and last transaction of each range that is missing before a log file, or up to ``last``."""
+        if (base := self.oldest_base()) is None:
+            return
+        reached = base.number
         for wal in self.logs:
             if wal.first > reached + 1:
                 yield reached + 1, wal.first - 1
             reached = max(reached, wal.last)
+        if max(reached, self.snapshots[-1].number) < last:
+            yield reached + 1, last
+
+    def describe_lost_start(self, first: int | None, expired_us: int) -> str | None:
+        """Describe the oldest snapshot, of transaction ``first``, if it is gone although it has not expired."""
+        base = self.oldest_base()
+        if first is None or (base and (base.number <= first or base.time_us <= expired_us)):
+            return None
+        return f"the snapshot of transaction {first} is missing from {self.database.folder}"
 
     def base_at(self, time_us: int) -> SnapshotFile | None:
         """Return the snapshot from which a restore to this time starts."""
@@ -254,6 +265,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     complete_us: int
     #: The time of the last restore point that was read back and verified.
     verified_us: int = 0
+    #: The transaction of the oldest snapshot.
+    first: int | None = None
 
 
 class ClockRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

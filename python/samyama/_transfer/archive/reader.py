@@ -280,7 +280,12 @@ class Archive:
         """Load every snapshot and apply every transaction. This needs the memory of the largest database, twice."""
         verification = Verification(problems=list(self.notes))
         try:
-            retention.read(self._store)
+            expired_us = layout.read_clock(self._store).observed_us - int(
+                retention.read(self._store) * 1e6
+            )
+            for database, progress in self._status.items():
+                lost = self._timelines[database].describe_lost_start(progress.first, expired_us)
+                verification.problems += filter(None, [lost])
         except CorruptBackup as corruption:
             verification.problems.append(str(corruption))
         for database in sorted(self._timelines):

@@ -19,9 +19,9 @@ static int is_below(int fd) {
     char link[64], path[4096];
     const char *below = getenv("FAILING_DISK_BELOW");
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    ssize_t length = readlink(link, path, sizeof path - 1);
+    ssize_t length = readlink(link, path, sizeof path - 2);
     if (below == NULL || length < 0) return 0;
-    path[length] = 0;
+    strcpy(path + length, "/");
     return strncmp(path, below, strlen(below)) == 0;
 }
 
