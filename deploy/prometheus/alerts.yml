@@ -424,8 +424,9 @@ groups:
       severity: critical
     annotations:
       summary: The archive of {{ $labels.database }} in {{ $labels.job }} failed verification.
-      description: An object was corrupt or missing, or a leader had diverged. The
-        archiver stores a new snapshot, but earlier points may be lost.
+      description: An object was corrupt or missing, a leader had diverged, or the
+        clocks of the archiver and the cluster differ. The archiver repairs what it
+        can, but earlier points may be lost.
       runbook: docs/operations/alerts/archive_corrupt.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count

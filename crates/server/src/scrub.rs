@@ -72,7 +72,7 @@ impl Scrubber {
             let suspects =
                 self.node_context.replicas().map(|replicas| replicas.take_suspects()).unwrap_or_default();
             for database in self.node_context.databases() {
-                if suspects.contains(&database.group) {
+                if suspects.contains(&database.group) || database.replica.history.take_suspicion() {
                     Arc::clone(&self).scrub_now(database).await;
                 }
             }
@@ -101,6 +101,7 @@ impl Scrubber {
     /// Starts to repair what it finds. The log that all databases share is scrubbed with `system`.
     fn scrub(&self, database: &Database, pace: &mut dyn FnMut()) -> Option<Vec<String>> {
         let mut problems = Vec::from_iter(self.scrub_graph(database, pace)?.err());
+        problems.extend(database.replica.history.scrub_buffer().err().map(|error| error.to_string()));
         if let Some(member) = database.raft.member() {
             if let Some(reason) = problems.first() {
                 member.report_corruption(reason.clone());

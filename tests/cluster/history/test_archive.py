@@ -221,6 +221,17 @@ def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
     assert source.fingerprint(Target()) == source.fingerprints[number]
 
 
+def test_a_running_archiver_reports_and_repairs_its_marker(source: Source) -> None:
+    running, before = (
+        source.archiver(),
+        source.node.metrics("system")["samyama_archive_failures_total"],
+    )
+    source.store.write("ARCHIVE", b"corrupt")
+    assert running.run(threading.Event(), 60)
+    assert not source.problems()
+    assert source.node.metrics("system")["samyama_archive_failures_total"] == before + 1
+
+
 def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) -> None:
     once = ("archive", source.cluster.uri, "--to", source.store, "--once")
     source.archive(keep_s=30 * 86_400)

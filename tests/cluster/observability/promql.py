@@ -180,7 +180,7 @@ class _Parser:
                     self._take(",")
             self._take(")")
         self._take("(")
-        inner = self.comparison()
+        inner = self.disjunction()
         self._take(")")
 
         def run(series: Sequence[Series], timestamp: float) -> Vector:

@@ -103,6 +103,18 @@ def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:
     assert text.encode() in newest_snapshot(node).read_bytes()
 
 
+@pytest.mark.parametrize("is_flushed", [False, True])
+def test_a_corrupt_history_record_never_reaches_a_file(cluster: Cluster, is_flushed: bool) -> None:
+    with injected(cluster, CorruptValue(text := write_note(cluster), encoded=True)) as node:
+        if not is_flushed:
+            assert "history is corrupt in memory" in administer(cluster, "verify", code=Exit.FAILED)
+    write_many(cluster)
+    files = wait_until(
+        "a flush", lambda: [*directory_of(node).glob("history/*.history")], TIMEOUT_S
+    )
+    assert text.encode() in min(files).read_bytes()
+
+
 def test_the_background_scrub_repairs_a_single_node() -> None:
     with Cluster(1, settings={"storage": {"scrub_interval_ms": 100}}) as cluster:
         with injected(cluster, CorruptValue(text := write_note(cluster), pick_leader)) as node:
@@ -184,7 +196,7 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
 def test_the_status_of_an_archive_never_hides_a_lost_tail(tmp_path: Path) -> None:
     timeline, progress = Timeline(SYSTEM, [SnapshotFile(5, 1, 0, False, 0)]), Progress(9, 2)
     follower = Follower(open_store(str(tmp_path)), timeline, progress)
-    follower.step([Source(Member(1, True, "", Admin("unused:1")), 9, 9, 0, 3, 0)], 0)
+    follower.step([Source(Member(1, True, "", Admin("unused:1")), 9, 9, 0, 3, 0)], 0, 0)
     assert (follower.progress, follower.unreported_failures) == (progress, 1)
     assert follower.needs_snapshot(Policy(), 3)
 

@@ -24,6 +24,7 @@ from samyama._client.admin import Admin
 from samyama.errors import Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import ROUTE
 
 pytestmark = pytest.mark.cluster
 
@@ -250,4 +251,15 @@ def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluste
     assert Admin(cut_off.http).get("/health/ready?database=neo4j", TIMEOUT_S)[0] == 503
     with BoltConnection(third.bolt, timeout_s=TIMEOUT_S) as client:
         client.run("CREATE (n) DELETE n")
+
+    def routes_to_it(node: Node) -> bool:
+        with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as client:
+            client.send((ROUTE, {}, [], {}))
+            return any(
+                cut_off.bolt in entry["addresses"]
+                for entry in client.summary()["rt"]["servers"]
+                if entry["role"] != "ROUTE"
+            )
+
+    wait_until("new routing tables", lambda: not any(map(routes_to_it, cluster)), TIMEOUT_S)
     cluster.heal()

@@ -53,6 +53,7 @@ def test_waiting_for_the_history_files_does_not_fail_the_liveness_probe() -> Non
         ThreadPoolExecutor() as threads,
     ):
         disk = FailingDisk(node := cluster.node(1))
+        node.environment["SAMYAMA_LIMITS__COMMIT_TIMEOUT_MS"] = str(TIMEOUT_S * 1_000)
         cluster.start()
         disk.delay("fsync", 3_600_000)
         write = partial(

@@ -26,7 +26,9 @@ impl ClockState {
             self.steady = None;
         }
         let majority_us = majority_epoch(epochs_us, members);
-        if let Some(current_us) = majority_us {
+        if majority_us.is_some() {
+            // Unlike the majority's epoch, the median does not jump when one clock drifts away.
+            let current_us = *epochs_us.to_vec().select_nth_unstable(epochs_us.len() / 2).1;
             self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, current_us) || now - *at > DOUBT);
             self.steady.get_or_insert((current_us, now));
         }
@@ -74,6 +76,18 @@ mod tests {
         let mut clocks = ClockState::default();
         clocks.compare(&[1 << 30], 1, Duration::ZERO);
         assert_eq!(clocks.compare(&[1 << 30, 7, 7], 3, Duration::ZERO).rival_us, Some(7));
+    }
+
+    #[test]
+    fn one_drifting_clock_is_no_step() {
+        let mut clocks = ClockState::default();
+        for local_us in [0, 400_000, 700_000, 900_000] {
+            let Epochs { trusted_us, rival_us } = clocks.compare(&[local_us, 0, 300_000], 3, Duration::ZERO);
+            assert_eq!(
+                trusted_us.zip(rival_us).map(|(trusted_us, rival_us)| agree(trusted_us, rival_us)),
+                Some(true)
+            );
+        }
     }
 
     #[test]

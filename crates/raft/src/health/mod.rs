@@ -28,6 +28,9 @@ const READING_TTL: Duration = Duration::from_secs(2);
 /// A node that has stalled may do so again, so leadership does not return to it for this long.
 const PROBATION: Duration = Duration::from_secs(30);
 
+/// A peer is unreachable after this many failed checks, which take two seconds.
+const UNREACHABLE_FAILURES: u32 = 8;
+
 /// The health of this node and its peers. All members on the node share it.
 #[derive(Default)]
 pub struct NodeHealth {
@@ -57,7 +60,8 @@ struct HealthTable {
 struct PeerHealth {
     has_reported: bool,
     is_down: bool,
-    has_failed: bool,
+    /// The number of consecutive checks without a response.
+    failures: u32,
     is_cut_off: bool,
     is_stalled: bool,
     is_rolled_back: bool,
@@ -114,6 +118,15 @@ impl NodeHealth {
     /// Returns whether the last health check of a peer got no response.
     pub fn is_down(&self, node: MemberId) -> bool {
         self.peer(node).is_down
+    }
+
+    pub fn is_unreachable(&self, node: MemberId) -> bool {
+        self.peer(node).failures >= UNREACHABLE_FAILURES
+    }
+
+    /// Returns whether this node cannot serve, while a peer can.
+    pub fn defers_to(&self, node: MemberId) -> bool {
+        self.must_resign() && self.has_reported(node) && !self.is_down(node) && self.may_lead(node)
     }
 
     /// Returns whether a peer has reported that it cannot serve.
@@ -194,7 +207,7 @@ impl NodeHealth {
         }
         (peer.is_down, peer.is_stalled, peer.is_rolled_back) =
             (false, report.is_stalled, report.is_rolled_back);
-        (peer.has_reported, peer.has_failed, peer.is_cut_off) = (true, false, report.is_cut_off);
+        (peer.has_reported, peer.failures, peer.is_cut_off) = (true, 0, report.is_cut_off);
         if report.is_stalled {
             peer.probation_until = now + PROBATION;
         }
@@ -208,8 +221,8 @@ impl NodeHealth {
         let mut table = self.table.lock();
         let peer = table.peers.entry(node).or_default();
         // The first broken connection may be one to the peer's previous process.
-        peer.is_down =
-            std::mem::replace(&mut peer.has_failed, true) || !matches!(error, CallError::Broken(_));
+        peer.is_down = peer.failures > 0 || !matches!(error, CallError::Broken(_));
+        peer.failures = peer.failures.saturating_add(1);
     }
 
     pub(crate) fn compare_clocks<T: Runtime>(&self, others: &BTreeSet<MemberId>) {

@@ -14,6 +14,7 @@ pub(super) struct Buffer {
     sealed_bytes: usize,
     /// The records after the sealed ones.
     tail: Vec<u8>,
+    tail_crc: u32,
     /// The position before the first record of `tail`.
     tail_base: Position,
     last: Position,
@@ -36,11 +37,12 @@ impl Buffer {
         self.sealed_bytes + self.tail.len()
     }
 
-    pub fn append(&mut self, records: Vec<u8>, last: Position) {
+    pub fn append(&mut self, records: Vec<u8>, crc: u32, last: Position) {
         if records.len() >= HISTORY_SEGMENT_BYTES_TARGET {
             self.seal();
-            self.tail = records;
+            (self.tail, self.tail_crc) = (records, crc);
         } else {
+            self.tail_crc = crc32c::crc32c_append(self.tail_crc, &records);
             self.tail.extend(records);
         }
         self.last = last;
@@ -57,7 +59,12 @@ impl Buffer {
             }
             let bytes = Bytes::from(std::mem::take(&mut self.tail));
             self.sealed_bytes += bytes.len();
-            self.sealed.push_back(HistorySegment { base: self.tail_base, last: self.last, bytes });
+            self.sealed.push_back(HistorySegment::new(
+                self.tail_base,
+                self.last,
+                bytes,
+                std::mem::take(&mut self.tail_crc),
+            ));
             self.tail_base = self.last;
         }
     }
@@ -85,10 +92,14 @@ impl Buffer {
     /// Returns the oldest segment whose last position satisfies a monotonic predicate, or else the tail.
     pub fn find(&self, is_reached: impl Fn(&Position) -> bool) -> HistorySegment {
         let sealed = self.sealed.get(self.sealed.partition_point(|segment| !is_reached(&segment.last)));
-        sealed.cloned().unwrap_or_else(|| HistorySegment {
-            base: self.tail_base,
-            last: self.last,
-            bytes: Bytes::copy_from_slice(&self.tail),
-        })
+        sealed.cloned().unwrap_or_else(|| self.copy_tail())
+    }
+
+    pub fn segments(&self) -> Vec<HistorySegment> {
+        self.sealed.iter().cloned().chain([self.copy_tail()]).collect()
+    }
+
+    fn copy_tail(&self) -> HistorySegment {
+        HistorySegment::new(self.tail_base, self.last, Bytes::copy_from_slice(&self.tail), self.tail_crc)
     }
 }

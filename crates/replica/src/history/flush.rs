@@ -161,6 +161,7 @@ impl History {
         }
         let file = write_file(directory, &segments).map_err(|error| {
             self.index.lock().unflushed_bytes += bytes;
+            self.index.lock().is_suspect = is_corruption(&error);
             // Report the original error, not a cleanup error.
             drop(directory.remove(FLUSHING));
             io::Error::new(error.kind(), format!("{}{FLUSHING}: {error}", directory.path))

@@ -45,6 +45,8 @@ pub(super) struct HistoryIndex {
     pub scheduled_flush: Weak<()>,
     /// Set after a failed write.
     pub retry_at: Option<Instant>,
+    /// Set if a flush has found the buffer corrupt.
+    pub is_suspect: bool,
 }
 
 impl HistoryIndex {

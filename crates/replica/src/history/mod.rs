@@ -108,12 +108,13 @@ impl History {
 
     /// Adds the next transactions. Does no I/O.
     pub(crate) fn append(self: &Arc<Self>, EntryRecords { bytes, last, anomalies }: EntryRecords) {
+        let crc = crc32c::crc32c(&bytes);
         let mut index = self.index.lock();
         let oldest_us = index.base().commit_us;
         index.anomalies.clock_step.take_if(|step| step.until_us < oldest_us);
         index.anomalies = index.anomalies.merge(anomalies);
         index.unflushed_bytes += bytes.len();
-        index.buffer.append(bytes, last);
+        index.buffer.append(bytes, crc, last);
         if index.is_persistent {
             self.schedule_flush(index);
         } else {

@@ -83,6 +83,17 @@ impl History {
         Ok(rest.and_then(|rest| Some((rest.base, rest.records().next()?.position))))
     }
 
+    /// Returns whether a scrub is due now, because the buffer could not be flushed.
+    pub fn take_suspicion(&self) -> bool {
+        std::mem::take(&mut self.index.lock().is_suspect)
+    }
+
+    /// Verifies the records in memory.
+    pub fn scrub_buffer(&self) -> io::Result<()> {
+        let segments = self.index.lock().buffer.segments();
+        segments.iter().try_for_each(HistorySegment::verify)
+    }
+
     /// Reads and verifies all files, and returns their errors. Blocks, and calls `pace` for each segment.
     pub fn scrub(&self, pace: &mut dyn FnMut()) -> Vec<io::Error> {
         let files = self.index.lock().files.clone();

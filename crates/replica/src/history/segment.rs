@@ -42,6 +42,8 @@ pub struct HistorySegment {
     pub base: Position,
     pub last: Position,
     pub(super) bytes: Bytes,
+    /// The buffer that contains `bytes`, and its checksum. A record can stay in memory for hours.
+    checked: (Bytes, u32),
 }
 
 /// The transactions of one entry, as the history keeps them.
@@ -58,6 +60,15 @@ fn take_record<'a>(bytes: &mut &'a [u8], number: u64) -> Result<Record<'a>, Form
 }
 
 impl HistorySegment {
+    pub(super) fn new(base: Position, last: Position, bytes: Bytes, crc: u32) -> Self {
+        Self { base, last, checked: (bytes.clone(), crc), bytes }
+    }
+
+    pub(super) fn verify(&self) -> io::Result<()> {
+        let is_intact = crc32c::crc32c(&self.checked.0) == self.checked.1;
+        if is_intact { Ok(()) } else { Err(FormatError("its history is corrupt in memory".into()).into()) }
+    }
+
     pub fn bytes(&self) -> usize {
         self.bytes.len()
     }
@@ -76,7 +87,7 @@ impl HistorySegment {
         while let Some(record) = take_record(&mut after, base.number + 1).ok().filter(&is_skipped) {
             (base, rest) = (record.position, after);
         }
-        Self { base, last: self.last, bytes: self.bytes.slice_ref(rest) }
+        Self { base, last: self.last, bytes: self.bytes.slice_ref(rest), checked: self.checked.clone() }
     }
 
     /// Returns the records after a transaction.
@@ -96,6 +107,7 @@ impl HistorySegment {
 
     /// Writes a block. `write_block` would copy the records, which can take hundreds of megabytes.
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        self.verify()?;
         let header = to_borsh(&(self.base, self.last, self.bytes.len() as u32));
         let crc = crc32c::crc32c_append(crc32c::crc32c(&header), &self.bytes);
         out.write_all(&to_borsh(&((header.len() + self.bytes.len()) as u32, crc)))?;
@@ -111,8 +123,10 @@ impl HistorySegment {
         if crc32c::crc32c(content) != crc {
             return Err(FormatError("a history segment has the wrong checksum".into()).into());
         }
+        let checked = (input.slice_ref(content), crc);
         let (base, last, length): (_, _, u32) = content.take_borsh()?;
-        let segment = Self { base, last, bytes: input.slice_ref(content.take_slice(length as usize)?) };
+        let segment =
+            Self { base, last, checked, bytes: input.slice_ref(content.take_slice(length as usize)?) };
         *input = input.slice_ref(rest);
         let is_complete = segment.base.number < segment.last.number
             && segment.last.number < i64::MAX.cast_unsigned()

@@ -74,6 +74,8 @@ pub struct AppliedRange {
     /// The log index of the entry that carried `last`. All transactions of the range were applied at this
     /// index or before it.
     pub index: LogIndex,
+    /// The commit time of its first entry. A node with a rolled-back disk can repeat an epoch, but not this.
+    pub began_us: u64,
 }
 
 /// Tracks the outcomes of proposed transactions. Part of the replicated state and of snapshots.
@@ -108,7 +110,7 @@ impl Outcomes {
     }
 
     /// Records that the transactions of an entry were applied at `index`.
-    pub fn record_applied(&mut self, header: &EntryHeader, index: LogIndex) {
+    pub fn record_applied(&mut self, header: &EntryHeader, index: LogIndex, commit_us: u64) {
         match self.ranges.back_mut() {
             Some(range) if range.epoch == header.epoch => {
                 range.last = header.last();
@@ -119,7 +121,13 @@ impl Outcomes {
                     self.ranges.pop_front();
                 }
                 let (first, last) = (header.first, header.last());
-                self.ranges.push_back(AppliedRange { epoch: header.epoch, first, last, index });
+                self.ranges.push_back(AppliedRange {
+                    epoch: header.epoch,
+                    first,
+                    last,
+                    index,
+                    began_us: commit_us,
+                });
             }
         }
     }
@@ -417,7 +425,7 @@ mod tests {
         let mut outcomes = Outcomes::default();
         let current = epoch(1, 1);
         outcomes.record_leader(current.leader, 2);
-        outcomes.record_applied(&header(current, 1, 3), 2);
+        outcomes.record_applied(&header(current, 1, 3), 2, 0);
         assert_eq!(outcomes.outcome(current, 3), TransactionOutcome::Applied(2));
         assert_eq!(outcomes.outcome(current, 4), TransactionOutcome::Unknown);
         outcomes.record_leader(Leadership { term: 1, node: 2 }, 3);
@@ -444,7 +452,7 @@ mod tests {
         for term in 1..=(EPOCHS_MAX as u64 + 1) {
             let epoch = epoch(term, term);
             outcomes.record_leader(epoch.leader, term);
-            outcomes.record_applied(&header(epoch, term, 1), term);
+            outcomes.record_applied(&header(epoch, term, 1), term, 0);
         }
         assert_eq!(outcomes.outcome(epoch(1, 1), 1), TransactionOutcome::Unknown);
         assert_eq!(outcomes.outcome(epoch(2, 2), 2), TransactionOutcome::Applied(2));

@@ -239,7 +239,8 @@ impl Machine {
         {
             records.anomalies.last_diverged = number;
         }
-        self.state.outcomes.record_applied(header, index);
+        let commit_us = self.records.last().map_or(0, |records| records.last.commit_us);
+        self.state.outcomes.record_applied(header, index, commit_us);
     }
 
     fn drop_parts(&mut self) {

@@ -12,7 +12,7 @@ use crate::entry::EntryHeader;
 use crate::history::HistoryCheckpoint;
 use crate::keys::KeyTable;
 use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
-use crate::state::{Outcomes, TransactionOutcome};
+use crate::state::{AppliedRange, Outcomes};
 
 const MAGIC: &[u8; 4] = b"SMYC";
 const VERSION: u8 = 6;
@@ -37,9 +37,10 @@ impl SnapshotState {
             let has_passed =
                 (outcomes.last_leader, *applied) >= (Some(range.epoch.leader), Some(range.index));
             let is_evicted = outcomes.ranges.len() == EPOCHS_MAX && range.last < outcomes.ranges[0].first;
-            has_passed
-                && !is_evicted
-                && !matches!(outcomes.outcome(range.epoch, range.last), TransactionOutcome::Applied(_))
+            let contains = |other: &AppliedRange| {
+                (other.epoch, other.began_us) == (range.epoch, range.began_us) && other.last >= range.last
+            };
+            has_passed && !is_evicted && !outcomes.ranges.iter().any(contains)
         })
     }
 }

@@ -29,6 +29,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     };
     let is_usable = |member: &MemberStatus| {
         !matches!(reports.state(member.id, group), Some(ReplicaStatus::Quarantined(_)))
+            && !is_out_of_service(node_context, &cluster, member)
     };
     // If no replica is usable, list them anyway so that the client gets the reason.
     if status.members.iter().any(is_usable) {
@@ -58,6 +59,16 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
         read,
         write: addresses(&members),
     })
+}
+
+/// A peer cannot report that it is cut off from this node, so its silence counts, unless this node is the isolated one.
+fn is_out_of_service(node_context: &NodeContext, cluster: &RaftStatus, member: &MemberStatus) -> bool {
+    let Some(health) = node_context.health() else { return false };
+    if member.id == cluster.id {
+        cluster.members.iter().any(|peer| health.defers_to(peer.id))
+    } else {
+        health.is_unreachable(member.id) && node_context.security.lease.is_catalog_current()
+    }
 }
 
 /// Returns the members that host every graph of a composite database. Returns all members if none does.

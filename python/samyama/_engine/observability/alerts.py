@@ -589,8 +589,8 @@ ALERTS = (
         0,
         "max by (job, database) (increase(samyama_archive_failures_total[2h])) > 0",
         "The archive of {{ $labels.database }} in {{ $labels.job }} failed verification.",
-        "An object was corrupt or missing, or a leader had diverged. The archiver stores a new snapshot, but earlier"
-        " points may be lost.",
+        "An object was corrupt or missing, a leader had diverged, or the clocks of the archiver and the cluster differ."
+        " The archiver repairs what it can, but earlier points may be lost.",
         (
             "The archiver's log.",
             "`samyama backup verify ARCHIVE` lists the ranges that can be restored.",

@@ -78,6 +78,7 @@ class Range(msgspec.Struct, frozen=True):
     first: int
     last: int
     index: int
+    began_us: int
 
 
 class SnapshotState(msgspec.Struct, frozen=True):
@@ -347,7 +348,7 @@ class Snapshot(GraphFile):
         if (count := cursor.u32()) > EPOCHS_MAX:
             raise cursor.corruption(f"{count} epochs")
         ranges = tuple(
-            Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(4)))
+            Range(Leader(cursor.u64(), cursor.u64()), *(cursor.u64() for _ in range(5)))
             for _ in range(count)
         )
         parts = self._read_parts(cursor) if cursor.flag() else None

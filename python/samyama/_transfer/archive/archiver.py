@@ -16,6 +16,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from typing import TypeVar
 
+from samyama import _core
 from samyama._base import codes
 from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member, list_members
@@ -50,6 +51,9 @@ STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
 #: The minimum pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
 
+#: A database without a leader is reported after this long.
+LEADERLESS_S_MAX = 10
+
 log = logging.getLogger("samyama.archive")
 
 
@@ -73,6 +77,9 @@ class Archiver:
         self._followers: dict[Database, Follower] = {}
         self._list()
         self._clock, self._now_us = layout.read_clock(store), first.now_us
+        #: How far the cluster's time is from the local clock, or 0 if they agree.
+        self._skew_us = 0
+        self._leader_seen_at: dict[Database, float] = {}
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
         self._listed: dict[Database, int | None] = {}
         self._listed_at = -1
@@ -183,7 +190,8 @@ class Archiver:
         archived = {
             database: 0
             if follower.has_diverged or follower.needs_base or database not in self._written
-            else self._written[database]
+            # The snapshot of a stopped database does not replace the transactions before it.
+            else min(self._written[database], follower.timeline.restorable() or 0)
             for database, follower in self._followers.items()
         }
         stopped = (
@@ -215,11 +223,9 @@ class Archiver:
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
         if valid:
-            self._now_us = min(times_us := [report.now_us for report in valid])
-            # Reports are capped at the local clock, so only one that is behind can be an outlier.
-            self._clock = clock.observe(self._clock, max(times_us), int(self._keep_s * 1e6))
             for follower in self._followers.values():
                 follower.unreported_failures = 0
+            self._observe_clock(min(valid, key=lambda report: report.skew_us))
         # A download would wait for a member that hangs.
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
@@ -227,6 +233,35 @@ class Archiver:
         if not valid and self._login_error:
             raise self._login_error
         return valid
+
+    def _observe_clock(self, report: Report) -> None:
+        self._now_us = min(report.now_us, _core.now_us())
+        self._clock = clock.observe(self._clock, report.now_us, int(self._keep_s * 1e6))
+        self._skew_us = report.skew_us if report.skew_us > clock.SKEW_US_MAX else 0
+        if self._skew_us and self._is_due("skew", REPEAT_EVERY_S):
+            self._follower(SYSTEM).report_failure(
+                f"the clocks of the cluster and the archiver differ by {self._skew_us / 1e6:,.0f} s."
+                " Until that is fixed, new transactions can only be restored by number"
+            )
+
+    def _check_leaders(self, sources: dict[Database, list[Source]]) -> None:
+        """Only a leader can confirm that the archive is complete."""
+        now, seen_at = time.monotonic(), self._leader_seen_at
+        self._leader_seen_at = {
+            database: now
+            if any(source.complete_us is not None for source in sources[database])
+            else seen_at.get(database, now)
+            for database, stopped_us in self._listed.items()
+            if stopped_us is None
+        }
+        if names := [
+            database.name
+            for database, at in self._leader_seen_at.items()
+            if now - at > LEADERLESS_S_MAX
+        ]:
+            self._record_problem("the leaders", f"no leader of {', '.join(names)} is reachable")
+        else:
+            self.problems.pop("the leaders", None)
 
     def _round(self, pool: ThreadPoolExecutor) -> None:
         self._collect()
@@ -239,7 +274,7 @@ class Archiver:
             pool.map(
                 lambda step: self._attempt(
                     step[0].timeline.database.name,
-                    lambda: step[0].step(step[1], self._clock.doubted_until_us),
+                    lambda: step[0].step(step[1], self._clock.doubted_until_us, self._skew_us),
                 ),
                 steps,
             )
@@ -250,6 +285,7 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
+        self._check_leaders(sources)
         now_us = self._now_us
         self._began_us = min(self._began_us, now_us)
         self._start_snapshot(now_us)
@@ -397,9 +433,12 @@ class Archiver:
             or "expire" not in self._done_at
         ):
             self._done_at["expire"] = time.monotonic()
-            # Another archiver may have been given a new retention.
-            self._keep_s = retention.read(self._store)
-            self._expire(clock.expiry_us(self._clock, int(self._keep_s * 1e6)))
+            try:
+                self._check_marker()
+                self._expire()
+            except (CorruptBackup, Rejected) as error:
+                self._follower(SYSTEM).report_failure(str(error))
+                raise
         status = {
             database: follower.progress
             for database, follower in self._followers.items()
@@ -420,10 +459,21 @@ class Archiver:
             layout.write_status(self._store, status, self._clock)
             self._written, self._stored_status = written, status
 
-    def _expire(self, before_us: int) -> None:
-        if layout.check_marker(self._store) != self._id:
+    def _check_marker(self) -> None:
+        try:
+            cluster = layout.check_marker(self._store)
+        except CorruptBackup:
+            layout.repair_marker(self._store, self._id)
+            raise
+        if cluster != self._id:
             raise Rejected(f"{self._store} has become the archive of another cluster")
+
+    def _expire(self) -> None:
         self._list()
+        # Another archiver may have been given a new retention.
+        self._keep_s = retention.read(self._store)
+        keep_us = int(self._keep_s * 1e6)
+        before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
         self._store.remove_unfinished()
         for database, follower in list(self._followers.items()):
             is_dropped = self._listed_at >= self._system_last and database not in self._listed
@@ -431,5 +481,5 @@ class Archiver:
                 follower.delete_all()
                 del self._followers[database]
             else:
-                follower.check_start(self._clock.observed_us - int(self._keep_s * 1e6))
+                follower.check_start(self._clock.observed_us - keep_us)
                 self._verifier.request_expiry(follower, before_us)

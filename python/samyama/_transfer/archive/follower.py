@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import logging
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
@@ -79,7 +80,7 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
-        self._doubted_until_us = 0
+        self._doubted_until_us = self._skew_us = 0
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
         #: The failures that the members have not been told of, and those since the last successful verification.
@@ -90,9 +91,9 @@ class Follower:
         self.verified_us = progress.verified_us if progress else 0
         self._first = progress.first if progress else None
 
-    def step(self, sources: list[Source], doubted_until_us: int) -> None:
+    def step(self, sources: list[Source], doubted_until_us: int, skew_us: int) -> None:
         """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
-        self._doubted_until_us = doubted_until_us
+        self._doubted_until_us, self._skew_us = doubted_until_us, skew_us
         try:
             self._catch_up(sorted(sources, key=lambda source: -source.last))
         except Diverged:
@@ -131,18 +132,19 @@ class Follower:
         for first, last in list(self.timeline.gaps(self.progress.last if self.progress else 0)):
             if not self._fetch_again(first, last, sources) and first not in self._reported_gaps:
                 self._reported_gaps.add(first)
-                self._report_failure(
+                self.report_failure(
                     f"transactions {first} to {last} are missing, and no member has them"
                 )
 
-    def _report_failure(self, reason: str) -> None:
+    def report_failure(self, reason: str) -> None:
+        """Log an error, and raise the alert of the members."""
         self.unreported_failures += 1
         log.error("%s: %s", self.timeline.database.name, reason)
 
     def check_start(self, expired_us: int) -> None:
         """Report once if something other than expiry has deleted the oldest snapshot."""
         if reason := self.timeline.describe_lost_start(self._first, expired_us):
-            self._report_failure(reason)
+            self.report_failure(reason)
         self._first = None
 
     def _fetch_again(
@@ -168,7 +170,7 @@ class Follower:
     def require_base(self, reason: str) -> None:
         if not self.needs_base:
             self.recent_failures += 1
-            self._report_failure(
+            self.report_failure(
                 f"{reason}. The archive is incomplete until a new snapshot is stored"
             )
         self.needs_base = True
@@ -236,7 +238,7 @@ class Follower:
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        file = LogFile.of(wal, len(content)).with_clock_steps(self._clock_step(wal))
+        file = LogFile.of(wal, len(content)).with_clock_steps(*self._clock_steps(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
         if len(content) >= MERGED_BYTES_MAX // 2:
@@ -252,17 +254,18 @@ class Follower:
             for part, _ in small:
                 self._delete(part)
 
-    def _clock_step(self, wal: HistoryLog) -> ClockStep | None:
-        """A cluster that starts with its clocks behind cannot know that, but its archive can."""
+    def _clock_steps(self, wal: HistoryLog) -> Iterator[ClockStep]:
+        """A cluster that starts with wrong clocks cannot know that, but its archiver can."""
         known = self.progress or Progress(0, 0)
         times_us = [time_us for number, time_us, _ in wal.positions() if number > known.last]
         if times_us and times_us[0] < self._doubted_until_us:
-            return ClockStep(times_us[0] - 1, times_us[-1])
+            yield ClockStep(times_us[0] - 1, times_us[-1])
+        if times_us and self._skew_us:
+            yield ClockStep(times_us[0] - 1, times_us[-1], self._skew_us + SKEW_US_MAX)
         if early_us := [
             time_us for time_us in times_us if time_us < known.complete_us - SKEW_US_MAX
         ]:
-            return ClockStep(early_us[0] - 1, early_us[-1], abs(now_us() - early_us[0]))
-        return None
+            yield ClockStep(early_us[0] - 1, early_us[-1], abs(now_us() - early_us[0]))
 
     def _add_log(self, file: LogFile, content: bytes) -> None:
         self._store.write(file.name(self.timeline.database), content)

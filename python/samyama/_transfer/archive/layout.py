@@ -35,6 +35,7 @@ __all__ = [
     "check_marker",
     "short_fingerprint",
     "claim",
+    "repair_marker",
     "list_timelines",
     "read_status",
     "time_of",
@@ -241,6 +242,10 @@ def check_marker(store: Store) -> str:
         return load_checked(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
     except FileNotFoundError:
         raise CorruptBackup(f"{store}/{MARKER} is missing, so this is not an archive") from None
+
+
+def repair_marker(store: Store, cluster: str) -> None:
+    store.write(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
 
 
 def claim(store: Store, cluster: str) -> None:

@@ -54,6 +54,8 @@ class Report(NamedTuple):
     cluster: str
     now_us: int
     sources: dict[Database, Source]
+    #: The least by which its clock differs from the local one.
+    skew_us: int
 
 
 class _Response(msgspec.Struct):
@@ -68,11 +70,12 @@ _DECODER = msgspec.json.Decoder(_Response)
 def request_report(member: Member, archived: dict[Database, Archived]) -> Report:
     """Send a member the state of each database's archive.
 
-    Times are capped at the local clock, so that a member cannot declare the future complete, or expire the past.
+    ``complete_us`` is capped at the local clock, so that a member cannot declare the future complete.
 
     Raises: Rejected, Unavailable, Unreachable.
     """
     positions = {str(database): position for database, position in archived.items()}
+    sent_us = now_us()
     try:
         response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
@@ -88,7 +91,8 @@ def request_report(member: Member, archived: dict[Database, Archived]) -> Report
         )
         for name, span in response.databases.items()
     }
-    return Report(response.cluster, min(response.now_us, now_us()), sources)
+    skew_us = max(0, sent_us - response.now_us, response.now_us - now_us())
+    return Report(response.cluster, response.now_us, sources, skew_us)
 
 
 def fetch_log(database: Database, after: int, sources: list[Source]) -> tuple[HistoryLog, bytes]:

@@ -48,19 +48,23 @@ class CorruptValue(Fault):
     Args:
         value: A unique property value of 32 to 127 ASCII characters, which the nodes have applied.
         choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
+        encoded: Change the copies in the history, log entries and messages instead of the graph.
 
     Examples:
         >>> CorruptValue("a string that only one property has").corrupted
         'a string that only one property har'
     """
 
-    def __init__(self, value: str, choice: Choice = pick_follower) -> None:
+    def __init__(
+        self, value: str, choice: Choice = pick_follower, *, encoded: bool = False
+    ) -> None:
         if not (value.isascii() and 32 <= len(value) < 128):
             raise ValueError("expected 32 to 127 ASCII characters")
         self.name = f"corrupt a value of {choice.__name__.removeprefix('pick_')}"
         #: The value after the fault.
         self.corrupted = value[:-1] + chr(ord(value[-1]) ^ 1)
         self._value, self._choice, self._flips = value.encode(), choice, 0
+        self._encoded = encoded
         self.nodes: list[Node] = []
 
     def begin(self, cluster: Cluster, random: random.Random) -> None:
@@ -82,8 +86,8 @@ class CorruptValue(Fault):
             with suppress(OSError):
                 content = os.pread(memory, size_bytes, start)
                 for match in re.finditer(re.escape(self._value), content):
-                    # The copies in log entries and messages follow their length.
-                    if content[match.start() - 1] != len(self._value):
+                    # Encoded copies follow their length.
+                    if (content[match.start() - 1] == len(self._value)) == self._encoded:
                         yield start + match.start()
 
     def end(self) -> None:

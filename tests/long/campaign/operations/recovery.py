@@ -232,10 +232,10 @@ def copy_without_a_member(run: Run) -> None:
         raise Skip
     with _scratch_database(run, (3, 0)) as source:
         check_all(run)
+        if run.pick([False, True]):
+            run.administer("STOP DATABASE $name", name=source.name)
+            source.is_stopped = True
         with stopped(run):
-            if run.pick([False, True]):
-                run.administer("STOP DATABASE $name", name=source.name)
-                source.is_stopped = True
             name, uri = f"db{run.model.number()}", run.cluster.uri
             options = ("--database", source.name, "--timeout-s", int(run.timeout_s))
             # Clients in the background may write to the source.
