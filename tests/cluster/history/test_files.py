@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import threading
 from pathlib import Path
 
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.history.outage import archiver_outage
+from tests.cluster.recovery.helpers import archive_once, query
 
 import samyama
+from samyama._transfer.archive import Archiver, Policy, open_store
+from samyama._transfer.archive.layout import Database
 from samyama.errors import ClientError
 from samyama.testing import Cluster, wait_until
 
@@ -20,6 +24,19 @@ FREQUENT_SNAPSHOTS = {"raft": {"snapshot_log_entries": 8, "snapshot_log_percent"
 
 def test_an_archiver_outage_leaves_no_gap(tmp_path: Path) -> None:
     archiver_outage(tmp_path, members=1, changes_bytes=80 << 20, nodes=10_000)
+
+
+def test_stopping_a_database_does_not_release_its_unarchived_history(tmp_path: Path) -> None:
+    with Cluster(1) as cluster:
+        archive_once(cluster, tmp_path)
+        query(cluster, "CREATE ()")
+        query(cluster, "STOP DATABASE neo4j WAIT", "system")
+        cluster.node(1).restart()
+        with samyama.connect(cluster.uri) as client:
+            archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
+            assert archiver.run(threading.Event(), 60)
+        database = Database("neo4j", 1)
+        assert (archiver.status[database].last, archiver._positions()[database].last) == (1, 0)
 
 
 def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:

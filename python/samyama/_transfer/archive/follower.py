@@ -118,10 +118,10 @@ class Follower:
         ):
             raise _mismatch(end)
         self.has_diverged = False
-        self._repair(sources)
+        self._repair(end, sources)
         self._mark_complete(leader)
 
-    def _repair(self, sources: list[Source]) -> None:
+    def _repair(self, end: int, sources: list[Source]) -> None:
         while self.corrupt_logs:
             corrupt = self.corrupt_logs[-1]
             files = self._fetch_again(corrupt.first, corrupt.last, sources, corrupt.clock_step)
@@ -129,7 +129,7 @@ class Follower:
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
-        for first, last in list(self.timeline.gaps(self.progress.last if self.progress else 0)):
+        for first, last in list(self.timeline.gaps(end)):
             if not self._fetch_again(first, last, sources) and first not in self._reported_gaps:
                 self._reported_gaps.add(first)
                 self.report_failure(

@@ -187,7 +187,7 @@ class Timeline:
             if wal.first > reached + 1:
                 yield reached + 1, wal.first - 1
             reached = max(reached, wal.last)
-        if max(reached, self.snapshots[-1].number) < last:
+        if reached < last:
             yield reached + 1, last
 
     def describe_lost_start(self, first: int | None, expired_us: int) -> str | None:

@@ -203,7 +203,11 @@ class Replay:
             (wal.first - 1 for wal in self.timeline.logs if wal.first > number),
             default=self.last(),
         )
-        return f"{self._store}/{self._database.folder} has no log file with the transactions {number + 1} to {last}"
+        is_stopped = any(snapshot.is_stopped for snapshot in self.timeline.snapshots[-1:])
+        return (
+            f"{self._store}/{self._database.folder} has no log file with the transactions {number + 1} to {last}"
+            + " (the archiver can fetch them after START DATABASE)" * is_stopped
+        )
 
     def _before_start_error(self, until: Target) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)

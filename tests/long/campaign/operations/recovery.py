@@ -27,7 +27,7 @@ from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 import samyama
 from samyama._transfer.archive.layout import format_time
-from samyama.testing import Cluster
+from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.faults import (
     BlockedLog,
@@ -66,14 +66,17 @@ def block_threads(run: Run) -> None:
     kinds = ["serve", "serve", "log", "raft"]
     # A stuck planner is only noticed after 15 timeouts.
     kinds += ["planner"] * (run.settings.get("raft.stall_timeout_ms", 0) <= 2_000)
-    inject(run, StuckThreads(run.pick(kinds), _choice(run)))
+    inject(run, fault := StuckThreads(run.pick(kinds), _choice(run)))
+    others = [node for node in run.cluster if node not in fault.nodes]
     for database in run.model.writable():
         if min(len(run.cluster.nodes), (database.topology or [3])[0]) >= 3:
-            run.wait("no failover", lambda database=database: _write_error(run, database))
+            run.wait("no failover", lambda database=database: _write_error(run, database, others))
 
 
-def _write_error(run: Run, database: Database) -> str:
-    outcome = run.write(new_batch(run, database, Batch(1, 10), ("", {"db": database.name})))
+def _write_error(run: Run, database: Database, nodes: list[Node] | None = None) -> str:
+    outcome = run.write(
+        new_batch(run, database, Batch(1, 10), ("", {"db": database.name})), nodes=nodes
+    )
     return "" if outcome.error in run.allowed_rejections() else outcome.error
 
 
