@@ -47,6 +47,7 @@ mod threads;
 pub mod types;
 
 pub use config::{LogStore, NodeConfig};
+pub use consensus::snapshots::FAILED_VERIFICATION;
 pub use disk::Disks;
 pub use election::history::{Election, Reason};
 pub use entry_trace::EntryTrace;

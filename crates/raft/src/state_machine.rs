@@ -89,6 +89,11 @@ pub trait StateMachine: Send + 'static {
         |_| false
     }
 
+    /// Returns the function that verifies a payload before it is replicated, since it may have been cached for long.
+    fn is_intact(&self) -> fn(&Bytes) -> bool {
+        |_| true
+    }
+
     /// Pins the current state. The caller takes the handle before `apply` and drops it after responding, so
     /// that proposers do not wait for replaced data to be freed.
     fn pin_state(&self) -> Option<Box<dyn Send>> {

@@ -101,7 +101,9 @@ impl Scrubber {
     /// Starts to repair what it finds. The log that all databases share is scrubbed with `system`.
     fn scrub(&self, database: &Database, pace: &mut dyn FnMut()) -> Option<Vec<String>> {
         let mut problems = Vec::from_iter(self.scrub_graph(database, pace)?.err());
-        problems.extend(database.replica.history.scrub_buffer().err().map(|error| error.to_string()));
+        let keys = database.replica.keys.lock().clone();
+        let verified = keys.verify().and(database.replica.history.scrub_buffer());
+        problems.extend(verified.err().map(|error| error.to_string()));
         if let Some(member) = database.raft.member() {
             if let Some(reason) = problems.first() {
                 member.report_corruption(reason.clone());

@@ -97,7 +97,8 @@ impl Watchdog {
             let name = || Arc::clone(&database.name);
             observe(Stall::Writer(name()), database.writer.metrics.activity.current(), LONG_STEP_ROUNDS);
             if let step @ Some(_) = database.replica.history.throttling.current() {
-                observe(Stall::History(name()), step, LONG_STEP_ROUNDS);
+                // No write completes meanwhile, but one flush can have hundreds of megabytes.
+                observe(Stall::History(name()), step, 2 * ROUNDS_PER_TIMEOUT);
                 continue;
             }
             // The leader only publishes the view that its writer has built.

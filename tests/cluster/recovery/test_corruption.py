@@ -8,6 +8,7 @@ import uuid
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
+from random import Random
 
 import pytest
 from tests.cluster.recovery.helpers import (
@@ -113,6 +114,45 @@ def test_a_corrupt_history_record_never_reaches_a_file(cluster: Cluster, is_flus
         "a flush", lambda: [*directory_of(node).glob("history/*.history")], TIMEOUT_S
     )
     assert text.encode() in min(files).read_bytes()
+
+
+def test_a_corrupt_idempotency_key_is_repaired(cluster: Cluster) -> None:
+    text = write_note(cluster)
+    payment = samyama.Query(
+        "CREATE (:Payment)", {"samyama.idempotency_key": (key := str(uuid.uuid4()))}
+    )
+    with samyama.connect(cluster.uri, retry_s=TIMEOUT_S) as client:
+        client.execute_query(payment)
+        with injected(cluster, CorruptValue(key, pick_leader)) as node:
+            assert "idempotency keys are corrupt" in administer(cluster, "verify", code=Exit.FAILED)
+        wait_repaired(node, text)
+        client.execute_query(payment)
+    assert query(cluster, "MATCH (n:Payment) RETURN count(n)") == [1]
+
+
+@pytest.mark.parametrize("damaged", ["cached entry", "log file", "snapshot header"])
+def test_a_leader_survives_what_it_cannot_read_for_a_follower(damaged: str) -> None:
+    with Cluster(
+        3, settings={"raft": STEADY["raft"] | (SNAPSHOTS if damaged == "snapshot header" else {})}
+    ) as cluster:
+        (lagging := cluster.followers()[0]).stop()
+        query(cluster, "CREATE (:Note {text: $text})", text=(text := str(uuid.uuid4())))
+        if damaged == "cached entry":
+            CorruptValue(text, pick_leader, encoded=True).begin(cluster, Random(1))
+        elif damaged == "log file":
+            # Reopening the replica empties its cache.
+            for command in ("STOP", "START"):
+                query(cluster, f"{command} DATABASE neo4j", "system")
+            assert query(cluster, NOTE) == [text]
+            segment = min(cluster.leader().directory.glob("data/log/*.wal"))
+            flip_bit(segment, segment.read_bytes().index(text.encode()))
+        else:
+            while (cluster.leader().status().purged_index or 0) < 10:
+                write_many(cluster)
+            flip_bit(newest_snapshot(cluster.leader()), 30)
+        lagging.restart(TIMEOUT_S)
+        wait_repaired(lagging, text)
+        assert all(node.alive for node in cluster)
 
 
 def test_the_background_scrub_repairs_a_single_node() -> None:

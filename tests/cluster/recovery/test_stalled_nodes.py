@@ -70,6 +70,20 @@ def test_waiting_for_the_history_files_does_not_fail_the_liveness_probe() -> Non
         writes.result()
 
 
+def test_opening_a_database_does_not_block_consensus() -> None:
+    with closing(Cluster(1)) as cluster:
+        disk = FailingDisk(node := cluster.node(1))
+        # Only the snapshots of the next database are affected.
+        node.environment["FAILING_DISK_BELOW"] += "groups/2/snapshots/"
+        cluster.start()
+        disk.delay("fsync", 3_600_000)
+        query(cluster, "CREATE DATABASE slow", "system")
+        wait_until("its directories", (node.directory / "data/groups/2/history").exists, TIMEOUT_S)
+        for _ in range(20):
+            query(cluster, "CREATE ()")
+        disk.heal()
+
+
 def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None:
     address = f"samyama-{uuid.uuid4()}"
     with (

@@ -113,8 +113,7 @@ pub(crate) struct Machine<T: Runtime> {
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
     membership: OMembership<T>,
-    /// The newest snapshot that was loaded or installed.
-    current: Option<(Meta, Option<SnapshotFile>)>,
+    current: CurrentSnapshot,
     /// Held while a snapshot is written, which keeps the state in memory.
     build_lock: Arc<tokio::sync::Mutex<()>>,
     applied: Arc<watch::Sender<LogIndex>>,
@@ -141,7 +140,8 @@ impl<T: Runtime> Machine<T> {
         startup: Arc<StartupProgress>,
         traces: Arc<EntryTraces>,
     ) -> io::Result<Self> {
-        let (mut last_applied, mut membership, mut current) = (None, OMembership::<T>::default(), None);
+        let (mut last_applied, mut membership) = (None, OMembership::<T>::default());
+        let current = CurrentSnapshot::default();
         if let Some(store) = &snapshots
             && let Some((file, header)) = store.newest()?
         {
@@ -150,7 +150,7 @@ impl<T: Runtime> Machine<T> {
             membership = meta.last_membership.clone();
             cluster_membership.restore(membership.membership(), header.ids_max);
             applied.send_replace(header.last.map_or(0, |id| id.index));
-            current = Some((meta, Some(file)));
+            current.advance(&meta, Some(file));
         }
         Ok(Machine {
             check: inner.check_snapshot(),
@@ -175,7 +175,7 @@ impl<T: Runtime> Machine<T> {
         self.cluster_membership.restore(meta.last_membership.membership(), ids_max);
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
-        self.current = Some((meta.clone(), file));
+        self.current.advance(meta, file);
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index()));
     }
 }
@@ -276,6 +276,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
             check: self.check,
+            current: self.current.clone(),
             corruption: Arc::clone(&self.corruption),
             build_lock: Arc::clone(&self.build_lock),
             meta: Meta { last_log_id: self.last_applied, last_membership: self.membership.clone() },
@@ -318,19 +319,21 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     async fn get_current_snapshot(
         &mut self,
     ) -> Result<Option<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>>, io::Error> {
-        // A builder may have finished a file that is newer than `current`.
-        if let Some(store) = &self.snapshots
-            && let Some((file, header)) = store.newest()?
-        {
-            return Ok(Some(Snapshot {
-                meta: header_to_meta::<T>(&header)?,
-                snapshot: SnapshotData { file: Some(file), is_received: false },
-            }));
+        Ok(self.current.0.lock().clone().map(|(meta, snapshot)| Snapshot { meta, snapshot }))
+    }
+}
+
+/// The newest snapshot that was loaded, installed or built. Its file stays open, because a failure to open it for a
+/// peer would stop openraft.
+#[derive(Clone, Default)]
+struct CurrentSnapshot(Arc<Mutex<Option<(Meta, SnapshotData)>>>);
+
+impl CurrentSnapshot {
+    fn advance(&self, meta: &Meta, file: Option<SnapshotFile>) {
+        let mut current = self.0.lock();
+        if current.as_ref().is_none_or(|(known, _)| known.last_log_id <= meta.last_log_id) {
+            *current = Some((meta.clone(), SnapshotData { file, is_received: false }));
         }
-        Ok(self.current.as_ref().map(|(meta, file)| Snapshot {
-            meta: meta.clone(),
-            snapshot: SnapshotData { file: file.clone(), is_received: false },
-        }))
     }
 }
 
@@ -342,6 +345,7 @@ pub(crate) struct SnapshotBuilder<T: Runtime> {
     build_lock: Arc<tokio::sync::Mutex<()>>,
     check: Decode,
     corruption: Arc<OnceLock<String>>,
+    current: CurrentSnapshot,
     meta: Meta,
     ids_max: u64,
     runtime: PhantomData<T>,
@@ -399,6 +403,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
             };
             match built {
                 Ok(file) => {
+                    self.current.advance(&meta, Some(file.clone()));
                     return Ok(Snapshot {
                         meta,
                         snapshot: SnapshotData { file: Some(file), is_received: false },

@@ -5,7 +5,7 @@ use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -65,6 +65,8 @@ pub(crate) struct Network<T> {
     pub(crate) sending: SnapshotProgress,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
+    /// Shared with the log store.
+    pub(crate) unreadable_before: Arc<AtomicU64>,
     pub(crate) runtime: PhantomData<T>,
 }
 
@@ -265,8 +267,18 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         // sends them with the client for entries.
         let channel = if rpc.entries.is_empty() { Channel::Heartbeat } else { self.channel };
         let last = rpc.entries.last().map(|entry| entry.log_id.index());
+        let next = rpc.prev_log_id.map_or(0, |id| id.index() + 1);
         if last.is_some() {
             failpoints::hit(Failpoint::Replication);
+        } else if self.channel != Channel::Heartbeat
+            && next < self.network.unreadable_before.load(Ordering::Relaxed)
+        {
+            // Only a failure ends the replication stream, which keeps these entries from being purged.
+            return Err(self.rpc_error(
+                CallError::Broken("the next entries cannot be read".into()),
+                RPCTypes::AppendEntries,
+                ttl,
+            ));
         }
         let (vote, committed) = (vote::<T>(&rpc.vote), rpc.leader_commit.as_ref().map(log_id::<T>));
         let lease = &self.network.leases.lease;

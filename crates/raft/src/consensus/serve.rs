@@ -240,7 +240,7 @@ impl<T: Runtime> Server<T> {
             }
             Incoming::Receiving(current) if chunk.offset > 0 && current.name() == chunk.name => current,
             Incoming::Receiving(other) => {
-                other.discard()?;
+                offloaded::<T, _>(move || other.discard()).await??;
                 store.receive(&chunk.name)?
             }
             Incoming::Idle => store.receive(&chunk.name)?,

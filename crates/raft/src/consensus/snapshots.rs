@@ -24,12 +24,13 @@ use crate::{Decode, LogIndex, StagedState};
 pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
 /// The prefix of a peer's error when its disk is full.
 pub(crate) const RECEIVER_FULL: &str = "no space to receive a snapshot";
-/// The kind of error for a new snapshot that is corrupt when it is read back.
-pub(crate) const FAILED_VERIFICATION: io::ErrorKind = io::ErrorKind::InvalidInput;
+/// The kind of error for a new snapshot whose source, or whose file when it is read back, is corrupt.
+pub const FAILED_VERIFICATION: io::ErrorKind = io::ErrorKind::InvalidInput;
 /// How soon a snapshot is retried after a disk was full.
 pub(crate) const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 
 /// The snapshot data passed through openraft.
+#[derive(Clone)]
 pub struct SnapshotData {
     /// None for a node without a disk.
     pub(crate) file: Option<SnapshotFile>,

@@ -8,8 +8,12 @@ use std::io;
 use std::marker::PhantomData;
 use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::{Stream, TryStreamExt, stream};
+use openraft::AsyncRuntime;
 use openraft::entry::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
@@ -24,6 +28,8 @@ use crate::log::{FlushCallback, Log};
 use crate::membership::ClusterMembership;
 use crate::runtime::offloaded;
 
+const UNREADABLE_RETRY: Duration = Duration::from_millis(250);
+
 /// Implements both openraft's log storage and its log reader. All clones use the same log.
 #[derive(Clone)]
 pub(crate) struct LogStore<T> {
@@ -31,6 +37,10 @@ pub(crate) struct LogStore<T> {
     traces: Arc<EntryTraces>,
     cluster_membership: Arc<ClusterMembership>,
     leases: Arc<Leases>,
+    /// See [`crate::StateMachine::is_intact`].
+    pub(crate) is_intact: fn(&Bytes) -> bool,
+    /// A follower that needs an entry before this index gets a snapshot, because a read has failed.
+    pub(crate) unreadable_before: Arc<AtomicU64>,
     runtime: PhantomData<T>,
 }
 
@@ -41,7 +51,15 @@ impl<T: Runtime> LogStore<T> {
         cluster_membership: Arc<ClusterMembership>,
         leases: Arc<Leases>,
     ) -> Self {
-        LogStore { log, traces, cluster_membership, leases, runtime: PhantomData }
+        LogStore {
+            log,
+            traces,
+            cluster_membership,
+            leases,
+            is_intact: |_| true,
+            unreadable_before: Arc::default(),
+            runtime: PhantomData,
+        }
     }
 
     /// Returns the entries of the range that the log holds, up to about `bytes_max` bytes. Old ones are read
@@ -81,8 +99,25 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         Ok(self.log.vote().map(to_openraft_vote::<T>))
     }
 
+    /// Reads entries for a follower. An error would stop this node, although its state has the committed ones.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<OEntry<T>>, io::Error> {
-        self.read(start..end, APPEND_BYTES_MAX).await
+        let is_corrupt = |entry: &OEntry<T>| match &entry.payload {
+            EntryPayload::Normal(payload) => !(self.is_intact)(&payload.0),
+            _ => false,
+        };
+        let error = match self.read(start..end, APPEND_BYTES_MAX).await {
+            Ok(entries) if !entries.iter().any(is_corrupt) => return Ok(entries),
+            Ok(_) => io::Error::other("a cached log entry is corrupt"),
+            Err(error) => error,
+        };
+        if self.log.committed().is_none_or(|id| id.index < start) {
+            return Err(error);
+        }
+        if self.unreadable_before.fetch_max(start + 1, Ordering::Relaxed) <= start {
+            tracing::error!("could not read the entries from {start}; sending a snapshot instead: {error}");
+        }
+        T::Rt::sleep(UNREADABLE_RETRY).await;
+        Ok(Vec::new())
     }
 
     /// Reads the entries for the state machine. After startup there may be more than fit into memory, so they

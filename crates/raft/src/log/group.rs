@@ -191,7 +191,15 @@ impl Log {
             // If the writer has failed, the state has entries that the disk lacks. A member that was opened
             // on it would acknowledge them, so the group stays closed until the node starts again.
             if done.await && is_first {
-                let state = GroupState { is_closed: false, ..shared.state.lock().clone() };
+                let mut state = GroupState { is_closed: false, ..shared.state.lock().clone() };
+                // A replica is reopened after memory corruption, which may be in the cached entries.
+                if !shared.node.is_in_memory() {
+                    state.tail = VecDeque::new();
+                    shared
+                        .node
+                        .tail_bytes
+                        .fetch_sub(std::mem::take(&mut state.tail_bytes), Ordering::Relaxed);
+                }
                 shared.node.store_closed(shared.group, state);
             }
         }

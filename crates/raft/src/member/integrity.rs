@@ -70,6 +70,12 @@ impl<T: Runtime> Member<T> {
 }
 
 impl<T: Runtime> MemberState<T> {
+    /// Returns whether no entry should be kept for followers.
+    pub(super) fn needs_full_purge(&self) -> bool {
+        let first = self.log.bounds().0.map_or(0, |purged| purged.index + 1);
+        first < self.network.unreadable_before.load(Ordering::Relaxed) || self.log.blocks_compaction()
+    }
+
     pub(super) fn report_corruption(&self, reason: String) {
         self.watched.corruption.get_or_init(|| reason.clone());
         self.fail(Fatal::Internal(reason));

@@ -113,7 +113,9 @@ impl<T: Runtime> Member<T> {
     ) -> io::Result<Self> {
         let cluster = environment.cluster_membership.identity().cluster;
         let snapshots = match environment.snapshots {
-            Some(disk) => Some(SnapshotStore::open(disk, (cluster, group))?),
+            Some(disk) => {
+                Some(offloaded::<T, _>(move || SnapshotStore::open(disk, (cluster, group))).await??)
+            }
             None => None,
         };
         let startup = Arc::clone(&environment.startup);
@@ -128,7 +130,7 @@ impl<T: Runtime> Member<T> {
             true => environment.initial_members.unwrap_or_else(|| config.members.clone()),
             false => BTreeMap::new(),
         };
-        let fingerprints = machine.fingerprints();
+        let (fingerprints, is_intact) = (machine.fingerprints(), machine.is_intact());
         let watched = Watched::default();
         let traces = Arc::new(EntryTraces::new(T::now));
         let mut machine = Machine::<T>::open(
@@ -164,14 +166,16 @@ impl<T: Runtime> Member<T> {
             health: Arc::clone(&environment.health),
             sending: Arc::clone(&watched.sending),
             is_snapshot_corrupt: Arc::clone(&watched.is_snapshot_corrupt),
+            unreadable_before: Arc::default(),
             runtime: std::marker::PhantomData,
         };
-        let store = LogStore::new(
+        let mut store = LogStore::new(
             log.clone(),
             Arc::clone(&traces),
             Arc::clone(&environment.cluster_membership),
             Arc::clone(&leases),
         );
+        (store.is_intact, store.unreadable_before) = (is_intact, Arc::clone(&network.unreadable_before));
         let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network.clone(), store, machine)
             .await
             .map_err(io::Error::other)?;

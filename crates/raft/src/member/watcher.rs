@@ -304,13 +304,13 @@ impl Watcher {
     /// Purges the log after a new snapshot. Some entries stay for a follower that was briefly offline.
     async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
-        let blocks_compaction = inner.log.blocks_compaction();
-        if snapshot <= self.purged_for && !blocks_compaction {
+        let needs_full_purge = inner.needs_full_purge();
+        if snapshot <= self.purged_for && !needs_full_purge {
             return;
         }
         self.purged_for = snapshot;
         let entries =
-            if blocks_compaction { 0 } else { CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries) };
+            if needs_full_purge { 0 } else { CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries) };
         let bytes = inner.config.snapshot_log_bytes.saturating_mul(CATCH_UP_SNAPSHOT_INTERVALS);
         let up_to =
             inner.log.purge_index(snapshot, entries, bytes).filter(|up_to| *up_to > self.purge_requested);
@@ -359,7 +359,7 @@ impl Watcher {
         if is_corrupt {
             tracing::error!("this node's snapshot is corrupt; writing a new one. Check the disk");
         }
-        if is_corrupt || was_ignored || (applied > since && (is_due || inner.log.blocks_compaction())) {
+        if is_corrupt || was_ignored || (applied > since && (is_due || inner.needs_full_purge())) {
             self.snapshot_requested_at = applied;
             self.bytes_at_snapshot = Some(bytes);
             if let Err(error) = inner.raft.trigger().snapshot().await {

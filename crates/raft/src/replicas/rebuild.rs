@@ -62,7 +62,7 @@ impl<T: Runtime> ReplicaManager<T> {
         });
         let preserved = preserving.await;
         log.close().await;
-        tracing::warn!("rebuilding this replica from its leader; its old files are in {}", preserved?);
+        tracing::warn!("discarded this replica; its files are kept in {}", preserved?);
         self.list_preserved().await;
         Ok(())
     }

@@ -471,6 +471,9 @@ impl<T: Runtime> Reconciler<T> {
         self.failures.remove(&group);
         self.node.states.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
+        if matches!(self.phase(group), Some(Phase::Quarantined(reason)) if reason == LOST_WRITES) {
+            self.node.preserve(group, 0, LOST_WRITES.into()).await?;
+        }
         // After a restart a stale catalog may briefly contain the group again, and the tombstone keeps a
         // half-deleted replica closed. The tombstone is optional on a full disk, where dropping a database
         // must still free space.

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use imbl::OrdMap;
-use samyama_bytes::{read_block, write_block};
-use samyama_raft::LogIndex;
+use samyama_bytes::{read_block, to_borsh, write_block};
+use samyama_raft::{FAILED_VERIFICATION, LogIndex};
 
 use super::{ForwardKey, KeyRecord, TransactionKeys};
 use crate::limits::{
@@ -63,6 +63,12 @@ struct ClientApplied {
     timestamp_ms: u64,
 }
 
+impl ClientApplied {
+    fn checksum(&self, key: &str) -> u32 {
+        crc32c::crc32c(&to_borsh(&(key, self)))
+    }
+}
+
 /// The table. It is cheap to clone: the idempotency keys are in a persistent map, and few forwarding keys are
 /// kept at a time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,6 +78,8 @@ pub struct KeyTable {
     /// The idempotency keys by transaction number, oldest first.
     by_age: OrdMap<u64, Arc<str>>,
     client_bytes: usize,
+    /// The XOR of the checksums of the idempotency keys, which can stay in memory for days.
+    checksum: u32,
 }
 
 impl KeyTable {
@@ -130,6 +138,7 @@ impl KeyTable {
 
     fn insert_client(&mut self, key: Arc<str>, client: ClientApplied) {
         self.client_bytes += KEY_BYTES + key.len() + client.applied.stored_results.len();
+        self.checksum ^= client.checksum(&key);
         self.by_age.insert(client.applied.number, Arc::clone(&key));
         self.clients.insert(key, client);
     }
@@ -148,6 +157,7 @@ impl KeyTable {
         {
             self.by_age.remove(&number);
             if let Some(client) = self.clients.remove(&oldest) {
+                self.checksum ^= client.checksum(&oldest);
                 self.client_bytes -= KEY_BYTES + oldest.len() + client.applied.stored_results.len();
             }
         }
@@ -214,8 +224,17 @@ impl NodeKeys {
 }
 
 impl KeyTable {
+    /// Recomputes the checksum from the content.
+    pub fn verify(&self) -> io::Result<()> {
+        match self.clients.iter().fold(self.checksum, |rest, (key, client)| rest ^ client.checksum(key)) {
+            0 => Ok(()),
+            _ => Err(io::Error::new(FAILED_VERIFICATION, "its idempotency keys are corrupt in memory")),
+        }
+    }
+
     /// Writes the table in snapshot format (`docs/format/snapshot_state.md`).
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
+        self.verify()?;
         write_block(&(&self.forwarding, self.clients.iter().collect::<Vec<_>>()), out)
     }
 

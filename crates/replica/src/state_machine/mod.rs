@@ -450,6 +450,10 @@ impl StateMachine for Machine {
         if self.catalog.is_some() { entry_kinds::frees_space } else { |_| false }
     }
 
+    fn is_intact(&self) -> fn(&Bytes) -> bool {
+        |payload| payload.is_empty() || samyama_bytes::verify_checksum(payload).is_some()
+    }
+
     fn pin_state(&self) -> Option<Box<dyn Send>> {
         (!self.is_recovering).then(|| Box::new(self.state.view.clone()) as _)
     }
