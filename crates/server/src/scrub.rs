@@ -94,6 +94,8 @@ impl Scrubber {
 
     /// Scrubs a replica at full speed, and returns its problems. Returns None if that could not be done.
     pub async fn scrub_now(self: Arc<Self>, database: Arc<Database>) -> Option<Vec<String>> {
+        // Plans contain literals, and have no checksum.
+        database.plans.invalidate();
         let guard = Arc::clone(&self.on_demand).lock_owned().await;
         in_background(move || (self.scrub(&database, &mut || ()), guard).0).await?
     }

@@ -7,6 +7,7 @@ import shutil
 import uuid
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -286,6 +287,17 @@ def test_verify_reads_a_stopped_database(cluster: Cluster) -> None:
     assert re.findall(r"neo4j: node (\d):", administer(cluster, "verify", code=Exit.FAILED)) == [
         "2"
     ]
+
+
+def test_compaction_survives_and_removes_a_corrupt_segment() -> None:
+    with Cluster(1, settings={"raft": SNAPSHOTS, "storage": {"segment_bytes": 1 << 20}}) as cluster:
+        query(cluster, "CREATE ROLE flipped", "system")
+        segment = min((node := cluster.node(1)).directory.glob("data/log/*.wal"))
+        flip_bit(segment, segment.read_bytes().index(b"flipped"))
+        write = partial(query, cluster, "MERGE (n) SET n.text = $text + rand()", text="x" * 100_000)
+        wait_until("compaction", lambda: write() or not segment.exists(), TIMEOUT_S)
+        node.restart(TIMEOUT_S)
+        assert "flipped" in query(cluster, "SHOW ROLES", "system")
 
 
 def test_a_misplaced_snapshot_and_a_corrupt_log_are_reported() -> None:

@@ -27,6 +27,7 @@ const WASTE_DIVISOR: u64 = 5;
 /// If `input` fails, or the snapshot is corrupt.
 pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
     let (mut fingerprint, mut tokens, mut nodes, mut relationships) = (Wrapping(0), BTreeMap::new(), 0, 0);
+    let mut next_ids = (0, 0);
     let header = scan(input, |record, labels, properties| {
         let with_properties = |own, fact, id| {
             properties
@@ -40,10 +41,12 @@ pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
             }
             LoadedRecord::Node { id, .. } => {
                 nodes += 1;
+                next_ids.0 = id.0.saturating_add(1).max(next_ids.0);
                 with_properties(node_facts(*id, labels), Fact::NodeProperty, id.0)
             }
             LoadedRecord::Relationship { id, ends, .. } => {
                 relationships += 1;
+                next_ids.1 = id.0.saturating_add(1).max(next_ids.1);
                 with_properties(relationship_fact(*id, *ends), Fact::RelationshipProperty, id.0)
             }
             LoadedRecord::Schema(effect) => {
@@ -56,7 +59,7 @@ pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
             }
         };
     })?;
-    header.check((nodes, relationships), fingerprint.0)
+    header.check((nodes, relationships), next_ids, fingerprint.0)
 }
 
 /// The values of one property of one label or type.

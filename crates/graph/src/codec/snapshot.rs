@@ -262,22 +262,31 @@ pub(super) struct Header {
 }
 
 impl Header {
-    /// Compares the header with the numbers of nodes and relationships, and the fingerprint, of the content.
-    pub(super) fn check(&self, counts: (u64, u64), fingerprint: u128) -> io::Result<()> {
+    /// Compares the header with the numbers and next ids of nodes and relationships, and the fingerprint, of the content.
+    pub(super) fn check(
+        &self,
+        counts: (u64, u64),
+        next_ids: (u64, u64),
+        fingerprint: u128,
+    ) -> io::Result<()> {
         if counts != (self.nodes, self.relationships) {
             return Err(corrupt("its node or relationship count does not match its header"));
         }
         if fingerprint != self.fingerprint {
             return Err(corrupt("its fingerprint does not match its header"));
         }
+        if self.next_node < next_ids.0 || self.next_relationship < next_ids.1 {
+            return Err(corrupt("its next free ids are in use"));
+        }
         Ok(())
     }
 
     fn finish(self, mut graph: Graph) -> io::Result<View> {
-        self.check((graph.node_count(), graph.relationship_count()), graph.fingerprint)?;
-        if self.next_node < graph.next_node || self.next_relationship < graph.next_relationship {
-            return Err(corrupt("its next free ids are in use"));
-        }
+        self.check(
+            (graph.node_count(), graph.relationship_count()),
+            (graph.next_node, graph.next_relationship),
+            graph.fingerprint,
+        )?;
         graph.transaction_number = self.transaction_number;
         graph.schema_epoch = self.schema_epoch;
         graph.next_node = self.next_node;

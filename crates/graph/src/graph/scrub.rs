@@ -1,4 +1,4 @@
-//! Detects memory corruption in a live graph, in linear time and constant memory.
+//! Detects memory corruption in a live graph, in linear time.
 
 use std::num::Wrapping;
 
@@ -26,6 +26,9 @@ struct Recount {
     /// The ids that the bitmaps should contain, and how many of these they lack.
     ids: u64,
     missing_ids: u64,
+    has_future_id: bool,
+    /// The sum over all nodes of their degree times their number of labels.
+    labeled_ends: u64,
 }
 
 impl Recount {
@@ -70,6 +73,13 @@ impl Graph {
         if recount.adjacency.0 != 0 {
             return Err("the adjacency does not match the relationships".into());
         }
+        if recount.has_future_id {
+            return Err("the next free ids are in use".into());
+        }
+        // Each end counts once for its type, and once for any type.
+        if self.pattern_counts.all().into_values().fold(0, u64::wrapping_add) != 2 * recount.labeled_ends {
+            return Err("the relationship counts do not match the adjacency".into());
+        }
         let mut online = self.indexes.iter().filter(|index| !self.is_populating(index.definition.id));
         online.try_for_each(|index| self.scrub_index(index, pace))
     }
@@ -82,12 +92,14 @@ impl Graph {
                 recount.fingerprint += property_fact(Fact::NodeProperty, id, key, &value);
             }
             recount.count_id(self.all_nodes.contains(id));
+            recount.has_future_id |= id >= self.next_node;
             for label in node.labels.as_slice() {
                 recount.count_id(self.by_label[usize::from(label.0)].contains(id));
             }
             for direction in [Direction::Outgoing, Direction::Incoming] {
                 for entry in self.adjacency(NodeId(id), direction, None).flatten() {
                     recount.adjacency += adjacency_hash(NodeId(id), direction, *entry);
+                    recount.labeled_ends += node.labels.as_slice().len() as u64;
                 }
             }
         });
@@ -101,6 +113,7 @@ impl Graph {
                 recount.fingerprint += property_fact(Fact::RelationshipProperty, id, key, &value);
             }
             recount.count_id(self.all_relationships.contains(id));
+            recount.has_future_id |= id >= self.next_relationship;
             recount.count_id(self.by_type[usize::from(ends.type_id.0)].contains(id));
             let towards = |neighbor| Adjacent::new(neighbor, RelationshipId(id));
             recount.adjacency -= adjacency_hash(ends.start, Direction::Outgoing, towards(ends.end));
@@ -124,5 +137,21 @@ impl Graph {
         } else {
             Err(format!("index `{}` does not match the properties", definition.name))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{View, check_snapshot, write_snapshot};
+
+    #[test]
+    fn a_corrupt_id_counter_fails_the_scrub_and_the_snapshot() {
+        let (mut graph, mut snapshot) = (Graph::default(), Vec::new());
+        assert!(graph.create_node(NodeId(0), &[], &[]).is_ok() && graph.scrub(&mut || ()).is_ok());
+        graph.next_node = 0;
+        assert_eq!(graph.scrub(&mut || ()), Err("the next free ids are in use".into()));
+        assert!(write_snapshot(&View::from_graph(graph), &mut snapshot).is_ok());
+        assert!(check_snapshot(&mut &snapshot[..]).is_err());
     }
 }

@@ -229,7 +229,10 @@ impl<T: Runtime> Peer<T> {
         }
         let mut offset = 0;
         loop {
-            let data = self.read_chunk(&file.content, offset, total).await.map_err(broken)?;
+            let data = self.read_chunk(&file.content, offset, total).await.map_err(|error| {
+                self.network.is_snapshot_corrupt.store(true, Ordering::Relaxed);
+                broken(error)
+            })?;
             let name = file.name.clone();
             let chunk = SnapshotChunk { vote: sender, name, offset, total, data };
             let len = chunk.data.len() as u64;

@@ -6,7 +6,6 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 
 use super::backend::EntryReader;
 use super::contents::Contents;
@@ -34,10 +33,7 @@ impl Contents {
     }
 
     /// Returns the records with which the next segment begins: the state of each group, and the old entries of some.
-    ///
-    /// # Errors
-    /// When these entries cannot be read.
-    pub(super) fn initial_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, LogRecord)>> {
+    pub(super) fn initial_records(&self, segment_bytes: u64) -> Vec<(GroupId, LogRecord)> {
         let (mut extents, mut space) = (self.extents(), segment_bytes / REWRITE_DIVISOR);
         // If not all groups fit, the oldest entries go first.
         extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
@@ -46,7 +42,11 @@ impl Contents {
             let age_min = if bytes <= SMALL_BYTES_MAX { 1 } else { REWRITE_AGE };
             if oldest_age >= age_min && bytes <= space {
                 space -= bytes;
-                rewritten.insert(group, self.locations.read(group, range)?);
+                match self.locations.read(group, range) {
+                    Ok(entries) => drop(rewritten.insert(group, entries)),
+                    // The group then blocks compaction, so a snapshot replaces these entries.
+                    Err(error) => tracing::error!(%group, "could not rewrite old log entries: {error}"),
+                }
             }
         }
         let mut records = self.states();
@@ -55,7 +55,7 @@ impl Contents {
             records.push((group, LogRecord::State { state: self.groups[&group], is_rewrite: true }));
             records.extend(entries.into_iter().map(|entry| (group, LogRecord::Entry(entry))));
         }
-        Ok(records)
+        records
     }
 
     /// Returns the mostly idle groups that pin old segments.

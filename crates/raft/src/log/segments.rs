@@ -186,7 +186,6 @@ impl Segments {
             self.is_sealed = true;
         }
         let records = self.position.contents.initial_records(self.options.segment_bytes);
-        let records = records.map_err(|error| failed(&*self.disk, &name, &error))?;
         let first_sequence = self.position.sequence;
         let start = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
         let SegmentStart { offset, sequence } = match start {

@@ -45,7 +45,7 @@ pub(super) struct HistoryIndex {
     pub scheduled_flush: Weak<()>,
     /// Set after a failed write.
     pub retry_at: Option<Instant>,
-    /// Set if a flush has found the buffer corrupt.
+    /// Set if a flush or the archiver has met a corrupt record in memory.
     pub is_suspect: bool,
 }
 

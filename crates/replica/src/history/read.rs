@@ -59,6 +59,9 @@ impl History {
             let Some(segment) = self.segment_with(number + 1, Io::Allowed)? else {
                 return Ok((!found.is_empty()).then_some(found));
             };
+            if segment.verify().is_err() {
+                self.index.lock().is_suspect = true;
+            }
             found.push(segment.after(number));
             (bytes, number) = (bytes + segment.bytes(), segment.last.number);
         }
@@ -83,13 +86,14 @@ impl History {
         Ok(rest.and_then(|rest| Some((rest.base, rest.records().next()?.position))))
     }
 
-    /// Returns whether a scrub is due now, because the buffer could not be flushed.
+    /// Returns whether a scrub is due now, because a record in memory was corrupt.
     pub fn take_suspicion(&self) -> bool {
         std::mem::take(&mut self.index.lock().is_suspect)
     }
 
-    /// Verifies the records in memory.
+    /// Verifies the records in memory, and drops those that were loaded from a file.
     pub fn scrub_buffer(&self) -> io::Result<()> {
+        let _loaded = self.index.lock().loaded.take();
         let segments = self.index.lock().buffer.segments();
         segments.iter().try_for_each(HistorySegment::verify)
     }

@@ -29,12 +29,15 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     };
     let is_usable = |member: &MemberStatus| {
         !matches!(reports.state(member.id, group), Some(ReplicaStatus::Quarantined(_)))
-            && !is_out_of_service(node_context, &cluster, member)
     };
     // If no replica is usable, list them anyway so that the client gets the reason.
     if status.members.iter().any(is_usable) {
         status.members.retain(is_usable);
     }
+    // The client may reach the only primary even if this node does not.
+    let is_in_service = |member: &MemberStatus| !is_out_of_service(node_context, &cluster, member);
+    let has_writer = status.members.iter().any(|member| member.voter && is_in_service(member));
+    status.members.retain(|member| is_in_service(member) || member.voter && !has_writer);
     let client = client_address(context);
     let mut members = member_addresses(node_context, &status, client);
     let addresses =

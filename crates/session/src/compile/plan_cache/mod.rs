@@ -176,7 +176,7 @@ pub struct PlanCache {
     id: u64,
     /// The declarations of all procedures, encoded for the front end.
     procedures: Mutex<Arc<[u8]>>,
-    /// Incremented when `procedures` is replaced.
+    /// Incremented to invalidate all plans, as when `procedures` is replaced.
     procedures_epoch: AtomicU64,
     pub metrics: PlanCacheMetrics,
 }
@@ -199,6 +199,10 @@ impl PlanCache {
     /// Replaces the procedure declarations and invalidates existing plans.
     pub fn define_procedures(&self, document: Arc<[u8]>) {
         *self.procedures.lock() = document;
+        self.invalidate();
+    }
+
+    pub fn invalidate(&self) {
         self.procedures_epoch.fetch_add(1, Ordering::Release);
     }
 
