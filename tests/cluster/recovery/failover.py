@@ -11,6 +11,7 @@ from functools import partial
 from tests.cluster.recovery.helpers import TIMEOUT_S, injected, wait_healthy
 
 from samyama._client.admin import Admin
+from samyama._client.retry import RetryPolicy
 from samyama.testing import Cluster, Node
 from samyama.testing.faults import BlockedLog, Pause, StuckThreads, instrument
 from samyama.testing.faults.disk import FailingDisk
@@ -37,7 +38,9 @@ def _hung_file_system(cluster: Cluster) -> Iterator[Node]:
     disk = FailingDisk(node := cluster.followers()[0])
     node.restart(TIMEOUT_S)
     wait_healthy(cluster)
-    Admin(cluster.leader().http).transfer_leadership(node.id, TIMEOUT_S)
+    RetryPolicy(TIMEOUT_S).call(
+        lambda: Admin(cluster.leader().http).transfer_leadership(node.id, TIMEOUT_S)
+    )
     disk.delay("fsync", 3_600_000)
     yield node
     disk.remove()

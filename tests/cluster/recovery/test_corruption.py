@@ -367,10 +367,12 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
 def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
     later_writes: int, tmp_path: Path
 ) -> None:
-    with Cluster(3, settings={"raft": SNAPSHOTS}) as cluster:
+    with Cluster(3, settings={"raft": STEADY["raft"] | SNAPSHOTS}) as cluster:
         witness, rolled_back, absent = cluster.nodes
         cluster.wait_converged(TIMEOUT_S)
         absent.stop()
+        # The copy has the elections that this causes, so only `neo4j` loses entries.
+        query(cluster, "CREATE ROLE replicated", "system")
         with injected(cluster, RolledBackDisk(lambda *_: [rolled_back])):
             write_many(cluster)
             cluster.wait_converged(TIMEOUT_S)

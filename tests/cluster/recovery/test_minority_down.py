@@ -162,7 +162,9 @@ def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) ->
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(3, links=True, settings=STEADY) as cluster:
+    # A node that stalls on a busy machine resigns, even during a batched statement.
+    settings = {"raft": STEADY["raft"] | {"stall_timeout_ms": 6_000}}
+    with Cluster(3, links=True, settings=settings) as cluster:
         yield cluster
 
 
@@ -228,6 +230,8 @@ def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> 
         running = threads.submit(client.run, statement, db="batches")
         try:
             wait_until("a batch", lambda: leader.status("batches").nodes, TIMEOUT_S)
+            # Until the statement started, a slow leader was free to hand over.
+            leader = cluster.leader(database="batches")
             preferred.restart(TIMEOUT_S)
             with pytest.raises(Unavailable, match="would abort a batched statement"):
                 Admin(leader.http).transfer_leadership(id, TIMEOUT_S, "batches")

@@ -286,11 +286,10 @@ class Archiver:
             return
         self.problems.pop("the cluster", None)
         self._check_leaders(sources)
-        now_us = self._now_us
-        self._began_us = min(self._began_us, now_us)
-        self._start_snapshot(now_us)
+        self._began_us = min(self._began_us, self._now_us)
+        self._start_snapshot(self._now_us)
         self._attempt("the store", self._maintain)
-        self._verifier.step([self._follower(database) for database in self._listed], now_us)
+        self._verifier.step([self._follower(database) for database in self._listed], self._now_us)
 
     def _follower(self, database: Database) -> Follower:
         return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))

@@ -13,11 +13,8 @@ GAP_US_MIN = 600_000_000
 
 
 def observe(clock: ClockRecord, now_us: int, keep_us: int) -> ClockRecord:
-    previous_us, gap_us, doubted_until_us = (
-        clock.observed_us or now_us,
-        clock.gap_us,
-        clock.doubted_until_us,
-    )
+    previous_us = clock.observed_us or now_us
+    gap_us, doubted_until_us = clock.gap_us, clock.doubted_until_us
     if now_us < previous_us - SKEW_US_MAX:
         # Unless this undoes a step forward, the times up to the previous one occur twice.
         repeated_until_us = 0 if gap_us[0] <= now_us < gap_us[1] else previous_us

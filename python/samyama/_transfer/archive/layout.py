@@ -23,7 +23,6 @@ __all__ = [
     "FUTURE_US_MAX",
     "STATUS",
     "SYSTEM",
-    "UNBOUNDED_US",
     "ClockRecord",
     "ClockStep",
     "read_clock",
