@@ -231,6 +231,13 @@ def test_a_running_archiver_reports_and_repairs_its_marker(source: Source) -> No
     assert not source.problems()
     assert source.node.metrics("system")["samyama_archive_failures_total"] == before + 1
 
+    running, marker = source.archiver(), source.directory / "archive/ARCHIVE"
+    marker.unlink()
+    marker.mkdir()
+    assert not running.run(threading.Event(), 2)
+    running.run(threading.Event(), 0)
+    assert source.node.metrics("system")["samyama_archive_failures_total"] == before + 2
+
 
 def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) -> None:
     once = ("archive", source.cluster.uri, "--to", source.store, "--once")

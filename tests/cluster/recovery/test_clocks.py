@@ -155,3 +155,17 @@ def test_the_archiver_notices_a_node_that_starts_in_the_future(tmp_path: Path) -
         assert node.metrics("system")["samyama_archive_failures_total"]
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, after_the_write)
+
+
+def test_a_correction_casts_doubt_on_the_commits_before_it(tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        archive_once(cluster, tmp_path)
+        with injected(cluster, ClockJump(2)) as node:
+            node.restart(TIMEOUT_S)
+            query(cluster, ORDERS, count=1)
+            after_the_write = now()
+            time.sleep(3)
+        query(cluster, ORDERS, count=1)
+        archive_once(cluster, tmp_path)
+        with pytest.raises(Rejected, match="is ambiguous"):
+            restored_nodes(tmp_path, after_the_write)

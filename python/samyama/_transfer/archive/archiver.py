@@ -431,13 +431,17 @@ class Archiver:
             self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
             or "expire" not in self._done_at
         ):
-            self._done_at["expire"] = time.monotonic()
+            is_retry = self._done_at.pop("expire", None) is None and "the store" in self.problems
             try:
                 self._check_marker()
                 self._expire()
-            except (CorruptBackup, Rejected) as error:
+            except CorruptBackup as error:
                 self._follower(SYSTEM).report_failure(str(error))
+            except (OSError, Rejected) as error:
+                if is_retry and self._is_due("unreadable", REPEAT_EVERY_S):
+                    self._follower(SYSTEM).report_failure(f"{self._store} is unusable: {error}")
                 raise
+            self._done_at["expire"] = time.monotonic()
         status = {
             database: follower.progress
             for database, follower in self._followers.items()

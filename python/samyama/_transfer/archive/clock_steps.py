@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from samyama._core import now_us
+from samyama._transfer.archive.clock import DOUBT_US
 from samyama._transfer.archive.layout import FUTURE_US_MAX, SYSTEM, ClockStep, format_time
 from samyama._transfer.archive.replay import Replay
 
@@ -34,7 +35,12 @@ def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
 def _steps(replay: Replay) -> list[ClockStep]:
     """Return the disjoint ranges of unreliable commit times."""
     logs = replay.timeline.logs
-    steps = [wal.clock_step for wal in logs if wal.clock_step]
+    # A step may be the correction of a clock that has been wrong since its machine booted.
+    steps = [
+        step._replace(low_us=max(0, step.low_us - DOUBT_US))
+        for wal in logs
+        if (step := wal.clock_step)
+    ]
     if (newest_us := max((wal.time_us for wal in logs), default=0)) > now_us() + FUTURE_US_MAX:
         steps.append(ClockStep(now_us(), newest_us))
     merged: list[ClockStep] = []
