@@ -293,6 +293,9 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
 
 
 def test_a_full_node_can_be_inspected_and_can_drop_a_projection(tmp_path: Path) -> None:
+    # The first database of a process loads the engine and the planner, which take most of the margin.
+    with samyama.open(tmp_path) as db:
+        db.execute("RETURN 1")
     limit_bytes = psutil.Process().memory_info().rss + 100 * MIB
     with samyama.open(
         tmp_path, settings=Settings(limits=Limits(memory_bytes_max=limit_bytes))
