@@ -10,6 +10,7 @@ from functools import partial
 
 from tests.cluster.recovery.helpers import TIMEOUT_S, injected, wait_healthy
 
+import samyama
 from samyama._client.admin import Admin
 from samyama._client.retry import RetryPolicy
 from samyama.testing import Cluster, Node
@@ -60,9 +61,11 @@ STALLS: dict[str, Callable[[Cluster], AbstractContextManager[Node]]] = {
 def time_write(cluster: Cluster, faulty: Node) -> float:
     """Return the seconds until a write through another node is acknowledged."""
     started, other = time.monotonic(), next(node for node in cluster if node is not faulty)
-    with cluster.driver(other, max_transaction_retry_time=TIMEOUT_S) as driver:
-        # The statement is not in the plan cache, and slow enough to be logged.
-        driver.execute_query(f"CALL apoc.util.sleep(2) CREATE (n{time.time_ns()})")
+    # The statement is not in the plan cache, and slow enough to be logged.
+    statement = f"CALL apoc.util.sleep(2) CREATE (n{time.time_ns()})"
+    with samyama.connect(other.bolt_uri, retry_s=TIMEOUT_S) as client:
+        # A leader that stalls during the commit leaves the outcome unknown, so the retry needs a key.
+        client.execute_query(samyama.Query(statement, {"samyama.idempotency_key": statement}))
     return time.monotonic() - started
 
 
