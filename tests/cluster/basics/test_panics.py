@@ -37,7 +37,7 @@ def test_a_panic_while_applying_to_one_database_does_not_stop_the_node() -> None
         node = cluster.nodes[0]
         driver.execute_query("CREATE DATABASE films WAIT")
         assert inject(node, "apply") == 200
-        with BoltConnection(node.bolt, timeout_s=120) as connection, pytest.raises(BoltFailure):
+        with BoltConnection(node.bolt) as connection, pytest.raises(BoltFailure):
             connection.run("CREATE (:Film)", db="films")
         driver.execute_query("CREATE (:Other)")
         wait_until("the quarantine", lambda: "this replica is quarantined" in node.log_text(), 120)

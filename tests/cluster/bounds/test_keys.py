@@ -39,8 +39,8 @@ def cluster() -> Iterator[Cluster]:
 
 def test_new_keys_are_rejected_before_a_recent_one_is_evicted(cluster: Cluster) -> None:
     with (
-        BoltConnection(cluster.leader().bolt, timeout_s=60) as connection,
-        BoltConnection(cluster.followers()[0].bolt, timeout_s=60) as follower,
+        BoltConnection(cluster.leader().bolt) as connection,
+        BoltConnection(cluster.followers()[0].bolt) as follower,
     ):
         started = time.monotonic()
         rejections = [failure for id in range(160) if (failure := order(connection, id))]
@@ -62,8 +62,8 @@ def test_a_slow_forwarded_write_survives_being_overtaken_by_many_others(cluster:
     """About 70 of these results fill the follower's key table."""
     address = cluster.followers()[0].bolt
     with (
-        BoltConnection(address, timeout_s=60) as slow,
-        BoltConnection(address, timeout_s=60) as quick,
+        BoltConnection(address) as slow,
+        BoltConnection(address) as quick,
     ):
         slow.send((RUN, "CALL apoc.util.sleep(2500) CREATE (:Slow)", {}, {}), (PULL, {"n": -1}))
         with ThreadPoolExecutor(1) as threads:

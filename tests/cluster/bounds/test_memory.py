@@ -42,7 +42,7 @@ def failure_of(connection: BoltConnection, query: str, **parameters: object) -> 
 
 def run(node: Node, query: str, **parameters: object) -> str:
     """Return the single result value, or the error code."""
-    with BoltConnection(node.bolt, timeout_s=60) as connection:
+    with BoltConnection(node.bolt) as connection:
         try:
             return str(connection.run(query, parameters).value)
         except BoltFailure as failure:
@@ -80,7 +80,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryCg
         )
 
         # The graph grows to its limit. Other operations still work.
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             nodes, rejected = 0, None
             while rejected is None and nodes < 1_000_000:
                 rejected = failure_of(connection, GROW, text="y" * 1_000)
@@ -127,7 +127,7 @@ def test_deleting_every_second_node_frees_capacity() -> None:
     }
     with (
         Cluster(1, settings=settings) as cluster,
-        BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as connection,
+        BoltConnection(cluster.nodes[0].bolt) as connection,
     ):
         connection.run("CREATE INDEX FOR (n:Filler) ON n.i")
         created = 0
@@ -154,7 +154,7 @@ def test_indexes_that_do_not_fit_are_rejected() -> None:
         run(node, "UNWIND range(1, 10000) AS i CREATE (:Mixed {s: 'short'}) RETURN count(*)")
         words = " ".join(f"w{i}" for i in range(1_500_000))
         run(node, "CREATE (:Mixed:Long {s: $words}) RETURN 1", words=words)
-        with BoltConnection(node.bolt, timeout_s=120) as connection:
+        with BoltConnection(node.bolt) as connection:
             connection.run("CREATE INDEX FOR (n:N) ON (n.s)")
             connection.run("CREATE FULLTEXT INDEX FOR (n:Later) ON EACH [n.s]")
             # Each of these would take 300 MiB or more.
@@ -218,7 +218,7 @@ def test_an_idle_node_returns_the_memory_freed_during_startup() -> None:
 
 
 def test_an_idle_connection_keeps_no_memory_of_its_last_request() -> None:
-    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as client:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as client:
         client.run("RETURN size($text)", {"text": "x" * 4 * MIB})
         node = cluster.nodes[0]
         wait_until(
@@ -277,7 +277,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
         graph_bytes = psutil.Process(follower.pid).memory_info().rss - empty_bytes
         follower.resume()
         stale = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
-        with BoltConnection(follower.bolt, timeout_s=60) as connection:
+        with BoltConnection(follower.bolt) as connection:
 
             def is_installed() -> bool:
                 with suppress(BoltFailure):

@@ -110,7 +110,7 @@ def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator
     """Run a slow query on every node until each has used this much CPU time."""
     evidence: list[str] = []
     outcomes: list[str] = []
-    connections = [BoltConnection(node.bolt, timeout_s=300.0) for node in cluster]
+    connections = [BoltConnection(node.bolt) for node in cluster]
 
     def run_query(connection: BoltConnection) -> None:
         try:

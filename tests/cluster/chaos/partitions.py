@@ -177,7 +177,7 @@ def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
     """Check that all nodes hold the same serials, and that these match the clients' outcomes."""
     by_node: dict[int, list[int]] = {}
     for node in cluster:
-        with BoltConnection(node.bolt, timeout_s=60.0) as connection:
+        with BoltConnection(node.bolt) as connection:
             rows = connection.run("MATCH (w:W) RETURN w.serial", mode="r").rows
             by_node[node.id] = sorted(row[0] for row in rows)
     first = next(iter(by_node.values()))

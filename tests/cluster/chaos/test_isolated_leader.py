@@ -186,7 +186,7 @@ def test_a_deposed_leader_does_not_acknowledge_a_no_op_write() -> None:
             Admin(cluster.leader().http).transfer_leadership(old.id)
         return cluster.leader() is old
 
-    with cluster, BoltConnection(old.bolt, timeout_s=120) as late:
+    with cluster, BoltConnection(old.bolt) as late:
         wait_until("node 1 to lead", is_leader, 120)
         assert late.run(delete).value == 0
         cluster.isolate(old.id)

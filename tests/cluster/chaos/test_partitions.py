@@ -236,7 +236,7 @@ def test_entries_may_take_longer_than_a_heartbeat_interval() -> None:
     }
     with Cluster(3, links=True, settings={"raft": raft}) as cluster:
         leader, followers = cluster.leader(), cluster.followers()
-        with BoltConnection(leader.bolt, timeout_s=60) as client:
+        with BoltConnection(leader.bolt) as client:
             client.run("CREATE (:W)")
             for follower in followers:
                 cluster.links.delay(leader.id, follower.id, 250)

@@ -23,7 +23,7 @@ def terms(cluster: Cluster) -> dict[str, int]:
 
 def test_a_host_stall_does_not_count_toward_the_election_timeout() -> None:
     with Cluster(3) as cluster:
-        with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+        with BoltConnection(cluster.leader().bolt) as connection:
             for number in range(3):
                 connection.run(f"CREATE DATABASE unused{number} WAIT")
 
@@ -49,7 +49,7 @@ def test_a_write_larger_than_the_socket_buffers_fails_over_from_a_frozen_leader(
     query, size = "CREATE (n {size: size($text)}) RETURN n.size", 12 << 20
     with Cluster(3) as cluster:
         leader = cluster.leader()
-        with BoltConnection(cluster.followers()[0].bolt, timeout_s=120) as connection:
+        with BoltConnection(cluster.followers()[0].bolt) as connection:
             connection.run(query, {"text": ""})
             leader.pause()
             assert connection.run(query, {"text": "x" * size}).value == size

@@ -257,7 +257,7 @@ def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
                         transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
         address = next(row["address"] for row in hosts if row["name"] == "shard0")
         other = next(node for node in cluster if node.bolt != address)
-        with BoltConnection(other.bolt, timeout_s=60) as connection:
+        with BoltConnection(other.bolt) as connection:
             # The failure is in rows that were read ahead. It has ended the transaction of that constituent.
             early = "CALL { USE spread.shard0 UNWIND range(1500, 0, -1) AS v RETURN 1 / v AS x } RETURN x LIMIT 2"
             with pytest.raises(BoltFailure, match="/ by zero"):
@@ -269,7 +269,7 @@ def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
             with pytest.raises(BoltFailure, match=r"TransientError.*Nothing was done"):
                 connection.commit()
         for node in cluster:
-            with BoltConnection(node.bolt, timeout_s=60) as connection:
+            with BoltConnection(node.bolt) as connection:
                 assert connection.run(SUMS, db="spread").rows == before
         assert cluster.panics() == []
 

@@ -56,7 +56,7 @@ def run_query(node: Node, database: str, query: str, **parameters: Any) -> list[
 
     def attempt() -> Any:
         try:
-            with BoltConnection(node.bolt, timeout_s=120) as connection:
+            with BoltConnection(node.bolt) as connection:
                 return connection.run(query, parameters, db=database)
         except BoltFailure as failure:
             if "Transient" not in failure.code and "NotALeader" not in failure.code:

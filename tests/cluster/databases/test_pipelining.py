@@ -18,7 +18,7 @@ IN_DEFAULT = {"db": "neo4j"}
 
 @pytest.fixture(scope="module")
 def connection() -> Iterator[BoltConnection]:
-    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=60) as connection:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as connection:
         connection.run("CREATE DATABASE films WAIT")
         connection.run("CREATE USER tina SET PASSWORD 'likes films' SET HOME DATABASE films")
         connection.run("GRANT ROLE publisher TO tina")

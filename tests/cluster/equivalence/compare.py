@@ -139,7 +139,7 @@ class Comparison(ExitStack):
         outcomes: list[Outcome],
         content: dict[str, tuple[str, ...]],
     ) -> tuple[str, object, object] | None:
-        with BoltConnection(cluster.leader(60).bolt, timeout_s=60) as admin:
+        with BoltConnection(cluster.leader(60).bolt) as admin:
             for text in SET_UP:
                 admin.run(text)
             # Every node has to know the user's home database.

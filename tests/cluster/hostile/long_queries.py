@@ -58,7 +58,7 @@ def _send_short(node: Node, client: int, deadline: float, latencies_ms: list[flo
 def _send_huge(address: str, seconds: float, outcomes: Queue[str | None]) -> None:
     """Runs in a separate process, so that building these queries does not delay the short ones."""
     deadline = time.monotonic() + seconds
-    with BoltConnection(address, timeout_s=60.0) as connection:
+    with BoltConnection(address) as connection:
         for number in _count_until(deadline):
             for text in huge_queries(number):
                 begin = time.monotonic()

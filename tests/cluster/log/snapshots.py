@@ -105,7 +105,7 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
         _settle(node)
         acknowledged = [write for write in writes if write.outcome == "acknowledged"]
         assert len(acknowledged) == len(writes), "a write failed without a fault"
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             stored = connection.run("MATCH (w:W) RETURN count(w)").value
         assert stored == len(acknowledged), f"{len(acknowledged)} acknowledged, {stored} stored"
         newest = snapshot_files(node.directory / "data/groups/1/snapshots")[0]
@@ -129,7 +129,7 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
 
 def load_graph(node: Node, nodes: int, relationships: int) -> None:
     """Load the nodes and relationships over Bolt."""
-    with BoltConnection(node.bolt, timeout_s=120) as connection:
+    with BoltConnection(node.bolt) as connection:
         connection.run("CREATE INDEX FOR (p:P) ON (p.i)")
         for query, total in ((NODES, nodes), (RELATIONSHIPS, relationships)):
             for start in range(0, total, BATCH):

@@ -55,7 +55,7 @@ def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_pat
 def test_a_node_stops_when_a_segment_was_deleted(index: int) -> None:
     with Cluster(1, settings={"storage": {"segment_bytes": 1 << 20}}) as cluster:
         node = cluster.nodes[0]
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             while len(segments := sorted(node.directory.glob("data/log/*.wal"))) < 2:
                 connection.run("CREATE ({text: $text})", {"text": os.urandom(50_000).hex()})
             segments[index].unlink()

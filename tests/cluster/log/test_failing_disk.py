@@ -119,7 +119,7 @@ def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_intact(
         node.stop()
         disk = FailingDisk(node)
         cluster.start()
-        with BoltConnection(node.bolt, timeout_s=120) as connection:
+        with BoltConnection(node.bolt) as connection:
             for number in range(12):
                 disk.delay("fdatasync", 10 * (number % 3))
                 connection.run(
@@ -137,7 +137,7 @@ def test_a_hanging_sync_is_reported_in_the_status() -> None:
         node.stop()
         disk = FailingDisk(node)
         cluster.start()
-        with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as pool:
+        with BoltConnection(node.bolt) as connection, ThreadPoolExecutor(1) as pool:
             disk.delay("fdatasync", 120_000)
             write_future = pool.submit(write, connection, 0)
             wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)

@@ -75,7 +75,7 @@ def test_a_single_node_rejects_writes_serves_reads_and_recovers_automatically() 
         node.wait_ready()
         assert count(node) == acknowledged
         # The error is transient, so ON ERROR RETRY retries a batch until it times out or space is freed.
-        with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as thread:
+        with BoltConnection(node.bolt) as connection, ThreadPoolExecutor(1) as thread:
             assert connection.run(RETRIED, {"seconds": 0.2}).value == 0
             retrying = thread.submit(connection.run, RETRIED, {"seconds": 50})
             assert not wait([retrying], 0.3).done

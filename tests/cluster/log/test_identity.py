@@ -34,7 +34,7 @@ def startup_error(node: Node) -> str:
 
 def routing_addresses(node: Node) -> set[str]:
     """Return all addresses in the routing table of a node."""
-    with BoltConnection(node.bolt, timeout_s=60) as connection:
+    with BoltConnection(node.bolt) as connection:
         connection.send((ROUTE, {}, [], {}))
         return {
             address
@@ -85,7 +85,7 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_connected(tmp_
             other.start()
             leader = cluster.leader(database="system")
             with (
-                BoltConnection(leader.bolt, timeout_s=60) as connection,
+                BoltConnection(leader.bolt) as connection,
                 pytest.raises(BoltFailure, match="not initialized yet"),
             ):
                 connection.run("CREATE ()")
@@ -149,7 +149,7 @@ def test_only_a_caller_with_the_secret_can_notify_a_node_that_it_was_wiped() -> 
         for key, expected in ((None, 2), (b"wrong", 2), (secret, 0), (secret, incarnation)):
             call(key, expected)
         call(secret, 2, destination=3)
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             connection.run("CREATE ()")
         call(secret, 2)
         wait_until("the node to stop", lambda: not node.alive, 60)
@@ -162,7 +162,7 @@ def test_a_password_is_not_reported_as_wrong_before_the_cluster_has_users() -> N
         wait_until("the node to listen", lambda: "node started" in node.log_text(), 60)
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
         with pytest.raises(BoltFailure, match="not initialized yet"):
-            BoltConnection(node.bolt, auth=auth, timeout_s=60)
+            BoltConnection(node.bolt, auth=auth)
 
 
 def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:

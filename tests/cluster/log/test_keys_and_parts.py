@@ -83,7 +83,7 @@ def data(node: Node) -> Path:
 
 def write_large(node: Node) -> None:
     try:
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             connection.run(LARGE, {"count": 2_000, "text": TEXT})
     except (BoltFailure, ConnectionLost, OSError):
         pass  # it is killed

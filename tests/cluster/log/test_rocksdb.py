@@ -79,7 +79,7 @@ def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> 
 
         def write(i: int) -> BoltFailure | None:
             try:
-                with BoltConnection(node.bolt, timeout_s=60) as connection:
+                with BoltConnection(node.bolt) as connection:
                     connection.run("CREATE (:N {i: $i, s: $s})", {"i": i, "s": f"{i:100000}"})
             except BoltFailure as failure:
                 return failure

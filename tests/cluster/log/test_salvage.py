@@ -43,7 +43,7 @@ RENAMED = {"neo4j": 20, "salvaged2": 10, "salvaged3": 100, "salvaged4": 36}
 
 def fill(cluster: Cluster) -> Path:
     """Write the databases, stop the nodes, and return the data directory of one."""
-    with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+    with BoltConnection(cluster.leader().bolt) as connection:
         for name, count in WRITES.items():
             connection.run(f"CREATE DATABASE {name} IF NOT EXISTS WAIT")
             for i in range(count):
@@ -57,7 +57,7 @@ def fill(cluster: Cluster) -> Path:
                             cluster.nodes[-1].status(database="busy").snapshot_index > i - 45
                         ),
                     )
-            with BoltConnection(cluster.nodes[-1].bolt, timeout_s=60) as reader:
+            with BoltConnection(cluster.nodes[-1].bolt) as reader:
                 assert reader.run("MATCH (n:N) RETURN count(n)", db=name, mode="r").value == count
             if name == "archive":
                 connection.run("STOP DATABASE archive WAIT")
@@ -277,7 +277,7 @@ def test_a_member_is_recognised_without_its_peers_file(tmp_path: Path) -> None:
     """A member that joined later may not have that file, and the first one may lose it."""
     with Cluster(1, spares=1) as cluster:
         cluster.join()
-        with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+        with BoltConnection(cluster.leader().bolt) as connection:
             connection.run("CREATE (:N {i: 0})")
         cluster.wait_converged()
         for node in cluster:
@@ -320,7 +320,7 @@ def test_peers_treat_a_directory_with_only_an_identity_as_a_new_disk(
 
 def test_a_database_that_begins_with_a_snapshot_survives_earlier_corruption(tmp_path: Path) -> None:
     (nodes := tmp_path / "nodes.csv").write_text(":ID\n1\n")
-    with Cluster(1) as cluster, BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+    with Cluster(1) as cluster, BoltConnection(cluster.leader().bolt) as connection:
         (node,) = cluster.nodes
         connection.run("CREATE (:N {i: 0, text: '<neo4j 0>'})")
         arguments = ["--nodes", str(nodes), "--to", f"bolt://{node.bolt}", "--database", "films"]

@@ -27,7 +27,7 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
     with Cluster(1, settings=settings) as cluster:
         node = cluster.nodes[0]
         log = node.directory / "data/log"
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             connection.run("CREATE DATABASE archive WAIT")
             for _ in range(10):
                 connection.run("CREATE (:Old {text: $text})", {"text": "x" * 30_000}, db="archive")
@@ -43,7 +43,7 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
         node.kill()
         assert not verify(log.parent).corruptions
         cluster.start()
-        with BoltConnection(node.bolt, timeout_s=60) as connection:
+        with BoltConnection(node.bolt) as connection:
             connection.run("START DATABASE archive WAIT")
             assert connection.run("MATCH (n:Old) RETURN count(n)", db="archive").value == 10
 
@@ -59,7 +59,7 @@ def test_indexing_a_long_string_does_not_block_other_databases_on_followers() ->
         ThreadPoolExecutor(1) as pool,
     ):
         small, large, *readers = (
-            stack.enter_context(BoltConnection(node.bolt, timeout_s=120))
+            stack.enter_context(BoltConnection(node.bolt))
             for node in (cluster.leader(), cluster.leader(), *cluster)
         )
 

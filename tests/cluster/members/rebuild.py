@@ -117,7 +117,7 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
 
 def _compact_logs(cluster: Cluster) -> None:
     """Write until every node has a snapshot, and none the whole log."""
-    with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
+    with BoltConnection(cluster.leader().bolt) as connection:
 
         def all_purged() -> bool:
             for _ in range(200):
@@ -145,7 +145,7 @@ def _watch_streaming(
 
 def _check_writes(bolt: str, writes: list[Write]) -> None:
     query = "CALL { MATCH (w:W) RETURN w.serial AS serial } RETURN collect(serial) AS serials"
-    with BoltConnection(bolt, timeout_s=60) as connection:
+    with BoltConnection(bolt) as connection:
         stored = connection.run(query).value
     assert len(stored) == len(set(stored)), "a write was duplicated"
     missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(stored)

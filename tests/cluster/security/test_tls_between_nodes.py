@@ -107,9 +107,7 @@ def test_a_burst_of_writes_is_forwarded(files: CertificateFiles) -> None:
         ExitStack() as stack,
     ):
         follower = cluster.followers()[0]
-        clients = [
-            stack.enter_context(BoltConnection(follower.bolt, timeout_s=60)) for _ in range(300)
-        ]
+        clients = [stack.enter_context(BoltConnection(follower.bolt)) for _ in range(300)]
         for client in clients:
             client.send((RUN, "CREATE ()", {}, {}), (DISCARD, {"n": -1}))
         for client in 2 * clients:

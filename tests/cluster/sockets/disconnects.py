@@ -37,7 +37,7 @@ def start_reading(
     address: str, *requests: tuple[object, ...], messages: int = 200
 ) -> BoltConnection:
     """Send a query and slowly read the first responses."""
-    connection = BoltConnection(address, timeout_s=60.0)
+    connection = BoltConnection(address)
     connection.send(*requests)
     for _ in range(messages):
         connection.receive()

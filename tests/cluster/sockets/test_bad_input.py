@@ -142,7 +142,7 @@ def test_bad_input_before_login_gets_an_error(node: Node, name: str) -> None:
 @pytest.mark.parametrize("name", AFTER_LOGON)
 def test_bad_input_after_login_gets_an_error(node: Node, name: str) -> None:
     attack = AFTER_LOGON[name]
-    with BoltConnection(node.bolt, timeout_s=60.0) as connection:
+    with BoltConnection(node.bolt) as connection:
         if not attack.code and attack.closes is None:
             connection.send_raw(attack.payload)  # truncated, so no response is expected
             return

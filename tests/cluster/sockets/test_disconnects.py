@@ -207,11 +207,11 @@ def test_a_commit_right_after_terminate_fails_with_the_reason(cluster: Cluster) 
     find = (
         "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.doomed RETURN transactionId"
     )
-    with BoltConnection(node.bolt, timeout_s=60) as client:
+    with BoltConnection(node.bolt) as client:
         for _ in range(30):
             client.begin(tx_metadata={"doomed": True})
             client.run("CREATE ()")
-            with BoltConnection(node.bolt, timeout_s=60) as operator:
+            with BoltConnection(node.bolt) as operator:
                 operator.run("TERMINATE TRANSACTIONS $id", {"id": operator.run(find).value})
             with pytest.raises(BoltFailure, match="Terminated"):
                 client.commit()

@@ -29,7 +29,7 @@ def cluster() -> Iterator[Cluster]:
 @pytest.fixture(params=["leader", "follower"])
 def connection(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[BoltConnection]:
     node = cluster.leader() if request.param == "leader" else cluster.followers()[0]
-    with BoltConnection(node.bolt, timeout_s=60.0) as connection:
+    with BoltConnection(node.bolt) as connection:
         yield connection
 
 

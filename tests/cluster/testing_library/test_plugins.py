@@ -21,7 +21,7 @@ idle_check.TIMEOUT_S = 0.5
 
 def test_transaction():
     with Cluster(1) as cluster:
-        client = BoltConnection(cluster.nodes[0].bolt, timeout_s=60)
+        client = BoltConnection(cluster.nodes[0].bolt)
         client.begin()
         client.run("CREATE ()")
 

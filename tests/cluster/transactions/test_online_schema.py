@@ -129,7 +129,7 @@ def test_a_violation_after_the_scan_fails_the_constraint(rule: str, value: str) 
 
 
 def run_query(node: Node, query: str) -> list[Any]:
-    with BoltConnection(node.bolt, timeout_s=120) as connection:
+    with BoltConnection(node.bolt) as connection:
         return [row[0] for row in run_with_retries(connection, query, {}).rows]
 
 

@@ -140,7 +140,7 @@ class BoltConnection:
         self,
         address: str,
         *,
-        timeout_s: float = 60.0,
+        timeout_s: float = 300.0,
         version: tuple[int, int] = (5, 8),
         login: bool = True,
         auth: Mapping[str, str] | None = None,
