@@ -33,7 +33,8 @@ def pages() -> dict[str, Callable[[], str]]:
     from tools.reference.plans import render as render_plans
     from tools.reference.procedures import render as render_procedures
 
-    from samyama._engine.observability.alerts import ALERTS, render_page, render_rules
+    from samyama._engine.observability.alert_rules import render_page, render_rules
+    from samyama._engine.observability.alerts import ALERTS
     from samyama._engine.observability.dashboard import render_dashboard
     from samyama._engine.observability.reference import render as render_metrics
 

@@ -21,7 +21,7 @@ def alerts() -> None:
     \b
     Example: samyama metrics alerts > samyama-alerts.yml
     """
-    from samyama._engine.observability.alerts import render_rules
+    from samyama._engine.observability.alert_rules import render_rules
 
     echo(render_rules(), nl=False)
 
