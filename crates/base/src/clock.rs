@@ -7,6 +7,8 @@ use rustix::time::{ClockId, clock_gettime};
 
 /// Clocks that differ by at most this much agree.
 pub const SKEW_MAX: Duration = Duration::from_millis(500);
+/// Two nodes that agree with the cluster's time can differ by this much.
+pub const CLOCK_SKEW_US_MAX: u64 = 2 * SKEW_MAX.as_micros() as u64;
 
 const UNKNOWN: i64 = i64::MIN;
 static TRUSTED_EPOCH_US: AtomicI64 = AtomicI64::new(UNKNOWN);

@@ -191,6 +191,7 @@ pub(crate) fn scrub_metadata(disk: &dyn Disk) -> io::Result<()> {
         ("PEERS", false),
         ("PROMISES", false),
         ("GENERATIONS", false),
+        ("CLOCK", false),
     ] {
         let is_intact = match names.iter().any(|listed| listed == name) {
             true => verify_checksum(&read_file(disk, name)?).is_some(),

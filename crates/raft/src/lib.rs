@@ -52,7 +52,7 @@ pub use disk::Disks;
 pub use election::history::{Election, Reason};
 pub use entry_trace::EntryTrace;
 pub use groups::Groups;
-pub use health::NodeHealth;
+pub use health::{ClockCorrection, NodeHealth};
 pub use identity::parse_cluster_id;
 pub use log_migration::move_log;
 pub use member::Member;

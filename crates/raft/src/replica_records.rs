@@ -31,6 +31,8 @@ pub(super) enum Phase {
     Quarantined(String),
     /// The replica was quarantined for the given reason, and has left its group. Its files are being set aside.
     Discarded(String),
+    /// The replica has committed entries that its leader has lost. It is quarantined until an operator decides.
+    SoleCopy,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

@@ -150,6 +150,9 @@ impl Scrubber {
         };
         let scrubbed = panics::contained(|| published.view.scrub(&mut pace))
             .unwrap_or_else(|id| Err(format!("see {id}")));
+        if scrubbed.is_ok() && database.group == GroupId::SYSTEM {
+            self.node_context.shared_catalog().refresh(&published.view);
+        }
         Some(scrubbed.map_err(|reason| format!("its graph is corrupt in memory: {reason}")))
     }
 }

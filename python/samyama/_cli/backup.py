@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -216,6 +217,11 @@ def _verify_archive(location: str) -> None:
     help="Stop just before this time, or this transaction of --database. Archives only.",
 )
 @click.option(
+    "--trust-commit-times",
+    is_flag=True,
+    help="Compare --until with the recorded commit times even if a clock has jumped.",
+)
+@click.option(
     "--exclude-database",
     "excluded",
     multiple=True,
@@ -232,6 +238,7 @@ def restore(
     database: str | None,
     name: str | None,
     until: Target | None,
+    trust_commit_times: bool,
     excluded: tuple[str, ...],
     timeout_s: int | None,
 ) -> None:
@@ -262,6 +269,10 @@ def restore(
         raise click.UsageError(
             "transaction numbers are per database: specify --database, or a time for --until"
         )
+    if trust_commit_times:
+        if until is None or until.time_us is None:
+            raise click.UsageError("--trust-commit-times requires a time for --until")
+        until = replace(until, trusts_commit_times=True)
     if "://" not in target and timeout_s is not None:
         raise click.UsageError("--timeout-s requires a URI")
     if not is_online and name is not None:

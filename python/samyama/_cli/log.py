@@ -215,7 +215,8 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
     """Recover data from a corrupt directory into a new one.
 
     Each database keeps its latest intact snapshot and its log up to the first unreadable entry. Losses are
-    reported. DIRECTORY is not modified, and its node must be stopped.
+    reported. DIRECTORY is not modified, and its node must be stopped. To recover a discarded replica, name its
+    directory in quarantine/.
 
     \b
     Example: samyama log salvage data --to data-salvaged

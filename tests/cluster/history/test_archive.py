@@ -293,8 +293,8 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
         lambda: source.archive(keep_s=0.001) or len(source.files("graph")) == 1,
         60,
     )
-    assert set(read_status(source.store)) == set(list_timelines(source.store))
-    assert Database("system", 0) in read_status(source.store)
+    assert set(read_status(source.store).databases) == set(list_timelines(source.store))
+    assert Database("system", 0) in read_status(source.store).databases
 
 
 def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
@@ -420,9 +420,18 @@ def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> N
     )
 
 
+def test_archiving_continues_while_expiry_fails(source: Source) -> None:
+    source.archive()
+    archiver, number = source.archiver(), source.write()
+    (source.directory / "archive/RETENTION").write_text("corrupt")
+    assert archiver.run(threading.Event(), 60)
+    assert "expiry" in archiver.problems
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
 def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
     source.archive()
-    status = read_status(source.store)
+    status = read_status(source.store).databases
     films = max(entry for entry in status if entry.name == "films")
     write_status(source.store, status | {films: Progress(status[films].last, 1)}, ClockRecord())
     assert "`films` is only known to be complete until 1970" in source.problems()

@@ -80,7 +80,7 @@ def complete_us(location: str) -> dict[str, int]:
     with suppress(OSError):
         return {
             database.name: watermark.complete_us
-            for database, watermark in read_status(open_store(location)).items()
+            for database, watermark in read_status(open_store(location)).databases.items()
         }
     return {}
 

@@ -8,14 +8,15 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 
+import neo4j
 from tests.cluster.recovery.helpers import TIMEOUT_S, injected, wait_healthy
 
-import samyama
 from samyama._client.admin import Admin
 from samyama._client.retry import RetryPolicy
-from samyama.testing import Cluster, Node
+from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.faults import BlockedLog, Pause, StuckThreads, instrument
 from samyama.testing.faults.disk import FailingDisk
+from samyama.testing.outcomes import COMMIT_FAILED
 
 
 def faulty_cluster(size: int, **raft: int) -> Cluster:
@@ -63,9 +64,21 @@ def time_write(cluster: Cluster, faulty: Node) -> float:
     started, other = time.monotonic(), next(node for node in cluster if node is not faulty)
     # The statement is not in the plan cache, and slow enough to be logged.
     statement = f"CALL apoc.util.sleep(2) CREATE (n{time.time_ns()})"
-    with samyama.connect(other.bolt_uri, retry_s=TIMEOUT_S) as client:
-        # A leader that stalls during the commit leaves the outcome unknown, so the retry needs a key.
-        client.execute_query(samyama.Query(statement, {"samyama.idempotency_key": statement}))
+    # A leader that stalls during the commit leaves the outcome unknown, so the retry needs a key.
+    write = neo4j.Query(statement, {"samyama.idempotency_key": statement})
+
+    def attempt() -> bool:
+        try:
+            with driver.session() as session:
+                session.run(write).consume()
+        except neo4j.exceptions.Neo4jError as error:
+            if not error.is_retryable() and error.code != COMMIT_FAILED:
+                raise
+            return False
+        return True
+
+    with neo4j.GraphDatabase.driver(other.bolt_uri) as driver:
+        wait_until("the write", attempt, TIMEOUT_S)
     return time.monotonic() - started
 
 

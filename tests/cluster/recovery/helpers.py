@@ -20,6 +20,8 @@ from samyama.testing.bolt import BoltConnection
 from samyama.testing.faults import Fault
 
 TIMEOUT_S = 120
+#: Raft settings with which :func:`write_many` causes a snapshot.
+SNAPSHOTS = {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
 
 
 def query(
@@ -31,6 +33,11 @@ def query(
             row[0]
             for row in client.execute_query(statement, parameters, database_=database).records
         ]
+
+
+def write_many(cluster: Cluster) -> None:
+    for _ in range(25):
+        query(cluster, "CREATE ()")
 
 
 def local(node: Node, statement: str, database: str = "neo4j") -> Any:

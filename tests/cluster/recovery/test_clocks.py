@@ -14,6 +14,7 @@ from tests.cluster.recovery.helpers import (
     TIMEOUT_S,
     administer,
     archive_once,
+    cli,
     injected,
     local,
     now,
@@ -22,6 +23,7 @@ from tests.cluster.recovery.helpers import (
 )
 
 from samyama._base.exit_codes import Exit
+from samyama._ops.inspect.identity import read_corrections
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -139,7 +141,7 @@ def test_the_archiver_notices_a_node_that_starts_in_the_past(
             if runs_meanwhile:
                 archive_once(cluster, tmp_path)
             query(cluster, ORDERS, count=1)
-        archive_once(cluster, tmp_path)
+            archive_once(cluster, tmp_path)
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, before_the_write)
 
@@ -159,13 +161,29 @@ def test_the_archiver_notices_a_node_that_starts_in_the_future(tmp_path: Path) -
 
 def test_a_correction_casts_doubt_on_the_commits_before_it(tmp_path: Path) -> None:
     with instrument(Cluster(1)) as cluster:
-        archive_once(cluster, tmp_path)
+        archive_once(cluster, archive := tmp_path / "archive")
         with injected(cluster, ClockJump(2)) as node:
+            node.stop()
+            # After a boot with this clock, no process has seen the first step.
+            (corrections := node.directory / "data/CLOCK").unlink(missing_ok=True)
             node.restart(TIMEOUT_S)
             query(cluster, ORDERS, count=1)
-            after_the_write = now()
-            time.sleep(3)
-        query(cluster, ORDERS, count=1)
-        archive_once(cluster, tmp_path)
-        with pytest.raises(Rejected, match="is ambiguous"):
-            restored_nodes(tmp_path, after_the_write)
+            [stamp] = query(
+                cluster,
+                "CALL samyama.history.transactions() YIELD commitTime RETURN toString(commitTime)",
+            )
+            after_the_write = (datetime.fromisoformat(stamp) - timedelta(seconds=1)).isoformat()
+        # Nothing is committed after the correction, and the process that has seen it ends.
+        wait_until("the record of the step", corrections.exists, TIMEOUT_S)
+        assert round(read_corrections(corrections.parent)[0][2] / 1e6) == -2
+        node.restart(TIMEOUT_S)
+        time.sleep(2)
+        later = now()
+        archive_once(cluster, archive)
+        with pytest.raises(Rejected, match="candidates are the transactions 1 to 1"):
+            restored_nodes(archive, after_the_write)
+        with BoltConnection(node.bolt) as reader, pytest.raises(BoltFailure, match="ambiguous"):
+            reader.run("RETURN 1", mode="r", tx_metadata={"samyama.as_of": after_the_write})
+        assert restored_nodes(archive, later) == 1
+        restore = ("restore", archive, "--to", tmp_path / "graph", "--database", "neo4j")
+        assert "0 nodes" in cli(*restore, "--until", after_the_write, "--trust-commit-times")

@@ -9,21 +9,21 @@ from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from random import Random
 
 import pytest
 from tests.cluster.recovery.helpers import (
+    SNAPSHOTS,
     TIMEOUT_S,
     administer,
     archive_once,
     cli,
-    could_detect_rollback,
     flip_bit,
     injected,
     local,
     query,
     restored_nodes,
     wait_healthy,
+    write_many,
 )
 from tests.cluster.steady import STEADY
 
@@ -39,14 +39,12 @@ from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
 from samyama.testing.faults import (
     CorruptValue,
-    RolledBackDisk,
     pick_leader,
 )
 
 pytestmark = pytest.mark.cluster
 
 NOTE = "MATCH (n:Note) RETURN n.text"
-SNAPSHOTS = {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
 
 
 @pytest.fixture(scope="module")
@@ -60,11 +58,6 @@ def write_note(cluster: Cluster, topology: str = "") -> str:
     query(cluster, "CREATE (:Note {text: $text})", text=(text := str(uuid.uuid4())))
     cluster.wait_converged(TIMEOUT_S)
     return text
-
-
-def write_many(cluster: Cluster) -> None:
-    for _ in range(25):
-        query(cluster, "CREATE ()")
 
 
 def directory_of(node: Node) -> Path:
@@ -117,6 +110,17 @@ def test_a_corrupt_history_record_never_reaches_a_file(cluster: Cluster, is_flus
     assert text.encode() in min(files).read_bytes()
 
 
+def test_a_corrupt_history_record_is_repaired_for_the_archiver(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    write_note(cluster, "TOPOLOGY 1 PRIMARY")
+    archive_once(cluster, tmp_path)
+    query(cluster, "CREATE ({text: $text})", text=(text := str(uuid.uuid4())))
+    with injected(cluster, CorruptValue(text, pick_leader, encoded=True)):
+        archive_once(cluster, tmp_path)
+    assert restored_nodes(tmp_path) == 2
+
+
 def test_a_corrupt_idempotency_key_is_repaired(cluster: Cluster) -> None:
     text = write_note(cluster)
     payment = samyama.Query(
@@ -139,7 +143,8 @@ def test_a_leader_survives_what_it_cannot_read_for_a_follower(damaged: str) -> N
         (lagging := cluster.followers()[0]).stop()
         query(cluster, "CREATE (:Note {text: $text})", text=(text := str(uuid.uuid4())))
         if damaged == "cached entry":
-            CorruptValue(text, pick_leader, encoded=True).begin(cluster, Random(1))
+            with injected(cluster, CorruptValue(text, pick_leader, encoded=True)):
+                assert query(cluster, NOTE) == [text]
         elif damaged == "log file":
             # Reopening the replica empties its cache.
             for command in ("STOP", "START"):
@@ -154,6 +159,27 @@ def test_a_leader_survives_what_it_cannot_read_for_a_follower(damaged: str) -> N
         lagging.restart(TIMEOUT_S)
         wait_repaired(lagging, text)
         assert all(node.alive for node in cluster)
+
+
+def test_a_replica_that_cannot_replay_its_log_is_rebuilt() -> None:
+    with Cluster(3) as cluster:
+        text, node = write_note(cluster), cluster.node(3)
+        query(cluster, "STOP DATABASE neo4j WAIT", "system")
+        segment = min(node.directory.glob("data/log/*.wal"))
+        flip_bit(segment, segment.read_bytes().index(text.encode()))
+        query(cluster, "START DATABASE neo4j", "system")
+        wait_repaired(node, text)
+        [reason] = node.directory.glob("data/quarantine/*/REASON")
+        assert "its log is corrupt" in reason.read_text()
+
+
+def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:
+    statement = f"RETURN keys({{k{(key := uuid.uuid4().hex)}: 1}})[0]"
+    local(node := cluster.node(1), statement)
+    with injected(cluster, CorruptValue(f"k{key}", lambda *_: [node])):
+        assert local(node, statement) != f"k{key}"
+    administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
+    assert local(node, statement) == f"k{key}"
 
 
 def test_the_background_scrub_repairs_a_single_node() -> None:
@@ -190,6 +216,12 @@ def test_a_diverged_leader_is_rebuilt_and_the_archive_gets_a_new_base(
     assert restored_nodes(tmp_path) == 2
     assert "samyama_archive_verified_age_ms" in node.metrics()
     assert "kept its files in quarantine/" in administer(cluster, "status", code=None)
+
+    node.stop()
+    cli("log", "salvage", reason.parent, "--standalone", "--to", tmp_path / "saved")
+    node.restart(TIMEOUT_S)
+    with samyama.open(tmp_path / "saved") as saved:
+        assert saved.execute("MATCH (n) RETURN n.text").value() == ["new"]
 
 
 def test_the_archiver_finds_its_own_corrupt_files(cluster: Cluster, tmp_path: Path) -> None:
@@ -326,83 +358,3 @@ def test_a_misplaced_snapshot_and_a_corrupt_log_are_reported() -> None:
         assert "could not restart" in administer(cluster, "status", code=Exit.FAILED)
         flip_bit(data / "IDENTITY", 20)
         assert "IDENTITY: corrupt" in Admin(node.http).scrub("system", TIMEOUT_S)[0]
-
-
-@pytest.mark.parametrize("is_leader_lost", [False, True])
-def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost: bool) -> None:
-    with Cluster(3, spares=1) as cluster:
-        with injected(cluster, RolledBackDisk()) as node:
-            others = [other for other in cluster if other is not node]
-            write_many(cluster)
-            cluster.wait_converged(TIMEOUT_S)
-            if is_leader_lost:
-                # No process remembers what the node has acknowledged.
-                wait_until(
-                    "a new generation",
-                    lambda: all(could_detect_rollback(other, node) for other in others),
-                    TIMEOUT_S,
-                )
-                for other in cluster:
-                    other.kill()
-                others[0].start()
-        # It may find out before or after it has finished starting.
-        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S) in (
-            Exit.REJECTED,
-            Exit.DISK_FAILED,
-        )
-        assert f"the disk of node {node.id} was rolled back" in administer(
-            cluster, "status", code=Exit.FAILED
-        )
-        administer(cluster, "can-stop", others[0].id, code=Exit.FAILED)
-        node.start()
-        assert wait_until("its exit", lambda: node.exit_code, TIMEOUT_S) == Exit.REJECTED
-        if is_leader_lost:
-            others[1].start()
-        cluster.join(replaces=node.id, timeout_s=TIMEOUT_S)
-        assert query(cluster, "MATCH (n) RETURN count(n)") == [25]
-        wait_healthy(cluster)
-
-
-@pytest.mark.parametrize("later_writes", [1, 75], ids=["entries", "snapshot"])
-def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
-    later_writes: int, tmp_path: Path
-) -> None:
-    with Cluster(3, settings={"raft": STEADY["raft"] | SNAPSHOTS}) as cluster:
-        witness, rolled_back, absent = cluster.nodes
-        cluster.wait_converged(TIMEOUT_S)
-        absent.stop()
-        # The copy has the elections that this causes, so only `neo4j` loses entries.
-        query(cluster, "CREATE ROLE replicated", "system")
-        with injected(cluster, RolledBackDisk(lambda *_: [rolled_back])):
-            write_many(cluster)
-            cluster.wait_converged(TIMEOUT_S)
-            lost_term = witness.status().term
-            rolled_back.kill()
-            witness.stop()
-        absent.start()
-        while (leader := cluster.leader(TIMEOUT_S)).status().term <= lost_term:
-            Admin(leader.http).transfer_leadership(None, TIMEOUT_S)
-        for _ in range(later_writes):
-            query(cluster, "CREATE (:Later)")
-        # Only the logs show what has happened.
-        rolled_back.kill()
-        for _ in range(2):
-            witness.start()
-            wait_until(
-                "the report",
-                lambda: (
-                    "LOST committed"
-                    in (
-                        administer(cluster, "status", code=None)
-                        if witness.alive
-                        else witness.log_tail()
-                    )
-                ),
-                TIMEOUT_S,
-            )
-            witness.stop()
-        cli(
-            "log", "salvage", witness.directory / "data", "--standalone", "--to", tmp_path / "saved"
-        )
-        with samyama.open(tmp_path / "saved") as saved:
-            assert saved.execute("MATCH (n:!Later) RETURN count(n)").value() == [25]

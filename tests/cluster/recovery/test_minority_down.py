@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -75,6 +76,18 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
         assert "no member can send `solo`" in cli(
             "backup", uri, "--to", backup, "--timeout-s", 5, code=Exit.UNKNOWN
         )
+        cli(
+            "backup",
+            uri,
+            "--to",
+            tmp_path / "nothing",
+            "--database",
+            "solo",
+            "--timeout-s",
+            1,
+            code=Exit.REJECTED,
+        )
+        assert list(tmp_path.iterdir()) == [backup], "a failed backup leaves no files"
         assert "Not in this backup: solo" in cli("backup", "verify", backup)
         assert f"Node {lost.id} is down" in cli(
             "restore",
@@ -241,6 +254,32 @@ def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> 
     wait_until("the transfer", lambda: cluster.leader(database="batches") is preferred, TIMEOUT_S)
 
 
+def routing_table(node: Node, database: str) -> dict[str, list[str]]:
+    with BoltConnection(node.bolt) as client:
+        client.send((ROUTE, {}, [], {"db": database}))
+        return defaultdict(
+            list, {entry["role"]: entry["addresses"] for entry in client.summary()["rt"]["servers"]}
+        )
+
+
+def test_a_router_lists_an_only_primary_that_it_cannot_reach(cluster: Cluster) -> None:
+    primary = create_solo(cluster, 2)
+    if cluster.leader(database="system") is primary:
+        Admin(primary.http).transfer_leadership(None, TIMEOUT_S, "system")
+    router = cluster.wait_for_leader(primary.id, TIMEOUT_S, database="system")
+    cluster.links.cut(primary.id, router.id)
+    cluster.links.cut(router.id, primary.id)
+    wait_until(
+        "the router to notice",
+        lambda: primary.bolt not in routing_table(router, "system")["READ"],
+        TIMEOUT_S,
+    )
+    writers = routing_table(router, "solo")["WRITE"]
+    cluster.heal()
+    wait_healthy(cluster)
+    assert writers == [primary.bolt]
+
+
 def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluster) -> None:
     system = cluster.leader(database="system")
     cut_off, third = cluster.followers("system")
@@ -257,13 +296,8 @@ def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluste
         client.run("CREATE (n) DELETE n")
 
     def routes_to_it(node: Node) -> bool:
-        with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as client:
-            client.send((ROUTE, {}, [], {}))
-            return any(
-                cut_off.bolt in entry["addresses"]
-                for entry in client.summary()["rt"]["servers"]
-                if entry["role"] != "ROUTE"
-            )
+        table = routing_table(node, "neo4j")
+        return cut_off.bolt in table["READ"] + table["WRITE"]
 
     wait_until("new routing tables", lambda: not any(map(routes_to_it, cluster)), TIMEOUT_S)
     cluster.heal()

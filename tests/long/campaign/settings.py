@@ -90,9 +90,9 @@ FILES = {
     "tls.ca_file": "ca.pem",
 }
 
-#: The last parts of the error codes with which a node may reject any request if the setting was drawn.
+#: The last parts of the error codes, or messages, with which a node may reject any request if the setting was drawn.
 REJECTIONS = {
-    "limits.message_bytes_max": ("Invalid",),
+    "limits.message_bytes_max": ("Invalid", "limits.message_bytes_max"),
     "limits.memory_bytes_max": ("MemoryPoolOutOfMemoryError", "OutOfMemoryError"),
     "limits.query_memory_bytes_max": ("TransactionOutOfMemoryError", "MemoryPoolOutOfMemoryError"),
     "limits.query_timeout_ms": ("TransactionTimedOut", "LockClientStopped"),

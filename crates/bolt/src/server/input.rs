@@ -273,8 +273,12 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                 Ok(Some(message)) => message,
                 Ok(None) => return,
                 Err(MessageTooLong { bytes_max }) => {
-                    let when = if self.authenticated { "" } else { " before authentication" };
-                    let text = format!("a message is longer than the {bytes_max} bytes allowed{when}");
+                    let limit = if self.authenticated {
+                        "by limits.message_bytes_max"
+                    } else {
+                        "before authentication"
+                    };
+                    let text = format!("a message is longer than the {bytes_max} bytes allowed {limit}");
                     self.end = Some(End::Violation(text));
                     return;
                 }

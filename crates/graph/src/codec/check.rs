@@ -18,6 +18,8 @@ use crate::{Effect, EntityKind, FloatList, IndexDefinition, IndexKind, KeyId, La
 const ALLOCATION_BYTES: u64 = 24;
 /// The fixed cost of a property of a label or type, which matters if there are thousands.
 const COLUMN_BYTES: u64 = 2_048;
+/// Each label after the first, in its node and its bitmap.
+const LABEL_BYTES: u64 = 10;
 /// Size classes and partly filled pages waste about this fraction.
 const WASTE_DIVISOR: u64 = 5;
 
@@ -73,7 +75,7 @@ impl ColumnSize {
     fn index_bytes(&self, kind: &IndexKind) -> u64 {
         match kind {
             // Postings grow with the text. An estimate from one value would take every term to be new.
-            IndexKind::Fulltext { .. } => 3 * self.bytes,
+            IndexKind::Fulltext { .. } => 5 * self.bytes,
             IndexKind::Text => 6 * self.bytes,
             _ => self.count * value_bytes(kind, &self.first) as u64,
         }
@@ -88,7 +90,8 @@ pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
     let (mut bytes, mut columns) = (0, BTreeMap::<(EntityKind, KeyId), ColumnSize>::new());
     scan(input, |record, labels, properties| {
         bytes += ENTITY_BYTES + properties.iter().map(|(_, value)| stored_bytes(value)).sum::<u64>();
-        let type_id =
+        bytes += LABEL_BYTES * labels.len().saturating_sub(1) as u64;
+let type_id =
             if let LoadedRecord::Relationship { ends, .. } = record { Some(ends.type_id) } else { None };
         for entity in
             labels.iter().copied().map(EntityKind::Node).chain(type_id.map(EntityKind::Relationship))

@@ -80,6 +80,7 @@ impl Graph {
         if self.pattern_counts.all().into_values().fold(0, u64::wrapping_add) != 2 * recount.labeled_ends {
             return Err("the relationship counts do not match the adjacency".into());
         }
+        self.scrub_vectors(pace)?;
         let mut online = self.indexes.iter().filter(|index| !self.is_populating(index.definition.id));
         online.try_for_each(|index| self.scrub_index(index, pace))
     }

@@ -7,8 +7,8 @@ use std::fmt::Debug;
 use std::io;
 use std::marker::PhantomData;
 use std::ops::{Bound, Range, RangeBounds};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -21,6 +21,7 @@ use samyama_base::failpoints::{self, Failpoint};
 
 use super::convert::*;
 use super::types::*;
+use crate::disk::is_corruption;
 use crate::entry_trace::EntryTraces;
 use crate::lease::Leases;
 use crate::limits::APPEND_BYTES_MAX;
@@ -34,32 +35,26 @@ const UNREADABLE_RETRY: Duration = Duration::from_millis(250);
 #[derive(Clone)]
 pub(crate) struct LogStore<T> {
     pub(crate) log: Log,
-    traces: Arc<EntryTraces>,
-    cluster_membership: Arc<ClusterMembership>,
-    leases: Arc<Leases>,
+    pub(crate) traces: Arc<EntryTraces>,
+    pub(crate) cluster_membership: Arc<ClusterMembership>,
+    pub(crate) leases: Arc<Leases>,
     /// See [`crate::StateMachine::is_intact`].
     pub(crate) is_intact: fn(&Bytes) -> bool,
     /// A follower that needs an entry before this index gets a snapshot, because a read has failed.
     pub(crate) unreadable_before: Arc<AtomicU64>,
-    runtime: PhantomData<T>,
+    /// Set if this replica cannot read its own entries, because openraft does not keep the kind of an error.
+    pub(crate) corruption: Arc<OnceLock<String>>,
+    pub(crate) runtime: PhantomData<T>,
 }
 
 impl<T: Runtime> LogStore<T> {
-    pub(crate) fn new(
-        log: Log,
-        traces: Arc<EntryTraces>,
-        cluster_membership: Arc<ClusterMembership>,
-        leases: Arc<Leases>,
-    ) -> Self {
-        LogStore {
-            log,
-            traces,
-            cluster_membership,
-            leases,
-            is_intact: |_| true,
-            unreadable_before: Arc::default(),
-            runtime: PhantomData,
-        }
+    /// Reads entries that this replica itself needs.
+    async fn read_required(&self, range: Range<u64>, bytes_max: usize) -> io::Result<Vec<OEntry<T>>> {
+        self.read(range, bytes_max).await.inspect_err(|error| {
+            if is_corruption(error) {
+                self.corruption.get_or_init(|| format!("its log is corrupt: {error}"));
+            }
+        })
     }
 
     /// Returns the entries of the range that the log holds, up to about `bytes_max` bytes. Old ones are read
@@ -92,7 +87,7 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         &mut self,
         range: RB,
     ) -> Result<Vec<OEntry<T>>, io::Error> {
-        self.read(to_range(&range), usize::MAX).await
+        self.read_required(to_range(&range), usize::MAX).await
     }
 
     async fn read_vote(&mut self) -> Result<Option<OVote<T>>, io::Error> {
@@ -130,7 +125,7 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         let chunks = stream::try_unfold(to_range(&range), move |range| {
             let store = store.clone();
             async move {
-                let entries = store.read(range.clone(), APPEND_BYTES_MAX).await?;
+                let entries = store.read_required(range.clone(), APPEND_BYTES_MAX).await?;
                 let next = entries.last().map(|last| last.log_id.index() + 1..range.end);
                 Ok::<_, io::Error>(next.map(|next| (stream::iter(entries.into_iter().map(Ok)), next)))
             }

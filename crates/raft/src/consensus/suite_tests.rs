@@ -107,7 +107,18 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
         )
         .unwrap();
         let leases = Leases::new::<Tokio>(1, Duration::ZERO, &log, Arc::default());
-        Ok((directory, LogStore::new(log, traces, cluster_membership, leases), machine))
+        let (unreadable_before, corruption, runtime) = Default::default();
+        let store = LogStore {
+            log,
+            traces,
+            cluster_membership,
+            leases,
+            is_intact: |_| true,
+            unreadable_before,
+            corruption,
+            runtime,
+        };
+        Ok((directory, store, machine))
     }
 }
 

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use samyama_base::clock::{Epochs, SKEW_MAX};
 
+use super::corrections::Corrections;
+
 /// How long the time is in doubt after a majority of the clocks has stepped.
 const DOUBT: Duration = Duration::from_secs(600);
 
@@ -16,6 +18,7 @@ pub(super) struct ClockState {
     /// The majority's epoch before a possible step, and when the majority last agreed with it.
     steady: Option<(i64, Duration)>,
     has_peers: bool,
+    pub corrections: Corrections,
 }
 
 impl ClockState {
@@ -24,6 +27,7 @@ impl ClockState {
         // A node that waits to be added is its own majority. Joining is not a step of the cluster's time.
         if !std::mem::replace(&mut self.has_peers, members > 1) && self.has_peers {
             self.steady = None;
+            self.corrections.restart();
         }
         let majority_us = majority_epoch(epochs_us, members);
         if majority_us.is_some() {
@@ -31,6 +35,7 @@ impl ClockState {
             let current_us = *epochs_us.to_vec().select_nth_unstable(epochs_us.len() / 2).1;
             self.steady.take_if(|(epoch_us, at)| agree(*epoch_us, current_us) || now - *at > DOUBT);
             self.steady.get_or_insert((current_us, now));
+            self.corrections.observe(current_us, now.as_micros() as u64);
         }
         self.agreed_us = majority_us.or(self.agreed_us).filter(|_| members > 1);
         match majority_us.or(self.agreed_us) {

@@ -2,6 +2,7 @@
 //! (`docs/architecture/verification.md`). `member/health_checks.rs` sends the requests.
 
 mod clocks;
+mod corrections;
 mod generations;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,6 +16,8 @@ use samyama_base::activity::Activity;
 use samyama_base::clock::SKEW_MAX;
 
 use self::clocks::ClockState;
+pub use self::corrections::ClockCorrection;
+use self::corrections::Corrections;
 use self::generations::Generations;
 use crate::MemberId;
 use crate::disk::Disk;
@@ -51,7 +54,6 @@ struct HealthTable {
     peers: BTreeMap<MemberId, PeerHealth>,
     /// The members that have not compared generations with this process yet.
     unchecked: BTreeSet<MemberId>,
-
     clocks: ClockState,
     clock_offset_us: i64,
 }
@@ -76,7 +78,8 @@ fn signed_us(time: Duration) -> i64 {
 
 impl NodeHealth {
     pub(crate) fn load(disk: Arc<dyn Disk>) -> io::Result<Self> {
-        let table = HealthTable { generations: generations::load(&*disk)?, ..HealthTable::default() };
+        let mut table = HealthTable { generations: generations::load(&*disk)?, ..HealthTable::default() };
+        table.clocks.corrections = Corrections::load(&*disk)?;
         Ok(Self { disk: Some(disk), table: Mutex::new(table), ..Self::default() })
     }
 
@@ -153,6 +156,16 @@ impl NodeHealth {
         self.table.lock().clock_offset_us / 1_000
     }
 
+    pub fn clock_corrections(&self) -> Vec<ClockCorrection> {
+        self.table.lock().clocks.corrections.all.clone()
+    }
+
+    /// Stores the clock corrections, and returns them. Blocks.
+    pub(crate) fn store_corrections(&self) -> io::Result<Vec<ClockCorrection>> {
+        let all = self.clock_corrections();
+        self.disk.iter().try_for_each(|disk| corrections::store(&**disk, &all)).map(|()| all)
+    }
+
     pub(crate) fn require_checks(&self, members: BTreeSet<MemberId>) {
         self.table.lock().unchecked = members;
     }
@@ -175,7 +188,6 @@ impl NodeHealth {
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
             is_stalled: self.is_stalled.load(Ordering::Relaxed),
             is_cut_off: self.is_cut_off(),
-
             is_rolled_back: self.rollback.get().is_some(),
         }
     }

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use openraft::AsyncRuntime;
+use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics::Fatal;
 
 use super::state::{MemberState, metrics};
 use crate::MemberId;
 use crate::consensus::convert::vote;
 use crate::disk::is_no_space;
+use crate::health::NodeHealth;
 use crate::identity::mark_rejected;
 use crate::messages::reports::HealthReport;
 use crate::messages::{Request, Response};
@@ -61,6 +63,24 @@ pub(super) async fn store_generations<T: Runtime>(system: Arc<MemberState<T>>) {
                 // The log reports a full disk.
                 Err(error) if is_no_space(&error) => {}
                 Err(error) => tracing::warn!("could not store the generations: {error}"),
+            }
+        }
+    }
+}
+
+/// Stores the clock corrections when they change.
+pub(super) async fn store_corrections<T: Runtime>(health: Arc<NodeHealth>) {
+    let (mut stored, warnings) = (health.clock_corrections(), LogThrottle::default());
+    loop {
+        T::Rt::sleep(INTERVAL).await;
+        if health.clock_corrections() != stored {
+            let health = Arc::clone(&health);
+            match offloaded::<T, _>(move || health.store_corrections()).await.flatten() {
+                Ok(corrections) => stored = corrections,
+                Err(error) if warnings.due().is_some() => {
+                    tracing::warn!("could not record a clock step yet: {error}")
+                }
+                Err(_) => {}
             }
         }
     }

@@ -169,16 +169,22 @@ impl<T: Runtime> Member<T> {
             unreadable_before: Arc::default(),
             runtime: std::marker::PhantomData,
         };
-        let mut store = LogStore::new(
-            log.clone(),
-            Arc::clone(&traces),
-            Arc::clone(&environment.cluster_membership),
-            Arc::clone(&leases),
-        );
-        (store.is_intact, store.unreadable_before) = (is_intact, Arc::clone(&network.unreadable_before));
+        let store = LogStore {
+            log: log.clone(),
+            traces: Arc::clone(&traces),
+            cluster_membership: Arc::clone(&environment.cluster_membership),
+            leases: Arc::clone(&leases),
+            is_intact,
+            unreadable_before: Arc::clone(&network.unreadable_before),
+            corruption: Arc::clone(&watched.corruption),
+            runtime: std::marker::PhantomData,
+        };
         let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network.clone(), store, machine)
             .await
-            .map_err(io::Error::other)?;
+            .map_err(|error| match watched.corruption.get() {
+                Some(reason) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
+                None => io::Error::other(error),
+            })?;
         // openraft has now applied all entries that the log knows to be committed.
         shared_machine.with(|machine| machine.set_recovering(false))?;
         // Before openraft's core has responded, its metrics are empty. Afterwards they show what is in the
@@ -243,6 +249,7 @@ impl<T: Runtime> Member<T> {
             inner.health.require_checks(inner.cluster_membership.others());
             member.spawn(health_checks::check_peers(Arc::clone(&inner)));
             member.spawn(health_checks::store_generations(Arc::clone(&inner)));
+            member.spawn(health_checks::store_corrections::<T>(Arc::clone(&inner.health)));
             member.spawn(watch_nodes(Arc::clone(&inner)));
             member.spawn(watch_leaders(Arc::clone(&inner)));
             let heartbeats = Arc::clone(&inner.heartbeats);

@@ -206,7 +206,8 @@ impl<T: Runtime> Reconciler<T> {
         let divergence = self.node.requests.lock().quarantine.get(&group).cloned();
         if let Some(reason) = divergence {
             self.close(group).await;
-            self.set_phase(group, Phase::Quarantined(reason)).await?;
+            let phase = if reason == LOST_WRITES { Phase::SoleCopy } else { Phase::Quarantined(reason) };
+            self.set_phase(group, phase).await?;
             self.node.requests.lock().quarantine.remove(&group);
         }
         Ok(())
@@ -227,7 +228,7 @@ impl<T: Runtime> Reconciler<T> {
             }
             Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
             Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
-            Some(Phase::Quarantined(_)) | None => {}
+            Some(Phase::Quarantined(_) | Phase::SoleCopy) | None => {}
         }
         Ok(())
     }
@@ -312,6 +313,7 @@ impl<T: Runtime> Reconciler<T> {
         }
         let state = match (self.phase(group), self.failures.get(&group)) {
             (None | Some(Phase::Removed), _) => None,
+            (Some(Phase::SoleCopy), _) => Some(ReplicaStatus::Quarantined(LOST_WRITES.into())),
             (Some(Phase::Quarantined(reason) | Phase::Discarded(reason)), _) => {
                 Some(ReplicaStatus::Quarantined(reason.as_str().into()))
             }
@@ -385,7 +387,7 @@ impl<T: Runtime> Reconciler<T> {
         node.requests.lock().rebuild.retain(is_quarantined);
         let mut rebuilds = node.requests.lock().rebuild.clone();
         let is_damaged = |group: &GroupId| {
-            matches!(self.phase(*group), Some(Phase::Quarantined(reason)) if reason != LOST_WRITES)
+            matches!(self.phase(*group), Some(Phase::Quarantined(_)))
                 || self.failures.get(group).is_some_and(|failure| failure.is_corrupt)
         };
         let damaged = desired.groups.keys().copied().filter(is_damaged).filter(is_quarantined);
@@ -468,12 +470,17 @@ impl<T: Runtime> Reconciler<T> {
 
     async fn drop_group(&mut self, group: GroupId) -> io::Result<()> {
         self.close(group).await;
+        // A promotion drops the group, and a quarantined replica may have writes that the promoted one lacks.
+        if self.phase(group) == Some(&Phase::SoleCopy) {
+            self.node.preserve(group, 0, LOST_WRITES.into()).await?;
+        } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
+            && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
+        {
+            tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");
+        }
         self.failures.remove(&group);
         self.node.states.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
-        if matches!(self.phase(group), Some(Phase::Quarantined(reason)) if reason == LOST_WRITES) {
-            self.node.preserve(group, 0, LOST_WRITES.into()).await?;
-        }
         // After a restart a stale catalog may briefly contain the group again, and the tombstone keeps a
         // half-deleted replica closed. The tombstone is optional on a full disk, where dropping a database
         // must still free space.

@@ -202,6 +202,14 @@ impl SharedCatalog {
         self.versions.subscribe()
     }
 
+    /// Derives the catalog again from a scrubbed graph, because it has no checksum.
+    pub fn refresh(&self, graph: &Graph) {
+        let current = self.current.load_full();
+        if graph.fingerprint() == current.version {
+            self.current.compare_and_swap(&current, Arc::new(SystemCatalog::of(graph)));
+        }
+    }
+
     /// The placeholder graph used while loading a snapshot has the old graph's fingerprint, so the catalog is
     /// preserved.
     pub(crate) fn update(&self, graph: &Graph) {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use samyama_base::clock::SKEW_MAX;
+use samyama_base::clock::CLOCK_SKEW_US_MAX;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use samyama_graph::{Draft, Effect, Map, Value, decode_effect, decode_value, encode_value};
 
@@ -16,8 +16,6 @@ const METADATA_DEPTH_MAX: usize = 16;
 
 /// Set in the capture mode's byte if the bounds of an unreliable commit time follow.
 const HAS_CLOCK: u8 = 0x80;
-/// Two leaders that agree with the cluster's time can differ by this much.
-pub const CLOCK_SKEW_US_MAX: u64 = 2 * SKEW_MAX.as_micros() as u64;
 
 /// Who ran a transaction. The default denotes an internal transaction.
 #[derive(Clone, Debug, Default)]

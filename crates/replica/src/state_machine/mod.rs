@@ -25,10 +25,10 @@ use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
-use samyama_raft::disk::Disk;
+use samyama_raft::disk::{Disk, is_corruption};
 use samyama_raft::{
-    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, HistoryFiles, LogIndex, SnapshotSource,
-    StagedState, StateMachine,
+    Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles, LogIndex,
+    SnapshotSource, StagedState, StateMachine,
 };
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
@@ -524,7 +524,10 @@ struct ContentSource(Content, Arc<History>);
 impl SnapshotSource for ContentSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         // After the snapshot, replay can no longer rebuild these records.
-        self.1.flush()?;
+        self.1.flush().map_err(|error| match is_corruption(&error) {
+            true => io::Error::new(FAILED_VERIFICATION, error),
+            false => error,
+        })?;
         snapshot::write(&self.0, out)
     }
 }

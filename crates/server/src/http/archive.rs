@@ -111,7 +111,13 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     };
     let (now_us, cluster) = (microseconds(now_ns()), &handlers.node_context.system().uuid);
     let databases: BTreeMap<_, _> = archive_sources(handlers).into_values().map(describe).collect();
-    json(json!({ "cluster": cluster, "now_us": now_us, "databases": databases }).to_string())
+    let corrections = handlers.node_context.clock_corrections().into_iter();
+    let corrections: Vec<_> =
+        corrections.map(|period| (period.from_us, period.until_us, period.offset_us)).collect();
+    json(
+        json!({ "cluster": cluster, "now_us": now_us, "corrections": corrections, "databases": databases })
+            .to_string(),
+    )
 }
 
 /// Sends the transactions after a number.

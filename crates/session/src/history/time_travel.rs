@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use samyama_api::{codes, gql};
 use samyama_base::allocator::{balance_bytes, untracked};
-use samyama_base::clock::{microseconds, now_ns};
+use samyama_base::clock::{CLOCK_SKEW_US_MAX, microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::{ExecError, Reservation, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
+use samyama_raft::ClockCorrection;
 use samyama_replica::history::anomalies::ClockStep;
-use samyama_replica::history::record::CLOCK_SKEW_US_MAX;
 use samyama_replica::history::segment::Position;
 use samyama_replica::history::time_travel::{TimeTravelError, graph_after};
 use samyama_replica::history::{History, Io};
@@ -67,6 +67,7 @@ pub fn resolve_transaction(
                     Err(invalid(format!("The database was created later, at {}.", format_time(created_us))))
                 }
                 Some(position) => {
+                    check_corrections(history, &node_context.clock_corrections(), time_us, io)?;
                     check_unambiguous(history, time_us, position, io).map(|()| position.number.min(last))
                 }
                 None => Err(history_expired(history)),
@@ -87,20 +88,42 @@ fn check_unambiguous(history: &History, time_us: u64, before: Position, io: Io) 
     for ClockStep { from_us, until_us, .. } in recorded.into_iter().chain(future) {
         let after = history.position(before.number + 1, io)?.unwrap_or(before);
         if after.commit_us > from_us && before.commit_us <= until_us {
-            let number_at = |time_us| {
-                Ok::<_, ExecError>(history.position_at(time_us, io)?.unwrap_or_else(|| history.base()).number)
-            };
-            return Err(invalid(format!(
-                "That time is ambiguous, because the clock jumped: commit times from {} to {} are unreliable. \
-                 The candidates are the transactions {} to {}: choose a number from samyama.history.transactions().",
-                format_time(from_us),
-                format_time(until_us),
-                number_at(from_us)?,
-                number_at(until_us)?
-            )));
+            let candidates = (number_at(history, from_us, io)?, number_at(history, until_us, io)?);
+            return Err(ambiguous(from_us, until_us, candidates));
         }
     }
     Ok(())
+}
+
+/// Fails if a later clock step would move a transaction to the other side of a target.
+fn check_corrections(
+    history: &History,
+    corrections: &[ClockCorrection],
+    time_us: u64,
+    io: Io,
+) -> Result<(), ExecError> {
+    for correction in corrections {
+        let Some(times_us) = correction.crossing(time_us) else { continue };
+        let (first, last) =
+            (number_at(history, *times_us.start(), io)?, number_at(history, *times_us.end(), io)?);
+        if first != last {
+            return Err(ambiguous(correction.from_us, correction.until_us, (first, last)));
+        }
+    }
+    Ok(())
+}
+
+fn number_at(history: &History, time_us: u64, io: Io) -> Result<u64, ExecError> {
+    Ok(history.position_at(time_us, io)?.unwrap_or_else(|| history.base()).number)
+}
+
+fn ambiguous(from_us: u64, until_us: u64, (first, last): (u64, u64)) -> ExecError {
+    invalid(format!(
+        "That time is ambiguous, because the clock jumped: commit times from {} to {} are unreliable. \
+         The candidates are the transactions {first} to {last}: choose a number from samyama.history.transactions().",
+        format_time(from_us),
+        format_time(until_us),
+    ))
 }
 
 /// Returns the graph after transaction `number`, which must not be after `current`. Blocks this thread until

@@ -25,7 +25,7 @@ use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
 use samyama_raft::{
-    GroupId, LogIndex, MemberId, MembershipState, NodeHealth, RaftProcess, RaftStatus, Tokio,
+    ClockCorrection, GroupId, LogIndex, MemberId, MembershipState, NodeHealth, RaftProcess, RaftStatus, Tokio,
 };
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
@@ -219,6 +219,10 @@ impl NodeContext {
     /// Returns None for an in-memory node.
     pub fn health(&self) -> Option<&NodeHealth> {
         self.raft.as_ref().map(RaftProcess::health)
+    }
+
+    pub fn clock_corrections(&self) -> Vec<ClockCorrection> {
+        self.health().map(NodeHealth::clock_corrections).unwrap_or_default()
     }
 
     /// Returns the latest replica reports from all nodes.

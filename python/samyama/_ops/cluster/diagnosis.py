@@ -181,8 +181,9 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
         for name in status.preserved_replicas:
             yield Finding(
                 severity="note",
-                text=f"node {status.id} has rebuilt a damaged replica, and kept its files in quarantine/{name}",
-                advice="check the machine's memory and disk, or report a bug; then delete that directory",
+                text=f"node {status.id} has discarded a quarantined replica, and kept its files in quarantine/{name}",
+                advice="check the machine's memory and disk, or report a bug; then delete that directory,"
+                " which `samyama log salvage` can read",
             )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import TypeVar
 
+from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 
 __all__ = ["Cursor"]
@@ -45,6 +46,13 @@ class Cursor:
 
     def slice(self, count: int) -> Cursor:
         return Cursor(self.take(count), self.file, self.offset - count)
+
+    def block(self, what: str) -> Cursor:
+        """Read a length and a checksum, and return a cursor over the bytes that they describe."""
+        length, crc, offset = self.u32(), self.u32(), self.offset
+        if not (content := self.take(length)) or crc32c(content) != crc:
+            raise Corruption(self.file, offset, f"checksum mismatch in {what}")
+        return Cursor(content, self.file, offset)
 
     def u8(self) -> int:
         if self.at >= len(self._data):

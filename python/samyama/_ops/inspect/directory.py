@@ -15,6 +15,7 @@ from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.history import verify_history_file
 from samyama._ops.inspect.identity import (
     Identity,
+    read_corrections,
     read_generations,
     read_identity,
     read_peers,
@@ -144,6 +145,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
         report.peers = read_peers(report.directory)
         read_replicas(report.directory)
         read_generations(report.directory)
+        read_corrections(report.directory)
     except Corruption as corruption:
         report.corruptions.append(corruption)
     except FileNotFoundError:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
 
@@ -15,13 +14,7 @@ def verify_history_file(file: Path) -> None:
     """Raises: Corruption."""
     cursor = Cursor(file.read_bytes(), file, 0)
 
-    def read_block(what: str) -> Cursor:
-        length, crc, offset = cursor.u32(), cursor.u32(), cursor.offset
-        if not (content := cursor.take(length)) or crc32c(content) != crc:
-            raise Corruption(file, offset, f"checksum mismatch in {what}")
-        return Cursor(content, file, offset)
-
-    if read_block("the header").take(9) != b"SAMYHSEG\x01":
+    if cursor.block("the header").take(9) != b"SAMYHSEG\x01":
         raise Corruption(file, 0, "not a history file in a supported format")
-    for _ in range(read_block("the table").u32()):
-        read_block("a segment")
+    for _ in range(cursor.block("the table").u32()):
+        cursor.block("a segment")

@@ -1,7 +1,8 @@
-"""Reads ``IDENTITY``, ``PEERS``, ``GENERATIONS`` and ``REPLICAS`` (``docs/format/identity.md``)."""
+"""Reads ``IDENTITY``, ``PEERS``, ``GENERATIONS``, ``CLOCK`` and ``REPLICAS`` (``docs/format/identity.md``)."""
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -13,11 +14,18 @@ from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
 
-__all__ = ["Identity", "read_generations", "read_identity", "read_peers", "read_replicas"]
+__all__ = [
+    "Identity",
+    "read_corrections",
+    "read_generations",
+    "read_identity",
+    "read_peers",
+    "read_replicas",
+]
 
 IDENTITY_VERSION = 8
 _TOMBSTONE_BYTES = 40
-_PHASES = ("initial_member", "member", "removed", "quarantined", "discarded")
+_PHASES = ("initial_member", "member", "removed", "quarantined", "discarded", "sole_copy")
 
 
 class Identity(msgspec.Struct, frozen=True):
@@ -83,6 +91,15 @@ def read_generations(directory: Path) -> dict[int, tuple[int, int]]:
         generations = {cursor.u64(): (cursor.u64(), cursor.u64()) for _ in range(cursor.u32())}
         cursor.take(cursor.u32())  # Padding.
         return generations
+
+
+def read_corrections(directory: Path) -> list[tuple[int, ...]]:
+    """Return the start, the end and the offset of each period before a clock step, in microseconds."""
+    file = directory / "CLOCK"
+    if not file.exists():
+        return []
+    with _open_checked(file, b"SAMYCLCK", 1) as cursor:
+        return [struct.unpack("<QQq", cursor.take(24)) for _ in range(cursor.u32())]
 
 
 def read_replicas(directory: Path) -> dict[int, str]:

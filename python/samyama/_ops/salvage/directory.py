@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import re
 import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -41,7 +42,7 @@ from samyama._ops.inspect.entry import Member, read_membership
 from samyama._ops.inspect.identity import read_replicas
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
-from samyama._ops.salvage.scan import GroupRecords, scan_log
+from samyama._ops.salvage.scan import GroupRecords, scan_log, scan_quarantined
 from samyama.errors import Rejected
 
 __all__ = ["Salvage", "SalvagedDatabase", "salvage"]
@@ -111,7 +112,8 @@ def salvage(
     """Recover as much as possible from the data directory ``source`` into the new directory ``target``.
 
     Each database keeps its newest intact snapshot, and its entries up to the first one that cannot be read. That does
-    not depend on what is left of ``system``. ``target`` appears only when it is complete.
+    not depend on what is left of ``system``. ``target`` appears only when it is complete. If ``source`` is
+    ``quarantine/GROUP-INDEX`` in a data directory, that discarded replica replaces the current one.
 
     Args:
         standalone: Allow salvaging a member of a cluster, corrupt or not. The result is a new cluster of one node.
@@ -122,6 +124,7 @@ def salvage(
         Corruption: the identity is corrupt, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
+    source, discarded = _locate(source)
     _check(source, target)
     report_progress: Progress = progress or (lambda *_: None)
     with _lock_directory(source):
@@ -137,6 +140,15 @@ def salvage(
             records = scanned.get(group, GroupRecords(is_last_certain=corruption is None))
             by_group[group] = _recover_group(
                 snapshots_of(source, group), records, identity, corruptions, report_progress
+            )
+        for group, directory in discarded.items():
+            corruptions.append(f"{directory}: {(directory / 'REASON').read_text().strip()}")
+            by_group[group] = _recover_group(
+                directory / "files/snapshots",
+                scan_quarantined(directory / "entries"),
+                identity,
+                corruptions,
+                report_progress,
             )
         try:
             read_replicas(source)
@@ -162,6 +174,14 @@ def salvage(
     return Salvage(
         corruptions=corruptions, databases=databases, node=identity.node, is_new_cluster=is_member
     )
+
+
+def _locate(source: Path) -> tuple[Path, dict[int, Path]]:
+    """Return the data directory, and the discarded replica that ``source`` selects, by group."""
+    path = source.resolve()
+    if path.parent.name == "quarantine" and (name := re.fullmatch(r"(\d+)-\d+", path.name)):
+        return path.parent.parent, {int(name[1]): path}
+    return source, {}
 
 
 def _check(source: Path, target: Path) -> None:

@@ -8,18 +8,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from samyama._ops.inspect import Corruption, Entry, Kind, LogId, Record, Vote, crc32c
+from samyama._ops.inspect import Corruption, Entry, EntryKind, Kind, LogId, Record, Vote, crc32c
+from samyama._ops.inspect.cursor import Cursor
 from samyama._ops.inspect.log import HEADER_BYTES, read_header, segment_files
 from samyama._ops.inspect.records import (
     ALIGN_BYTES,
     SYSTEM,
     Checkpoint,
     State,
+    read_log_id,
     read_record,
     read_record_header,
 )
 
-__all__ = ["GroupRecords", "scan_log"]
+__all__ = ["GroupRecords", "scan_log", "scan_quarantined"]
 
 #: Bytes 12 to 15 of a record header: its kind, the version, the mask, and zero.
 _HEADER_PATTERN = re.compile(rb"(?=[\x01-\x08]\x01.\x00)", re.DOTALL)
@@ -108,6 +110,18 @@ def scan_log(
     if is_corrupt and not scan.is_end_readable:
         scan.skip_records()
     return scan.groups
+
+
+def scan_quarantined(file: Path) -> GroupRecords:
+    """Read the file ``entries`` of a discarded replica. It ends at the first entry that was unreadable."""
+    records, cursor = GroupRecords(is_last_certain=False), Cursor(file.read_bytes(), file)
+    with suppress(Corruption):
+        while cursor.left:
+            block = cursor.block("an entry")
+            id, kind = read_log_id(block), block.variant(list(EntryKind), "kind of entry")
+            records.following[records.last] = Entry(id, kind, block.take(block.u32()))
+            records.last = id
+    return records
 
 
 @dataclass(slots=True)

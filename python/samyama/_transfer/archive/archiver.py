@@ -75,8 +75,7 @@ class Archiver:
         layout.claim(store, self._id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
-        self._list()
-        self._clock, self._now_us = layout.read_clock(store), first.now_us
+        self._clock, self._now_us = self._list(), first.now_us
         #: How far the cluster's time is from the local clock, or 0 if they agree.
         self._skew_us = 0
         self._leader_seen_at: dict[Database, float] = {}
@@ -89,9 +88,10 @@ class Archiver:
         self._written: dict[Database, int] = {}
         self._system_last = 0
         #: When each periodic task last ran, and when each current problem was last logged.
-        self._done_at: dict[object, float] = {"list": time.monotonic()}
+        self._done_at: dict[object, float] = {}
         self.problems: dict[str, tuple[str, float]] = {}
         self._stored_status: dict[Database, Progress] = {}
+        self._stored_corrections = self._clock.corrections
 
     def _look_up_members(self) -> list[Member]:
         members = list_members(self._client)
@@ -225,7 +225,7 @@ class Archiver:
         if valid:
             for follower in self._followers.values():
                 follower.unreported_failures = 0
-            self._observe_clock(min(valid, key=lambda report: report.skew_us))
+            self._observe_clock(valid)
         # A download would wait for a member that hangs.
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
@@ -234,7 +234,10 @@ class Archiver:
             raise self._login_error
         return valid
 
-    def _observe_clock(self, report: Report) -> None:
+    def _observe_clock(self, reports: list[Report]) -> None:
+        for report in reports:
+            self._clock = clock.add_corrections(self._clock, report.corrections)
+        report = min(reports, key=lambda report: report.skew_us)
         self._now_us = min(report.now_us, _core.now_us())
         self._clock = clock.observe(self._clock, report.now_us, int(self._keep_s * 1e6))
         self._skew_us = report.skew_us if report.skew_us > clock.SKEW_US_MAX else 0
@@ -288,7 +291,7 @@ class Archiver:
         self._check_leaders(sources)
         self._began_us = min(self._began_us, self._now_us)
         self._start_snapshot(self._now_us)
-        self._attempt("the store", self._maintain)
+        self._maintain()
         self._verifier.step([self._follower(database) for database in self._listed], self._now_us)
 
     def _follower(self, database: Database) -> Follower:
@@ -414,34 +417,37 @@ class Archiver:
         check_stored(self._store, database, file)
         return file
 
-    def _list(self) -> None:
-        """Reload the store's listing, which another archiver or an operator may have changed."""
-        status: dict[Database, Progress] = {}
+    def _list(self) -> layout.ClockRecord:
+        """Reload the store's listing, which another archiver or an operator may have changed.
+
+        Returns the stored clock.
+        """
+        status = layout.Status({})
         with suppress(FileNotFoundError, CorruptBackup):
             status = layout.read_status(self._store)
         timelines = layout.list_timelines(self._store)
         for database in self._followers.keys() | timelines.keys():
             timeline = timelines.get(database, Timeline(database))
-            new = Follower(self._store, timeline, status.get(database))
+            new = Follower(self._store, timeline, status.databases.get(database))
             self._followers.setdefault(database, new).timeline = timeline
+        return status.clock
 
     def _maintain(self) -> None:
-        """Write ``STATUS``. Periodically delete expired objects."""
-        if (
-            self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
-            or "expire" not in self._done_at
-        ):
-            is_retry = self._done_at.pop("expire", None) is None and "the store" in self.problems
-            try:
-                self._check_marker()
-                self._expire()
-            except CorruptBackup as error:
-                self._follower(SYSTEM).report_failure(str(error))
-            except (OSError, Rejected) as error:
-                if is_retry and self._is_due("unreadable", REPEAT_EVERY_S):
-                    self._follower(SYSTEM).report_failure(f"{self._store} is unusable: {error}")
-                raise
-            self._done_at["expire"] = time.monotonic()
+        """Periodically check the store and delete expired objects. A failed expiry does not delay ``STATUS``."""
+        every_s = min(LIST_EVERY_S, self._keep_s / 4)
+        for task, work in (("the marker", self._check_marker), ("expiry", self._expire)):
+            is_retry = task in self.problems
+            if self._is_due(task, min(every_s, STATUS_EVERY_S) if is_retry else every_s):
+                self._attempt(task, work)
+                if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
+                    self._follower(SYSTEM).report_failure(
+                        f"{self._store}: {self.problems[task][0]}"
+                    )
+            if "the marker" in self.problems:
+                return
+        self._attempt("the store", self._write_status)
+
+    def _write_status(self) -> None:
         status = {
             database: follower.progress
             for database, follower in self._followers.items()
@@ -451,6 +457,7 @@ class Archiver:
         if (
             self._is_due("status", STATUS_EVERY_S)
             or written != self._written
+            or self._clock.corrections != self._stored_corrections
             or any(
                 status[database].first != stored.first
                 for database, stored in self._stored_status.items()
@@ -461,13 +468,15 @@ class Archiver:
         ):
             layout.write_status(self._store, status, self._clock)
             self._written, self._stored_status = written, status
+            self._stored_corrections = self._clock.corrections
 
     def _check_marker(self) -> None:
         try:
             cluster = layout.check_marker(self._store)
-        except CorruptBackup:
+        except CorruptBackup as error:
             layout.repair_marker(self._store, self._id)
-            raise
+            self._follower(SYSTEM).report_failure(str(error))
+            return
         if cluster != self._id:
             raise Rejected(f"{self._store} has become the archive of another cluster")
 

@@ -1,8 +1,12 @@
 """The cluster's time as an archiver sees it. Unlike a node, it also sees steps across a restart."""
 
-from samyama._transfer.archive.layout import ClockRecord
+from collections.abc import Iterable
 
-__all__ = ["SKEW_US_MAX", "expiry_us", "observe"]
+from msgspec.structs import replace
+
+from samyama._transfer.archive.layout import ClockCorrection, ClockRecord
+
+__all__ = ["SKEW_US_MAX", "add_corrections", "expiry_us", "observe"]
 
 #: Members and archivers may differ by this much.
 SKEW_US_MAX = 2_000_000
@@ -21,7 +25,17 @@ def observe(clock: ClockRecord, now_us: int, keep_us: int) -> ClockRecord:
         doubted_until_us = max(doubted_until_us, repeated_until_us, now_us + DOUBT_US)
     elif now_us - previous_us > max(GAP_US_MIN, _discount_us(gap_us, now_us, keep_us)):
         gap_us = (previous_us, now_us)
-    return ClockRecord(now_us, gap_us, doubted_until_us)
+    return ClockRecord(now_us, gap_us, doubted_until_us, clock.corrections)
+
+
+def add_corrections(clock: ClockRecord, reported: Iterable[ClockCorrection]) -> ClockRecord:
+    """A member revises the offset of a period after each further step, to 0 if that undoes it."""
+    latest = {
+        (period.from_us, period.until_us): period for period in (*clock.corrections, *reported)
+    }
+    return replace(
+        clock, corrections=tuple(sorted(period for period in latest.values() if period.offset_us))
+    )
 
 
 def expiry_us(clock: ClockRecord, keep_us: int) -> int:

@@ -2,45 +2,64 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
+
 from samyama._core import now_us
-from samyama._transfer.archive.clock import DOUBT_US
-from samyama._transfer.archive.layout import FUTURE_US_MAX, SYSTEM, ClockStep, format_time
+from samyama._transfer.archive.layout import (
+    FUTURE_US_MAX,
+    SYSTEM,
+    ClockCorrection,
+    ClockStep,
+    format_time,
+)
 from samyama._transfer.archive.replay import Replay
 
 __all__ = ["describe_ambiguity"]
 
 
-def describe_ambiguity(replay: Replay, time_us: int) -> str | None:
+def describe_ambiguity(
+    replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
+) -> str | None:
     """Return the candidate transactions if one with an unreliable time is next to ``time_us``."""
-    for low_us, high_us, error_us in _steps(replay):
-        if not low_us - error_us <= time_us <= high_us + error_us:
-            continue
-        first, reliable_until_us, _ = _surrounding(replay, low_us)
-        last, _, reliable_from_us = _surrounding(replay, high_us)
-        if reliable_until_us < time_us <= (reliable_from_us or time_us):
-            name = replay.timeline.database.name
-            advice = (
-                f"restore each database with --database, or the cluster until {format_time(reliable_until_us)}"
-                if replay.timeline.database == SYSTEM
-                else "list them with `samyama history`, and pass --database and a number to --until"
-            )
-            return (
-                f"{format_time(time_us)} is ambiguous for `{name}`, because the clock jumped: commit times from"
-                f" {format_time(low_us)} to {format_time(high_us)} are unreliable."
-                f" The candidates are the transactions {first + 1} to {last}: {advice}"
-            )
+    for low_us, high_us, first, last in _ambiguities(replay, corrections, time_us):
+        advice = (
+            "restore each database with --database"
+            if replay.timeline.database == SYSTEM
+            else "list them with `samyama history`, and pass --database and a number to --until"
+        )
+        return (
+            f"{format_time(time_us)} is ambiguous for `{replay.timeline.database.name}`, because the clock jumped:"
+            f" commit times from {format_time(low_us)} to {format_time(high_us)} are unreliable."
+            f" The candidates are the transactions {first} to {last}: {advice}."
+            " --trust-commit-times uses the times as they were recorded"
+        )
     return None
+
+
+def _ambiguities(
+    replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
+) -> Iterator[tuple[int, int, int, int]]:
+    """Yield the bounds of the unreliable times, and the first and last candidate."""
+    for low_us, high_us, error_us in _steps(replay):
+        if low_us - error_us <= time_us <= high_us + error_us:
+            before, reliable_until_us, _ = _surrounding(replay, low_us)
+            last, _, reliable_from_us = _surrounding(replay, high_us)
+            if reliable_until_us < time_us <= (reliable_from_us or time_us):
+                yield low_us, high_us, before + 1, last
+    for from_us, until_us, offset_us in corrections:
+        # The correction moves the commits between these times to the other side of the target.
+        low_us = max(min(time_us, time_us - offset_us), from_us)
+        high_us = min(max(time_us, time_us - offset_us), until_us)
+        if low_us < high_us:
+            before, last = _surrounding(replay, low_us)[0], _surrounding(replay, high_us)[0]
+            if before != last:
+                yield from_us, until_us, before + 1, last
 
 
 def _steps(replay: Replay) -> list[ClockStep]:
     """Return the disjoint ranges of unreliable commit times."""
     logs = replay.timeline.logs
-    # A step may be the correction of a clock that has been wrong since its machine booted.
-    steps = [
-        step._replace(low_us=max(0, step.low_us - DOUBT_US))
-        for wal in logs
-        if (step := wal.clock_step)
-    ]
+    steps = [wal.clock_step for wal in logs if wal.clock_step]
     if (newest_us := max((wal.time_us for wal in logs), default=0)) > now_us() + FUTURE_US_MAX:
         steps.append(ClockStep(now_us(), newest_us))
     merged: list[ClockStep] = []
@@ -53,7 +72,10 @@ def _steps(replay: Replay) -> list[ClockStep]:
 def _surrounding(replay: Replay, time_us: int) -> tuple[int, int, int | None]:
     """Return the last transaction up to a time, its commit time, and that of the next one if it is known."""
     logs = replay.timeline.logs
-    positions = [(logs[0].first - 1, 0), *((wal.last, wal.time_us) for wal in logs)]
+    positions = [(0, 0), *((wal.last, wal.time_us) for wal in logs)]
+    positions += [
+        (base.number, base.time_us) for base in replay.timeline.snapshots if not base.is_stopped
+    ]
     later = min((wal.last for wal in logs if wal.time_us > time_us), default=None)
     if later is not None and (found := replay.log_with(later)):
         positions += [position[:2] for position in (found[1].base, *found[1].positions())]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import reduce
@@ -23,9 +22,10 @@ __all__ = [
     "FUTURE_US_MAX",
     "STATUS",
     "SYSTEM",
+    "ClockCorrection",
     "ClockRecord",
     "ClockStep",
-    "read_clock",
+    "Status",
     "Database",
     "Progress",
     "LogFile",
@@ -273,6 +273,14 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     first: int | None = None
 
 
+class ClockCorrection(NamedTuple):
+    """By a later clock, the times from ``from_us`` to ``until_us`` were really ``offset_us`` later."""
+
+    from_us: int
+    until_us: int
+    offset_us: int
+
+
 class ClockRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What archivers have seen of the cluster's time."""
 
@@ -281,6 +289,13 @@ class ClockRecord(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     gap_us: tuple[int, int] = (0, 0)
     #: After a step back, new commit times are unreliable until then.
     doubted_until_us: int = 0
+    #: The steps that members have reported.
+    corrections: tuple[ClockCorrection, ...] = ()
+
+
+class Status(NamedTuple):
+    databases: dict[Database, Progress]
+    clock: ClockRecord = ClockRecord()
 
 
 class _Status(msgspec.Struct, forbid_unknown_fields=True):
@@ -290,22 +305,11 @@ class _Status(msgspec.Struct, forbid_unknown_fields=True):
     clock: ClockRecord
 
 
-def _load_status(store: Store) -> _Status:
-    return load_checked(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
-
-
-def read_status(store: Store) -> dict[Database, Progress]:
+def read_status(store: Store) -> Status:
     """Raises: CorruptBackup, FileNotFoundError, OSError."""
-    return {
-        Database.parse(name): progress for name, progress in _load_status(store).databases.items()
-    }
-
-
-def read_clock(store: Store) -> ClockRecord:
-    """Raises: OSError."""
-    with suppress(FileNotFoundError, CorruptBackup):
-        return _load_status(store).clock
-    return ClockRecord()
+    stored = load_checked(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
+    databases = {Database.parse(name): progress for name, progress in stored.databases.items()}
+    return Status(databases, stored.clock)
 
 
 def write_status(store: Store, status: dict[Database, Progress], clock: ClockRecord) -> None:

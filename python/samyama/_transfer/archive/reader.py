@@ -57,10 +57,10 @@ class Archive:
         layout.check_marker(store)
         #: Warnings about harmless corruption and omitted data.
         self.notes: list[str] = []
-        self._status: dict[Database, Progress] = {}
+        self._status, self._clock = layout.Status({})
         # STATUS is written last, so it is read first.
         try:
-            self._status = layout.read_status(store)
+            self._status, self._clock = layout.read_status(store)
         except FileNotFoundError:
             self.notes.append(
                 f"{store}/{layout.STATUS} is missing, so the end of the archive is not known"
@@ -190,11 +190,9 @@ class Archive:
         return backup
 
     def _ambiguity(self, database: Database, until: Target) -> str | None:
-        return (
-            None
-            if until.time_us is None
-            else describe_ambiguity(self._replay(database), until.time_us)
-        )
+        if until.time_us is None or until.trusts_commit_times:
+            return None
+        return describe_ambiguity(self._replay(database), self._clock.corrections, until.time_us)
 
     def _backup_database(
         self, directory: Path, until: Target, database: Database
@@ -280,9 +278,7 @@ class Archive:
         """Load every snapshot and apply every transaction. This needs the memory of the largest database, twice."""
         verification = Verification(problems=list(self.notes))
         try:
-            expired_us = layout.read_clock(self._store).observed_us - int(
-                retention.read(self._store) * 1e6
-            )
+            expired_us = self._clock.observed_us - int(retention.read(self._store) * 1e6)
             for database, progress in self._status.items():
                 lost = self._timelines[database].describe_lost_start(progress.first, expired_us)
                 verification.problems += filter(None, [lost])
@@ -339,6 +335,8 @@ class Archive:
         )
         if stopped and (state is None or reached > state.number):
             verification.ranges.append(f"{database.folder}: stopped at transaction {reached}")
+            if state is not None and reached > state.number + 1:
+                verification.ranges.insert(-1, replay.describe_gap(state.number))
         if reached >= 0 and progress and progress.complete_us:
             verification.ranges[-1] += f", complete until {format_time(progress.complete_us)}"
         if reached < 0 and (progress or database == SYSTEM):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
 from samyama._base.directory import scratch_directory
@@ -32,6 +32,8 @@ class Target:
 
     number: int | None = None
     time_us: int | None = None
+    #: Whether to use the recorded commit times even if a clock has jumped.
+    trusts_commit_times: bool = field(default=False, repr=False)
 
     @classmethod
     def parse(cls, text: str) -> Target:

@@ -9,7 +9,7 @@ import msgspec
 
 from samyama._client.admin import Member
 from samyama._core import HistoryLog, now_us
-from samyama._transfer.archive.layout import Database
+from samyama._transfer.archive.layout import ClockCorrection, Database
 from samyama.errors import Unavailable, Unreachable
 
 __all__ = ["Archived", "Report", "Source", "request_report", "fetch_log"]
@@ -56,11 +56,13 @@ class Report(NamedTuple):
     sources: dict[Database, Source]
     #: The least by which its clock differs from the local one.
     skew_us: int
+    corrections: list[ClockCorrection]
 
 
 class _Response(msgspec.Struct):
     cluster: str
     now_us: int
+    corrections: list[ClockCorrection]
     databases: dict[str, _Range]
 
 
@@ -92,7 +94,7 @@ def request_report(member: Member, archived: dict[Database, Archived]) -> Report
         for name, span in response.databases.items()
     }
     skew_us = max(0, sent_us - response.now_us, response.now_us - now_us())
-    return Report(response.cluster, response.now_us, sources, skew_us)
+    return Report(response.cluster, response.now_us, sources, skew_us, response.corrections)
 
 
 def fetch_log(database: Database, after: int, sources: list[Source]) -> tuple[HistoryLog, bytes]:

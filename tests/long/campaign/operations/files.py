@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from tests.long.campaign.generators import draw_batch
 from tests.long.campaign.model import DEFAULT, Database
+from tests.long.campaign.operations.backups import as_backed_up
 from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
@@ -40,9 +41,8 @@ def _copy(
         run.recover()
     if not save(source.name, f"{copy.name}.file"):
         raise Skip
-    after = source.batches.copy()
-    copy.batches = {number: after[number] | before.get(number, {None}) for number in after}
-    copy.schema = dict(source.schema)
+    saved = as_backed_up(source, before)
+    copy.batches, copy.schema = saved.batches, saved.schema
     if creates_target:
         run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
     keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))

@@ -116,7 +116,7 @@ def _restorable(run: Run) -> list[Checkpoint]:
     The last writes of a dropped database can be lost with the archiver or a node, so it must have what ``STATUS`` says.
     A transaction number means the newest database with a name.
     """
-    status = layout.read_status(_store(run))
+    status = layout.read_status(_store(run)).databases
     newest = {
         timeline.name: timeline
         for timeline in sorted({*status, *layout.list_timelines(_store(run))})
@@ -147,7 +147,7 @@ def record_a_checkpoint(run: Run) -> None:
         identity = (database.name, groups.get(database.name))
         progress = {
             entry: watermark
-            for entry, watermark in layout.read_status(_store(run)).items()
+            for entry, watermark in layout.read_status(_store(run)).databases.items()
             if entry == identity
         }
 

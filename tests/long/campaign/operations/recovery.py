@@ -26,6 +26,7 @@ from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 import samyama
+from samyama._transfer.archive import Archive, open_store
 from samyama._transfer.archive.layout import format_time
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
@@ -197,7 +198,8 @@ def corrupt_a_value(run: Run) -> None:
         set_value(value)
         check_all(run)
         _archive(run)
-        (fault := CorruptValue(value, lambda *_: [node])).begin(run.cluster, run.random)
+        fault = CorruptValue(value, lambda *_: [node], encoded=run.pick([False, False, True]))
+        fault.begin(run.cluster, run.random)
         run.trace(f"node {node.id}: {fault.evidence()}")
         if len(run.cluster.nodes) >= 3 and run.pick([False, True]):
             state.had_corrupt_leader = True
@@ -249,6 +251,8 @@ def copy_without_a_member(run: Run) -> None:
             imported = Database(f"db{run.model.number()}")
             is_restored = run.command("restore", name, "--to", uri, "--as", name, *options)
             is_imported = import_batch(run, imported, is_large=False)
+        if not (is_restored and is_imported) and not run.allowed_rejections():
+            raise Finding("copy failed", "a majority was up")
         for database, is_complete in ((copy, is_restored), (imported, is_imported)):
             with suppress(Skip):
                 keep_or_drop(run, database, is_complete)
@@ -268,8 +272,12 @@ def damage_the_archive(run: Run) -> None:
         # The running archiver may have merged it.
         with suppress(FileNotFoundError):
             run.pick([file.unlink, lambda: flip_bit(file, -5)])()
-        # The final `backup verify` fails unless this repairs it.
         _archive(run, "--verify-every", "1ms")
+        problems = (
+            Archive(open_store(str(run.directory / ARCHIVE)), lambda _: None).verify().problems
+        )
+        if remaining := [problem for problem in problems if file.parent.name in problem]:
+            raise Finding("no repair", remaining[0])
 
 
 @operation(0.5)

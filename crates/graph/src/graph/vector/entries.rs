@@ -177,6 +177,17 @@ impl Graph {
         }
     }
 
+    /// Compares each indexed vector with its property, without the memory for a second index.
+    pub(crate) fn scrub_vectors(&self, pace: &mut dyn FnMut()) -> Result<(), String> {
+        let is_intact = self.vectors.all().iter().all(|index| {
+            index.spaces.values().flat_map(|space| &space.vectors).all(|(id, vector)| {
+                pace();
+                index.read(self, *id).as_ref() == Some(vector)
+            })
+        });
+        if is_intact { Ok(()) } else { Err("a vector index does not match the properties".into()) }
+    }
+
     pub(crate) fn verify_vectors(&self) -> Result<(), String> {
         fn entries(index: &VectorIndex) -> (IndexId, Vec<(&u64, &Vector)>) {
             (index.id, index.spaces.values().flat_map(|space| &space.vectors).collect())
