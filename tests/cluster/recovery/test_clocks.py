@@ -24,6 +24,8 @@ from tests.cluster.recovery.helpers import (
 
 from samyama._base.exit_codes import Exit
 from samyama._ops.inspect.identity import read_corrections
+from samyama._transfer.archive import open_store
+from samyama._transfer.archive.layout import read_status
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -112,6 +114,21 @@ def test_a_step_between_two_commits_is_noticed(offset_s: int, tmp_path: Path) ->
         assert restored_nodes(tmp_path, later) == 1
 
 
+def test_time_travel_works_between_two_steps() -> None:
+    with instrument(Cluster(1)) as cluster:
+        targets = []
+        for _ in range(2):
+            with injected(cluster, ClockJump(2)) as node:
+                query(cluster, "CREATE ()")
+            time.sleep(4.1)
+            targets.append(now())
+            query(cluster, "CREATE ()")
+            time.sleep(3)
+        with BoltConnection(node.bolt) as reader:
+            count = "MATCH (n) RETURN count(n)"
+            assert reader.run(count, mode="r", tx_metadata={"samyama.as_of": targets[0]}).value == 1
+
+
 def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_path: Path) -> None:
     with instrument(Cluster(1)) as cluster:
         for _ in range(3):
@@ -142,6 +159,7 @@ def test_the_archiver_notices_a_node_that_starts_in_the_past(
                 archive_once(cluster, tmp_path)
             query(cluster, ORDERS, count=1)
             archive_once(cluster, tmp_path)
+        archive_once(cluster, tmp_path)
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, before_the_write)
 
@@ -157,6 +175,18 @@ def test_the_archiver_notices_a_node_that_starts_in_the_future(tmp_path: Path) -
         assert node.metrics("system")["samyama_archive_failures_total"]
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, after_the_write)
+
+
+def test_a_step_before_a_node_joins_is_not_one_of_its_cluster(tmp_path: Path) -> None:
+    with instrument(Cluster(1, spares=1)) as cluster:
+        spare = cluster.start_spare()
+        with injected(cluster, ClockJump(EIGHT_HOURS_S, lambda *_: [spare])):
+            # Clocks are compared four times a second.
+            time.sleep(1)
+        administer(cluster, "add", spare.http, "--timeout-s", TIMEOUT_S)
+        archive_once(cluster, tmp_path)
+        corrections = read_status(open_store(str(tmp_path))).clock.corrections
+        assert all(abs(period.offset_us) < 3_600e6 for period in corrections)
 
 
 def test_a_correction_casts_doubt_on_the_commits_before_it(tmp_path: Path) -> None:

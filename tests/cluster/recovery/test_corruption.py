@@ -174,12 +174,14 @@ def test_a_replica_that_cannot_replay_its_log_is_rebuilt() -> None:
 
 
 def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:
-    statement = f"RETURN keys({{k{(key := uuid.uuid4().hex)}: 1}})[0]"
-    local(node := cluster.node(1), statement)
-    with injected(cluster, CorruptValue(f"k{key}", lambda *_: [node])):
-        assert local(node, statement) != f"k{key}"
+    text, node = str(uuid.uuid4()), cluster.node(1)
+    # The escape keeps the fault from changing the query text, which is the key of the cache.
+    statement = f"RETURN '\\u{ord(text[0]):04x}{text[1:]}' AS text"
+    assert {local(node, statement) for _ in range(3)} == {text}
+    with injected(cluster, fault := CorruptValue(text, lambda *_: [node])):
+        assert local(node, statement) == fault.corrupted
     administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
-    assert local(node, statement) == f"k{key}"
+    assert local(node, statement) == text
 
 
 def test_the_background_scrub_repairs_a_single_node() -> None:

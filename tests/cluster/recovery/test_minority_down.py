@@ -16,6 +16,7 @@ from tests.cluster.recovery.helpers import (
     cli,
     now,
     query,
+    restored_nodes,
     wait_healthy,
 )
 from tests.cluster.steady import STEADY
@@ -144,6 +145,7 @@ def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: 
     assert query(cluster, COUNT, "duo") == [1]
 
     archive_once(cluster, archive)
+    assert restored_nodes(archive, 1, "duo") == 0, "from before the promotion"
     with Cluster(1) as new:
         restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
         assert "--exclude-database" in cli(*restore, code=Exit.REJECTED)

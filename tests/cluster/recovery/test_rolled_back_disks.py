@@ -117,6 +117,7 @@ def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
             assert saved.execute("MATCH (n:!Later) RETURN count(n)").value() == [25]
 
 
+@pytest.mark.panics
 def test_a_rolled_back_member_cannot_outrun_the_detection(tmp_path: Path) -> None:
     with Cluster(3) as cluster:
         witness, rolled_back, absent = cluster.nodes
@@ -132,6 +133,7 @@ def test_a_rolled_back_member_cannot_outrun_the_detection(tmp_path: Path) -> Non
             rolled_back.kill()
             witness.stop()
         absent.start()
+        rolled_back.wait_ready(TIMEOUT_S)
         _, lost = read_generations(witness.directory / "data")[rolled_back.id]
         while read_generations(rolled_back.directory / "data").get(absent.id, (0, 0))[0] <= lost:
             query(cluster, "CREATE OR REPLACE ROLE later", "system")

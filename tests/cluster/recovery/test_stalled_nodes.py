@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
+import operator
 import socket
+import time
 import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from functools import partial
+from pathlib import Path
 
+import psutil
 import pytest
 from tests.cluster.recovery.failover import STALLS, faulty_cluster, time_write
 from tests.cluster.recovery.helpers import (
     TIMEOUT_S,
     administer,
     injected,
+    local,
     query,
     wait_healthy,
 )
+from tests.cluster.steady import STEADY
 
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
@@ -82,6 +88,53 @@ def test_opening_a_database_does_not_block_consensus() -> None:
         for _ in range(20):
             query(cluster, "CREATE ()")
         disk.heal()
+
+
+def test_leadership_returns_only_to_a_node_that_has_started() -> None:
+    with Cluster(3, settings=STEADY) as cluster:
+        for name in ("quick", "slow"):
+            query(cluster, f"CREATE DATABASE {name} WAIT", "system")
+        cluster.wait_converged(TIMEOUT_S)
+        placements = {entry.name: entry for entry in cluster.node(1).status().placements}
+        (node := cluster.node(placements["quick"].preferred_leader)).stop()
+        leader = cluster.wait_for_leader(node.id, TIMEOUT_S, database="quick")
+        disk = FailingDisk(node)
+        node.environment["FAILING_DISK_BELOW"] += "groups/3/snapshots/"
+        disk.delay("fsync", 3_600_000)
+        node.start()
+        online = (
+            "SHOW DATABASE quick YIELD currentStatus WHERE currentStatus = 'online' RETURN count(*)"
+        )
+        wait_until("its first replica", lambda: local(leader, online, "system") == 3, TIMEOUT_S)
+        # Leaders rebalance once a second.
+        time.sleep(3)
+        assert leader.status("quick").leader != node.id
+        disk.heal()
+        wait_until("the transfer", lambda: cluster.leader(database="quick") is node, TIMEOUT_S)
+
+
+def test_the_consensus_thread_does_not_build_the_indexes_of_a_starting_database() -> None:
+    with Cluster(1) as cluster:
+        query(cluster, "UNWIND range(1, 100000) AS i CREATE (:Text {text: randomUUID()})")
+        query(cluster, "CREATE FULLTEXT INDEX texts FOR (n:Text) ON EACH [n.text]")
+        query(cluster, "CALL db.awaitIndexes()")
+        query(cluster, "STOP DATABASE neo4j WAIT", "system")
+        process = psutil.Process(cluster.node(1).pid)
+        # The threads of its pool have the same name, and start later.
+        consensus = next(
+            thread.id
+            for thread in process.threads()
+            if Path(f"/proc/{thread.id}/comm").read_text() == "samyama-raft\n"
+        )
+
+        def cpu_times_s() -> tuple[float, float]:
+            [thread] = [thread for thread in process.threads() if thread.id == consensus]
+            return thread.user_time, process.cpu_times().user
+
+        before_s = cpu_times_s()
+        query(cluster, "START DATABASE neo4j WAIT", "system")
+        consensus_s, total_s = map(operator.sub, cpu_times_s(), before_s)
+        assert consensus_s < total_s / 3
 
 
 def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None:

@@ -91,7 +91,7 @@ pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
     scan(input, |record, labels, properties| {
         bytes += ENTITY_BYTES + properties.iter().map(|(_, value)| stored_bytes(value)).sum::<u64>();
         bytes += LABEL_BYTES * labels.len().saturating_sub(1) as u64;
-let type_id =
+        let type_id =
             if let LoadedRecord::Relationship { ends, .. } = record { Some(ends.type_id) } else { None };
         for entity in
             labels.iter().copied().map(EntityKind::Node).chain(type_id.map(EntityKind::Relationship))

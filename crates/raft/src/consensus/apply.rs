@@ -54,7 +54,7 @@ impl SharedMachine {
     }
 
     /// Like `with`, on another thread.
-    async fn with_pooled<T: Runtime, R: Send + 'static>(
+    pub(super) async fn with_pooled<T: Runtime, R: Send + 'static>(
         &self,
         work: impl FnOnce(&mut dyn StateMachine) -> R + Send + 'static,
     ) -> io::Result<R> {

@@ -8,15 +8,18 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::Membership;
+use openraft::storage::StorageHelper;
 
+use super::apply::Machine;
 use super::convert::encode_membership;
 use super::snapshot_header::SnapshotHeader;
 use super::snapshots::SnapshotStore;
+use super::store::LogStore;
 use crate::disk::Disk;
 use crate::log::{Log, LogId};
 use crate::runtime::{Runtime, offloaded};
 use crate::types::MemberRecord;
-use crate::{GroupId, HistoryFiles, Leadership, NodeConfig, StateMachine};
+use crate::{GroupId, HistoryFiles, Leadership, MemberId, NodeConfig, StateMachine};
 
 /// Returns the machine in the state of the newest snapshot, if there is one.
 ///
@@ -61,6 +64,21 @@ pub(crate) async fn open_history<T: Runtime>(
 ) -> io::Result<(Box<dyn StateMachine>, Option<Arc<dyn HistoryFiles>>)> {
     let Some(disk) = disk else { return Ok((machine, None)) };
     offloaded::<T, _>(move || machine.open_history(disk).map(|files| (machine, files))).await?
+}
+
+/// Applies the committed entries and ends the recovery, which builds indexes. openraft must not run yet, because
+/// it would wait for the machine on the consensus thread.
+pub(crate) async fn replay_log<T: Runtime>(
+    mut store: LogStore<T>,
+    machine: &mut Machine<T>,
+    node: MemberId,
+) -> io::Result<()> {
+    let replayed = StorageHelper::new(&mut store, machine).with_id(node).get_initial_state().await;
+    replayed.map_err(|error| match store.corruption.get() {
+        Some(reason) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
+        None => io::Error::other(error),
+    })?;
+    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await
 }
 
 /// Checks that a snapshot up to `covered` contains every entry that the log has purged.

@@ -22,12 +22,17 @@ pub(super) struct ClockState {
 }
 
 impl ClockState {
+    /// Makes the next epoch count as the first one instead of a step.
+    pub fn restart(&mut self) {
+        self.steady = None;
+        self.corrections.restart();
+    }
+
     /// `epochs_us` are the known clocks, the local one first.
     pub fn compare(&mut self, epochs_us: &[i64], members: usize, now: Duration) -> Epochs {
         // A node that waits to be added is its own majority. Joining is not a step of the cluster's time.
         if !std::mem::replace(&mut self.has_peers, members > 1) && self.has_peers {
-            self.steady = None;
-            self.corrections.restart();
+            self.restart();
         }
         let majority_us = majority_epoch(epochs_us, members);
         if majority_us.is_some() {

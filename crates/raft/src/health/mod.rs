@@ -68,8 +68,30 @@ struct PeerHealth {
     is_stalled: bool,
     is_rolled_back: bool,
     probation_until: Duration,
-    /// The epoch of its system clock, and when that was read.
-    reading: Option<(i64, Duration)>,
+    reading: Option<Reading>,
+}
+
+/// The epochs of a peer's clocks, and when they were read.
+#[derive(Clone, Copy)]
+struct Reading {
+    system_us: i64,
+    uptime_us: i64,
+    at: Duration,
+}
+
+impl HealthTable {
+    fn record_reading(&mut self, from: MemberId, reading: Reading) {
+        // A peer's uptime only gains on ours if this machine was frozen, as in a live migration. Then all epochs
+        // move, although no clock has stepped.
+        if let Some(previous) = self.peers.entry(from).or_default().reading
+            && reading.uptime_us.saturating_sub(previous.uptime_us) > signed_us(SKEW_MAX)
+        {
+            self.peers.values_mut().for_each(|peer| peer.reading = None);
+            self.clocks.agreed_us = None;
+            self.clocks.restart();
+        }
+        self.peers.entry(from).or_default().reading = Some(reading);
+    }
 }
 
 fn signed_us(time: Duration) -> i64 {
@@ -181,6 +203,7 @@ impl NodeHealth {
         HealthReport {
             generation: generations.own,
             receiver_generation: generations.seen,
+            uptime_us: signed_us(T::lease_clock()),
             system_time_us: signed_us(T::system_time()),
             cluster_time_us: table
                 .clocks
@@ -208,6 +231,11 @@ impl NodeHealth {
         table.unchecked.remove(&from);
         let highest = &mut table.generations.entry(from).or_default().seen;
         *highest = report.generation.max(*highest);
+        if let Some(requested_at) = requested_at.filter(|at| now.saturating_sub(*at) <= SKEW_MAX) {
+            let [system_us, uptime_us] = [report.system_time_us, report.uptime_us]
+                .map(|us| us.saturating_sub(signed_us((requested_at + now) / 2)));
+            table.record_reading(from, Reading { system_us, uptime_us, at: now });
+        }
         // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
         let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
         table.clocks.agreed_us = table.clocks.agreed_us.or(reported_us);
@@ -223,10 +251,6 @@ impl NodeHealth {
         if report.is_stalled {
             peer.probation_until = now + PROBATION;
         }
-        if let Some(requested_at) = requested_at.filter(|at| now.saturating_sub(*at) <= SKEW_MAX) {
-            peer.reading =
-                Some((report.system_time_us.saturating_sub(signed_us((requested_at + now) / 2)), now));
-        }
     }
 
     pub(crate) fn record_failure(&self, node: MemberId, error: &CallError) {
@@ -241,8 +265,9 @@ impl NodeHealth {
         let (mut table, now) = (self.table.lock(), T::lease_clock());
         let local_us = signed_us(T::system_time()) - signed_us(now);
         let readings = others.iter().filter_map(|node| table.peers.get(node)?.reading);
-        let fresh =
-            readings.filter(|(_, at)| now.saturating_sub(*at) <= READING_TTL).map(|(epoch_us, _)| epoch_us);
+        let fresh = readings
+            .filter(|reading| now.saturating_sub(reading.at) <= READING_TTL)
+            .map(|reading| reading.system_us);
         let epochs_us: Vec<_> = [local_us].into_iter().chain(fresh).collect();
         let epochs = table.clocks.compare(&epochs_us, others.len() + 1, now);
         T::set_epochs(epochs);
@@ -274,5 +299,23 @@ impl NodeHealth {
         self.storing.step(|| self.disk.iter().try_for_each(|disk| generations::store(&**disk, &all)))?;
         advance(&mut self.table.lock().generations);
         Ok(all)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_frozen_machine_is_no_clock_step() {
+        for (is_frozen, corrections) in [(true, 0), (false, 1)] {
+            let mut table = HealthTable::default();
+            for system_us in [0, 3_000_000] {
+                let (uptime_us, at) = (if is_frozen { system_us } else { 0 }, Duration::ZERO);
+                table.record_reading(2, Reading { system_us, uptime_us, at });
+                table.clocks.compare(&[system_us; 2], 3, at);
+            }
+            assert_eq!(table.clocks.corrections.all.len(), corrections);
+        }
     }
 }

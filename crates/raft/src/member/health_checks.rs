@@ -9,7 +9,6 @@ use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics::Fatal;
 
 use super::state::{MemberState, metrics};
-use crate::MemberId;
 use crate::consensus::convert::vote;
 use crate::disk::is_no_space;
 use crate::health::NodeHealth;
@@ -18,6 +17,7 @@ use crate::messages::reports::HealthReport;
 use crate::messages::{Request, Response};
 use crate::network::Channel;
 use crate::runtime::{Runtime, offloaded};
+use crate::{MemberId, MembershipState};
 
 const INTERVAL: Duration = Duration::from_millis(250);
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -31,7 +31,10 @@ pub(super) async fn check_peers<T: Runtime>(system: Arc<MemberState<T>>) {
             break reason;
         }
         let others = system.cluster_membership.others();
-        health.compare_clocks::<T>(&others);
+        // The clock of a node that waits to be added is not that of its cluster.
+        if !matches!(system.cluster_membership.membership_state(), MembershipState::Waiting) {
+            health.compare_clocks::<T>(&others);
+        }
         for node in others {
             drop(T::Rt::spawn(Arc::clone(&system).check_peer(node)));
         }

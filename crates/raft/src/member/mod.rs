@@ -53,7 +53,7 @@ use self::failure_detector::watch_leaders;
 use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
 use self::state::{MemberState, QueuedProposal, Watched, metrics};
 use crate::consensus::apply::Machine;
-use crate::consensus::initial_state::{initial_state, open_history};
+use crate::consensus::initial_state::{initial_state, open_history, replay_log};
 use crate::consensus::network::Network;
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
@@ -179,14 +179,10 @@ impl<T: Runtime> Member<T> {
             corruption: Arc::clone(&watched.corruption),
             runtime: std::marker::PhantomData,
         };
+        replay_log(store.clone(), &mut machine, config.node_id).await?;
         let raft = openraft::Raft::new(config.node_id, Arc::new(settings), network.clone(), store, machine)
             .await
-            .map_err(|error| match watched.corruption.get() {
-                Some(reason) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
-                None => io::Error::other(error),
-            })?;
-        // openraft has now applied all entries that the log knows to be committed.
-        shared_machine.with(|machine| machine.set_recovering(false))?;
+            .map_err(io::Error::other)?;
         // Before openraft's core has responded, its metrics are empty. Afterwards they show what is in the
         // log, including the members.
         raft.with_raft_state(|_| ()).await.map_err(io::Error::other)?;

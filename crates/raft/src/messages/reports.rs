@@ -34,6 +34,8 @@ pub struct NodeReport {
     /// Whether it knows the incarnation of every other member, and so would reject any of them with a new
     /// disk.
     pub knows_all_peers: bool,
+    /// Whether it has opened all of its replicas once. It serves no client before.
+    pub is_loaded: bool,
 }
 
 /// Builds this node's report once the replica manager is running. The system group's member serves it.
@@ -65,6 +67,8 @@ pub struct HealthReport {
     pub generation: u64,
     /// The highest generation that the receiver has ever reported to the sender.
     pub receiver_generation: u64,
+    /// Its monotonic clock.
+    pub uptime_us: i64,
     pub system_time_us: i64,
     /// None if the sender has not seen a majority of the clocks agree.
     pub cluster_time_us: Option<i64>,

@@ -11,6 +11,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use samyama_base::panics;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Mutex, mpsc};
 
 use super::accept::Acceptor;
@@ -19,13 +20,15 @@ use super::frame::{Frame, FrameKind, put_frame, read_frame};
 use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Channel, PeerHandler};
+use crate::messages::Response;
 use crate::{MemberId, StreamHandler};
 
 /// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How many requests for one group may wait on a connection before the others wait too.
-const GROUP_REQUESTS_MAX: usize = 16;
+/// How many large or small requests for one group may wait on a connection.
+const LARGE_REQUESTS_MAX: usize = 16;
+const SMALL_REQUESTS_MAX: usize = 256;
 
 /// Called when the heartbeat connection of a peer has ended.
 pub(crate) type OnPeerLost = Arc<dyn Fn(MemberId) + Send + Sync>;
@@ -114,8 +117,7 @@ fn superseded() -> io::Error {
 /// Handles the requests on a connection until it ends.
 ///
 /// The requests for one group are handled sequentially, in their order. Most of them wait for the disk, so
-/// different groups must not wait for each other. As long as there is only one group, this needs no further
-/// task.
+/// different groups must not wait for each other.
 async fn serve_connection(
     stream: PeerStream,
     from: MemberId,
@@ -124,10 +126,8 @@ async fn serve_connection(
     context: &PeerListener,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
-    let (peer_handler, write) = (Arc::clone(&context.peer_handler), Mutex::new(write));
-    let handler =
-        Arc::new(RequestHandler { from, peer_handler, unsent: parking_lot::Mutex::default(), write });
-    let (mut first_group, mut groups) = (None, BTreeMap::new());
+    let (handler, mut queues) =
+        (RequestHandler::new(from, channel, Arc::clone(&context.peer_handler), write), BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
         let frame = tokio::select! {
@@ -145,21 +145,14 @@ async fn serve_connection(
                 "the peer was removed from the cluster",
             ));
         }
-        if groups.is_empty() && *first_group.get_or_insert(frame.group) == frame.group {
-            handler.respond(frame).await;
-            handler.send().await?;
-            continue;
-        }
-        let group = groups.entry(frame.group).or_insert_with(|| handler.open());
-        if group.send(frame).await.is_err() {
-            return Err(io::ErrorKind::BrokenPipe.into());
-        }
+        handler.enqueue(queues.entry(frame.group).or_insert_with(|| handler.open()), frame).await?;
     }
 }
 
 /// Handles requests on one connection.
 struct RequestHandler {
     from: MemberId,
+    channel: Channel,
     peer_handler: PeerHandler,
     /// Responses queued for the next write, at most one per group.
     unsent: parking_lot::Mutex<BytesMut>,
@@ -167,6 +160,36 @@ struct RequestHandler {
 }
 
 impl RequestHandler {
+    fn new(from: MemberId, channel: Channel, peer_handler: PeerHandler, write: PeerWriter) -> Arc<Self> {
+        Arc::new(Self {
+            from,
+            channel,
+            peer_handler,
+            unsent: parking_lot::Mutex::default(),
+            write: Mutex::new(write),
+        })
+    }
+
+    /// Rejects a request if its queue is full. A group does not respond while it installs a snapshot, and waiting
+    /// for it would block the heartbeats of all others.
+    async fn enqueue(&self, queue: &mpsc::Sender<Frame>, frame: Frame) -> io::Result<()> {
+        match queue.try_send(frame) {
+            Ok(()) => Ok(()),
+            Err(TrySendError::Closed(_)) => Err(io::ErrorKind::BrokenPipe.into()),
+            Err(TrySendError::Full(frame)) => {
+                let response = Response::Rejected("this replica is busy".into()).encode();
+                put_frame(
+                    &mut self.unsent.lock(),
+                    frame.group,
+                    FrameKind::Response,
+                    frame.request,
+                    &response,
+                );
+                self.send().await
+            }
+        }
+    }
+
     async fn respond(&self, frame: Frame) {
         let response = (self.peer_handler)(self.from, frame.group, frame.body).await;
         put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Response, frame.request, &response);
@@ -182,7 +205,10 @@ impl RequestHandler {
     /// Starts a task that handles the requests for one group. It ends with the connection, after finishing
     /// the current request.
     fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
-        let (sender, mut requests) = mpsc::channel(GROUP_REQUESTS_MAX);
+        let (sender, mut requests) = mpsc::channel(match self.channel {
+            Channel::Append | Channel::Snapshot => LARGE_REQUESTS_MAX,
+            _ => SMALL_REQUESTS_MAX,
+        });
         let handler = Arc::clone(self);
         // The handler contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
@@ -196,5 +222,37 @@ impl RequestHandler {
             }
         });
         sender
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+
+    use super::*;
+    use crate::GroupId;
+
+    #[tokio::test]
+    async fn a_group_that_does_not_respond_blocks_no_other() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let client = stream::connect(&listener.local_addr().unwrap().to_string()).await.unwrap();
+        let server = PeerStream::Plain(listener.accept().await.unwrap().0);
+        let respond: PeerHandler = Arc::new(|_, group, body| match group {
+            GroupId(0) => Box::pin(std::future::pending()),
+            _ => Box::pin(std::future::ready(body)),
+        });
+        let handler = RequestHandler::new(2, Channel::Append, respond, stream::split(server).1);
+        let queues = [handler.open(), handler.open()];
+        for group in std::iter::repeat_n(0, 2 * LARGE_REQUESTS_MAX).chain([1]) {
+            let frame =
+                Frame { group: GroupId(group), kind: FrameKind::Request, request: 0, body: Bytes::new() };
+            handler.enqueue(&queues[group as usize], frame).await.unwrap();
+        }
+        let (mut responses, _write) = stream::split(client);
+        while let Frame { group: GroupId(0), body, .. } =
+            read_frame(&mut responses, 1_024).await.unwrap().unwrap()
+        {
+            assert!(matches!(Response::decode(body), Ok(Response::Rejected(_))));
+        }
     }
 }

@@ -98,6 +98,7 @@ fn due_steps<T: Runtime>(
             .filter(|_| desired.primaries.iter().all(is_voter));
         let can_lead = |id: &MemberId| {
             reports.state(*id, group) == Some(&ReplicaStatus::Online)
+                && reports.0[id].is_loaded
                 && !member.is_leadership_pinned()
                 && !node.environment.health.is_on_probation::<T>(*id)
                 && members.iter().any(|member| member.id == *id && member.voter)

@@ -52,7 +52,12 @@ impl<T: Runtime> ReplicaManager<T> {
         let replicas = states.into_iter().map(report).collect();
         let members = &self.environment.cluster_membership;
         let knows_all_peers = members.others().into_iter().all(|id| members.incarnation(id).is_some());
-        NodeReport { lag_us: self.environment.heartbeats.lag.mean_us(), replicas, knows_all_peers }
+        NodeReport {
+            lag_us: self.environment.heartbeats.lag.mean_us(),
+            replicas,
+            knows_all_peers,
+            is_loaded: *self.is_loaded.borrow(),
+        }
     }
 
     pub(super) async fn fetch_reports(&self) -> Arc<Reports> {

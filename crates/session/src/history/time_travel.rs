@@ -84,7 +84,14 @@ fn check_unambiguous(history: &History, time_us: u64, before: Position, io: Io) 
         until_us: last.commit_us,
         error_us: u64::MAX,
     });
-    let recorded = history.anomalies().clock_step.filter(|step| step.affects(time_us));
+    let mut recorded = history.anomalies().clock_step.filter(|step| step.affects(time_us));
+    // That range spans all steps, including the reliable transactions between them.
+    if recorded.is_some_and(|step| step.error_us < u64::MAX)
+        && !may_cross(history, before.number, time_us, io)?
+        && !may_cross(history, before.number + 1, time_us, io)?
+    {
+        recorded = None;
+    }
     for ClockStep { from_us, until_us, .. } in recorded.into_iter().chain(future) {
         let after = history.position(before.number + 1, io)?.unwrap_or(before);
         if after.commit_us > from_us && before.commit_us <= until_us {
@@ -93,6 +100,15 @@ fn check_unambiguous(history: &History, time_us: u64, before: Position, io: Io) 
         }
     }
     Ok(())
+}
+
+/// Returns whether a transaction may really have committed on the other side of a time.
+fn may_cross(history: &History, number: u64, time_us: u64, io: Io) -> Result<bool, ExecError> {
+    let Some(segment) = history.segment_with(number, io)? else {
+        return Ok((1..=history.base().number).contains(&number));
+    };
+    let record = segment.records().find(|record| record.position.number == number);
+    Ok(record.and_then(|record| record.clock_step).is_some_and(|step| step.affects(time_us)))
 }
 
 /// Fails if a later clock step would move a transaction to the other side of a target.

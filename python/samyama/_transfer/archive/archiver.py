@@ -50,6 +50,8 @@ MEMBERS_EVERY_S = 10
 STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
 #: The minimum pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
+#: The pause after a failed check of the store or a failed expiry, in rounds.
+RETRY_PAUSE_ROUNDS = 10
 
 #: A database without a leader is reported after this long.
 LEADERLESS_S_MAX = 10
@@ -437,7 +439,10 @@ class Archiver:
         every_s = min(LIST_EVERY_S, self._keep_s / 4)
         for task, work in (("the marker", self._check_marker), ("expiry", self._expire)):
             is_retry = task in self.problems
-            if self._is_due(task, min(every_s, STATUS_EVERY_S) if is_retry else every_s):
+            if self._is_due(
+                task,
+                min(every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s) if is_retry else every_s,
+            ):
                 self._attempt(task, work)
                 if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
                     self._follower(SYSTEM).report_failure(

@@ -146,6 +146,8 @@ def _check_archive(run: Run, database: Database) -> None:
         may_reject = archive_may_have_gaps(run) or (
             isinstance(until, str) and "has_ambiguous_times" in run.state
         )
+        # With reliable clocks, the option must make no difference.
+        trusts = isinstance(until, str) and not may_reject and run.pick([False, False, True])
         if offline.command(
             "restore",
             ARCHIVE,
@@ -155,6 +157,7 @@ def _check_archive(run: Run, database: Database) -> None:
             database.name,
             "--until",
             until,
+            *["--trust-commit-times"] * trusts,
             may_reject=may_reject,
         ):
             with samyama.open(directory) as restored:
