@@ -171,6 +171,12 @@ def test_a_replica_that_cannot_replay_its_log_is_rebuilt() -> None:
         wait_repaired(node, text)
         [reason] = node.directory.glob("data/quarantine/*/REASON")
         assert "its log is corrupt" in reason.read_text()
+        assert reason.with_name("entries").stat().st_size, "the entries before the corrupt one"
+        wait_until(
+            "the report",
+            lambda: "could not restart" in administer(cluster, "status", code=None),
+            TIMEOUT_S,
+        )
 
 
 def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:

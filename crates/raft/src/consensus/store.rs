@@ -62,7 +62,11 @@ impl<T: Runtime> LogStore<T> {
     async fn read(&self, range: Range<u64>, bytes_max: usize) -> io::Result<Vec<OEntry<T>>> {
         let mut read = self.log.begin_read(range, bytes_max);
         while let Some(part) = read.next_part() {
-            read.add(offloaded::<T, _>(move || part.run()).await??)?;
+            let entries = offloaded::<T, _>(move || part.run()).await?;
+            if entries.as_ref().is_err_and(is_corruption) {
+                self.log.mark_suspect();
+            }
+            read.add(entries?)?;
         }
         read.finish().into_iter().map(to_openraft_entry::<T>).collect()
     }

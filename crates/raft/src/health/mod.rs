@@ -235,10 +235,10 @@ impl NodeHealth {
             let [system_us, uptime_us] = [report.system_time_us, report.uptime_us]
                 .map(|us| us.saturating_sub(signed_us((requested_at + now) / 2)));
             table.record_reading(from, Reading { system_us, uptime_us, at: now });
+            // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
+            let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
+            table.clocks.agreed_us = table.clocks.agreed_us.or(reported_us);
         }
-        // A restarted node may reach only one peer, whose clock alone cannot outvote its own.
-        let reported_us = report.cluster_time_us.map(|time_us| time_us.saturating_sub(signed_us(now)));
-        table.clocks.agreed_us = table.clocks.agreed_us.or(reported_us);
         let peer = table.peers.entry(from).or_default();
         if report.is_rolled_back && !peer.is_rolled_back {
             tracing::error!(

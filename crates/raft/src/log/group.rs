@@ -423,6 +423,15 @@ impl Log {
         node.reader.as_ref().map_or(Ok(()), |reader| reader.scrub(&node.groups(), pace))
     }
 
+    /// Requests a scrub of the log that all groups share.
+    pub(crate) fn mark_suspect(&self) {
+        self.shared.node.is_suspect.store(true, Ordering::Relaxed);
+    }
+
+    pub(crate) fn take_suspicion(&self) -> bool {
+        self.shared.node.is_suspect.swap(false, Ordering::Relaxed)
+    }
+
     /// While the node's writer has work and space, returns a number that changes with each batch.
     pub fn write_progress(&self) -> Option<u64> {
         let node = &self.shared.node;

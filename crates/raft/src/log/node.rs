@@ -42,6 +42,8 @@ pub(super) struct NodeShared {
     pub(super) memory_bytes_max: usize,
     /// The payload bytes that all groups have in memory.
     pub(super) tail_bytes: AtomicUsize,
+    /// Set when a read has met a corrupt record, until a scrub is started.
+    pub(super) is_suspect: AtomicBool,
 }
 
 /// The channel to the writer.
@@ -134,6 +136,7 @@ impl NodeLog {
         let marks = CommitMarks::default();
         let handle = Queue { sender, wakeup: Arc::clone(&wakeup), is_closing: Arc::clone(&is_closing) };
         let shared = NodeShared {
+            is_suspect: AtomicBool::new(false),
             queue: Some(handle),
             marks: Arc::clone(&marks),
             sent: AtomicU64::new(0),

@@ -267,9 +267,12 @@ impl<T: Runtime> Replicas<T> {
         self.0.preserved.lock().clone()
     }
 
-    /// Returns the replicas that should be scrubbed now, because they differ from another one.
+    /// Returns the replicas that should be scrubbed now, because they differ from another one. The system
+    /// group also stands for the log.
     pub fn take_suspects(&self) -> BTreeSet<GroupId> {
-        std::mem::take(&mut self.0.suspects.lock())
+        let mut suspects = std::mem::take(&mut *self.0.suspects.lock());
+        suspects.extend(self.0.system.log().take_suspicion().then_some(GroupId::SYSTEM));
+        suspects
     }
 
     /// Makes the replicas whose members have failed close now.

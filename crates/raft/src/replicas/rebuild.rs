@@ -72,8 +72,12 @@ impl<T: Runtime> ReplicaManager<T> {
 fn copy_entries(log: &Log, disk: &dyn Disk) -> io::Result<()> {
     let mut out = FileWriter::new(disk.open("entries")?);
     let mut next = log.bounds().0.map_or(0, |purged| purged.index + 1);
-    while let Ok(entries) = log.read(next..LogIndex::MAX, APPEND_BYTES_MAX)
-        && let Some(last) = entries.last()
+    let mut bytes_max = APPEND_BYTES_MAX;
+    while let Ok(entries) = log.read(next..LogIndex::MAX, bytes_max).or_else(|_| {
+        // A batch fails as a whole.
+        bytes_max = 1;
+        log.read(next..next + 1, bytes_max)
+    }) && let Some(last) = entries.last()
     {
         entries.iter().try_for_each(|entry| write_block(entry, &mut out))?;
         next = last.id.index + 1;
