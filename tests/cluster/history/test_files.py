@@ -11,7 +11,7 @@ from tests.cluster.history.outage import archiver_outage
 from tests.cluster.recovery.helpers import archive_once, query
 
 import samyama
-from samyama._transfer.archive import Archiver, Policy, open_store
+from samyama._transfer.archive import Archiver, Policy, follower, open_store
 from samyama._transfer.archive.layout import Database
 from samyama.errors import ClientError
 from samyama.testing import Cluster, wait_until
@@ -37,6 +37,25 @@ def test_stopping_a_database_does_not_release_its_unarchived_history(tmp_path: P
             assert archiver.run(threading.Event(), 60)
         database = Database("neo4j", 1)
         assert (archiver.status[database].last, archiver._positions()[database].last) == (1, 0)
+
+
+def test_a_backlog_does_not_delay_the_other_databases(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(follower, "STEP_S_MAX", 0)
+    with Cluster(1) as cluster, samyama.connect(cluster.uri) as client:
+        archive_once(cluster, tmp_path)
+        for _ in range(5):
+            query(cluster, "CREATE ({text: $text})", text="x" * 5_000_000)
+        archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
+        (stop := threading.Event()).set()
+        while not [*tmp_path.glob("neo4j_1/*.run")]:
+            assert not archiver.run(stop)
+        following = archiver._follower(database := Database("neo4j", 1))
+        assert following.timeline.restorable() < 5
+        assert not following.needs_snapshot(Policy(snapshot_every_s=0), 2**62)
+        assert archiver.run(threading.Event(), 60)
+        assert archiver.status[database].last == 5
 
 
 def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:

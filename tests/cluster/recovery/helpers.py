@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tempfile
+from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
@@ -17,6 +18,7 @@ from samyama._ops.inspect.identity import read_generations
 from samyama._transfer.archive import Archive, Target, open_store
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import ROUTE
 from samyama.testing.faults import Fault
 
 TIMEOUT_S = 120
@@ -46,6 +48,14 @@ def local(node: Node, statement: str, database: str = "neo4j") -> Any:
         return connection.run(
             statement, db=database, mode="r", tx_metadata={"samyama.read": "stale"}
         ).value
+
+
+def routing_table(node: Node, database: str) -> dict[str, list[str]]:
+    with BoltConnection(node.bolt) as client:
+        client.send((ROUTE, {}, [], {"db": database}))
+        return defaultdict(
+            list, {entry["role"]: entry["addresses"] for entry in client.summary()["rt"]["servers"]}
+        )
 
 
 def cli(*arguments: object, code: int | None = 0) -> str:

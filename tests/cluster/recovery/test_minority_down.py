@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -17,16 +16,16 @@ from tests.cluster.recovery.helpers import (
     now,
     query,
     restored_nodes,
+    routing_table,
     wait_healthy,
 )
 from tests.cluster.steady import STEADY
 
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama.errors import Unavailable
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import ROUTE
 
 pytestmark = pytest.mark.cluster
 
@@ -145,7 +144,9 @@ def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: 
     assert query(cluster, COUNT, "duo") == [1]
 
     archive_once(cluster, archive)
-    assert restored_nodes(archive, 1, "duo") == 0, "from before the promotion"
+    # A number never selects an earlier database with the same name, which may be unrelated.
+    with pytest.raises(Rejected, match="its archive begins after transaction 1"):
+        restored_nodes(archive, 1, "duo")
     with Cluster(1) as new:
         restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
         assert "--exclude-database" in cli(*restore, code=Exit.REJECTED)
@@ -254,14 +255,6 @@ def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> 
             query(cluster, "CREATE (:Stop)", "batches")
         running.result()
     wait_until("the transfer", lambda: cluster.leader(database="batches") is preferred, TIMEOUT_S)
-
-
-def routing_table(node: Node, database: str) -> dict[str, list[str]]:
-    with BoltConnection(node.bolt) as client:
-        client.send((ROUTE, {}, [], {"db": database}))
-        return defaultdict(
-            list, {entry["role"]: entry["addresses"] for entry in client.summary()["rt"]["servers"]}
-        )
 
 
 def test_a_router_lists_an_only_primary_that_it_cannot_reach(cluster: Cluster) -> None:

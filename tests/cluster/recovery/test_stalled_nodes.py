@@ -21,6 +21,7 @@ from tests.cluster.recovery.helpers import (
     injected,
     local,
     query,
+    routing_table,
     wait_healthy,
 )
 from tests.cluster.steady import STEADY
@@ -51,6 +52,20 @@ def test_writes_continue_while_the_leader_is_stuck(cluster: Cluster, kind: str) 
         cluster.wait_for_leader(node.id, TIMEOUT_S)
     wait_healthy(cluster)
     assert query(cluster, "MATCH (n) RETURN count(n)") == [before + 1]
+
+
+def test_a_stalled_only_primary_stays_in_its_routing_table(cluster: Cluster) -> None:
+    query(cluster, "CREATE DATABASE solo TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT", "system")
+    primary = cluster.leader(database="solo")
+    router = next(node for node in cluster if node is not primary)
+    with injected(cluster, StuckThreads("serve", lambda *_: [primary])):
+        wait_until(
+            "the stall",
+            lambda: primary.bolt not in routing_table(router, "neo4j")["ROUTE"],
+            TIMEOUT_S,
+        )
+        assert routing_table(router, "solo")["WRITE"] == [primary.bolt]
+    wait_healthy(cluster)
 
 
 def test_waiting_for_the_history_files_does_not_fail_the_liveness_probe() -> None:

@@ -213,6 +213,8 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
     }
 
     async fn purge(&mut self, up_to: OLogId<T>) -> Result<(), io::Error> {
-        self.log.purge(log_id::<T>(&up_to))
+        let cached = self.log.purge(log_id::<T>(&up_to))?;
+        T::run_on_pool(Box::new(move || drop(cached)));
+        Ok(())
     }
 }

@@ -139,3 +139,12 @@ fn a_dropped_group_reopens_empty() {
         (node, writer)
     });
 }
+
+#[test]
+fn an_idle_log_keeps_no_purged_entry_in_memory() {
+    let (log, payload) = (Log::in_memory(), Bytes::from(vec![1; 100]));
+    log.append(vec![LogEntry { payload: payload.clone(), ..entry(0) }], FlushCallback::new(|_| {})).unwrap();
+    assert!(!payload.is_unique());
+    log.purge(id(0)).unwrap();
+    assert!(payload.is_unique());
+}

@@ -26,8 +26,6 @@ use crate::limits::{LOG_MEMORY_DIVISOR, LOG_MEMORY_FACTOR_MAX};
 use crate::threads::Mutex;
 use crate::{FreesSpace, GroupId, LogIndex};
 
-/// The number of entries whose memory is released with each append.
-const RELEASED_PER_APPEND: usize = 256;
 /// Maximum attempts to read entries from disk while they are being replaced concurrently.
 const READ_ATTEMPTS_MAX: usize = 5;
 
@@ -63,9 +61,6 @@ pub(super) struct GroupState {
     tail: VecDeque<LogEntry>,
     /// Bytes of the payloads in `tail`.
     tail_bytes: usize,
-    /// Entries that were in `tail`. Their memory is released a few at a time, because releasing a million in
-    /// one step would delay consensus.
-    garbage: VecDeque<LogEntry>,
     vote: Option<Vote>,
     committed: Option<LogId>,
     /// Whether the log was closed and rejects writes.
@@ -87,15 +82,6 @@ impl GroupState {
         self.tail
             .front()
             .map_or_else(|| self.entry_index.last().map_or(0, |last| last.index + 1), |entry| entry.id.index)
-    }
-
-    /// Releases the memory of some old entries.
-    fn release_garbage(&mut self) {
-        let count = self.garbage.len().min(RELEASED_PER_APPEND);
-        self.garbage.drain(..count);
-        if self.garbage.is_empty() {
-            self.garbage = VecDeque::new();
-        }
     }
 }
 
@@ -228,7 +214,6 @@ impl Log {
     /// If the entries do not follow the last one, which would leave a gap in the log.
     pub fn append(&self, entries: Vec<LogEntry>, callback: FlushCallback) -> io::Result<()> {
         let mut state = self.shared.state.lock();
-        state.release_garbage();
         let mut bytes = 0;
         for entry in &entries {
             let (index, expected) = (entry.id.index, state.entry_index.last().map(|last| last.index + 1));
@@ -272,7 +257,6 @@ impl Log {
             && let Some(entry) = state.tail.pop_front_if(|entry| entry.id.index < flushed_until)
         {
             evicted += entry.payload.len();
-            state.garbage.push_back(entry);
         }
         self.record_evicted(state, evicted);
     }
@@ -314,14 +298,14 @@ impl Log {
     }
 
     /// Removes all entries up to and including `id`, which a snapshot covers. `id` may be later than the last
-    /// entry.
+    /// entry. Returns the cached ones, because freeing a million of them would delay consensus.
     ///
     /// # Errors
     /// When the writer has stopped.
-    pub fn purge(&self, id: LogId) -> io::Result<()> {
+    pub fn purge(&self, id: LogId) -> io::Result<VecDeque<LogEntry>> {
         let mut state = self.shared.state.lock();
         if state.entry_index.purged().is_some_and(|purged| purged.index >= id.index) {
-            return Ok(());
+            return Ok(VecDeque::new());
         }
         state.entry_index.purge(id);
         let evicted = state.tail.partition_point(|entry| entry.id.index <= id.index);
@@ -329,7 +313,6 @@ impl Log {
         let evicted = std::mem::replace(&mut state.tail, retained);
         let bytes = evicted.iter().map(|entry| entry.payload.len()).sum();
         self.record_evicted(&mut state, bytes);
-        state.garbage.extend(evicted);
         assert!(
             state.entry_index.first_index() == id.index + 1,
             "purged up to {}, but the log continues at {}",
@@ -339,7 +322,7 @@ impl Log {
         let mut flushed = self.shared.flushed.lock();
         flushed.until = flushed.until.max(id.index + 1);
         drop(flushed);
-        self.enqueue(&state, vec![LogRecord::PurgeUpTo(id)], None)
+        self.enqueue(&state, vec![LogRecord::PurgeUpTo(id)], None).map(|()| evicted)
     }
 
     /// Records that the entries up to and including `id` are committed. The mark is written with the next

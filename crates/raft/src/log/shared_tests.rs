@@ -121,7 +121,7 @@ fn a_log_with_gaps_is_recovered_exactly() {
             let next = last.map_or(0, |id| id.index + 1);
             let random_id = log.id_at(random.random_range(purged.map_or(0, |id| id.index)..=next)).or(last);
             match (random.random_range(0..30), random_id, last) {
-                (0..3, Some(id), _) | (3..6, _, Some(id)) => log.purge(id).unwrap(),
+                (0..3, Some(id), _) | (3..6, _, Some(id)) => drop(log.purge(id).unwrap()),
                 (6..8, Some(id), _) => log.truncate_after(Some(id)).unwrap(),
                 (8, ..) if at > 0 => {
                     let closed = log.close();

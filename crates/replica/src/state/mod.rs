@@ -184,6 +184,8 @@ pub struct ReplicaState {
     is_read_only: AtomicBool,
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
+    /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
+    pub apply_progress: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
     host: Arc<dyn Host>,
 }
@@ -215,6 +217,7 @@ impl ReplicaState {
             changed: watch::Sender::new(0),
             is_read_only: AtomicBool::new(false),
             allocated_bytes: AtomicU64::new(0),
+            apply_progress: AtomicU64::new(0),
         })
     }
 

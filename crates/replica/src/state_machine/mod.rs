@@ -20,6 +20,7 @@ mod tests;
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
@@ -38,6 +39,8 @@ use crate::history::segment::{EntryRecords, Position};
 use crate::history::{History, HistoryCheckpoint};
 use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
+
+const EFFECTS_PER_PROGRESS: usize = 16;
 
 /// Applies the log of one database on one node.
 pub struct Machine {
@@ -193,7 +196,7 @@ impl Machine {
             let mut reader = BodyReader::new(&header, !reads_effects);
             let draft = reads_effects.then(|| work.draft());
             let mut key_record = Vec::new();
-            let read = feed(&mut reader, &entry.body, draft, index, &mut key_record);
+            let read = feed(&self.replica, &mut reader, &entry.body, draft, index, &mut key_record);
             if let Err(error) = read.and_then(|()| reader.finish()) {
                 unreadable(index, &error);
             }
@@ -280,7 +283,7 @@ impl Machine {
         });
         let PartialApply { reader, draft, key_record, read } = partial;
         for body in &parts.bodies[*read..] {
-            if let Err(error) = feed(reader, body, Some(&mut *draft), index, key_record) {
+            if let Err(error) = feed(&self.replica, reader, body, Some(&mut *draft), index, key_record) {
                 unreadable(index, &error);
             }
             *read += 1;
@@ -301,7 +304,7 @@ impl Machine {
             None => {
                 let (mut reader, mut key_record) = (BodyReader::new(&parts.header, true), Vec::new());
                 for body in &parts.bodies {
-                    if let Err(error) = feed(&mut reader, body, None, index, &mut key_record) {
+                    if let Err(error) = feed(&self.replica, &mut reader, body, None, index, &mut key_record) {
                         unreadable(index, &error);
                     }
                 }
@@ -321,14 +324,20 @@ impl Machine {
 /// Reads the next bytes of an entry's body. Applies the effects to the draft, if there is one, and collects
 /// the keys.
 fn feed(
+    replica: &ReplicaState,
     reader: &mut BodyReader,
     body: &[u8],
     mut draft: Option<&mut Draft>,
     index: LogIndex,
     key_records: &mut Vec<(KeyRecord, u64)>,
 ) -> Result<(), EntryError> {
+    let mut effects = 0_usize;
     reader.feed(body, &mut |item| match item {
         EntryItem::Effect(number, effect) => {
+            effects += 1;
+            if effects.is_multiple_of(EFFECTS_PER_PROGRESS) {
+                replica.apply_progress.fetch_add(1, Ordering::Relaxed);
+            }
             let applied = draft.as_mut().map_or(Ok(()), |draft| draft.apply(&effect));
             if let Err(error) = applied {
                 panic!("transaction {number} in log entry {index} does not apply to the graph: {error}");

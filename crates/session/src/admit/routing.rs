@@ -34,7 +34,7 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     if status.members.iter().any(is_usable) {
         status.members.retain(is_usable);
     }
-    // The client may reach the only primary even if this node does not.
+    // The client may reach the only primary even if this node does not, and a stall may be that of another database.
     let is_in_service = |member: &MemberStatus| !is_out_of_service(node_context, &cluster, member);
     let has_writer = status.members.iter().any(|member| member.voter && is_in_service(member));
     status.members.retain(|member| is_in_service(member) || member.voter && !has_writer);
@@ -53,12 +53,14 @@ pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<Ro
     // The leader comes first. The CLI uses the first address, so its writes need not be forwarded. Drivers
     // choose among all addresses.
     members.sort_by_key(|(member, _)| Some(member.id) != status.leader);
+    let mut routers = member_addresses(node_context, &cluster, client);
+    routers.retain(|(member, _)| member.id == cluster.id || !node_context.is_unfit(member.id));
     Ok(RoutingTable {
         ttl_seconds: ROUTING_TTL_SECONDS,
         // Drivers cache the table under the requested name, even if it is an alias.
         database: name.into(),
         // Every member can route for every database.
-        route: addresses(&member_addresses(node_context, &cluster, client)),
+        route: addresses(&routers),
         read,
         write: addresses(&members),
     })
@@ -70,7 +72,8 @@ fn is_out_of_service(node_context: &NodeContext, cluster: &RaftStatus, member: &
     if member.id == cluster.id {
         cluster.members.iter().any(|peer| health.defers_to(peer.id))
     } else {
-        health.is_unreachable(member.id) && node_context.security.lease.is_catalog_current()
+        node_context.is_unfit(member.id)
+            || health.is_unreachable(member.id) && node_context.security.lease.is_catalog_current()
     }
 }
 
@@ -103,7 +106,7 @@ fn member_addresses<'a>(
             let config = &node_context.settings.advertised_address;
             return (!is_leaving).then(|| (member, config.for_client(recorded, is_standalone, client)));
         }
-        (is_routable(recorded) && !node_context.is_unfit(member.id)).then_some((member, recorded))
+        is_routable(recorded).then_some((member, recorded))
     };
     status.members.iter().filter_map(address).collect()
 }

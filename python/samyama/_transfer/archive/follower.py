@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import logging
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -28,6 +29,8 @@ __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 MERGED_FILES_MAX, MERGED_BYTES_MAX = 256, 4 << 20
 #: A new snapshot is taken once the log files exceed both the last snapshot and this size.
 LOG_BYTES_MIN = 64 << 20
+#: A backlog continues in the next round after this long, because all databases wait for each round.
+STEP_S_MAX = 2
 
 log = logging.getLogger("samyama.archive")
 
@@ -80,6 +83,7 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
+        self._has_backlog = False
         self._doubted_until_us = self._skew_us = 0
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
@@ -107,11 +111,13 @@ class Follower:
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
             return
-        while (end := self._end[0]) < sources[0].last:
+        deadline, self._has_backlog = time.monotonic() + STEP_S_MAX, False
+        while (end := self._end[0]) < sources[0].last and not self._has_backlog:
             if candidates := [source for source in sources if source.base <= end < source.last]:
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
+            self._has_backlog = self._end[0] < sources[0].last and time.monotonic() >= deadline
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
@@ -321,6 +327,9 @@ class Follower:
             return False
         if base is None or last is None or last < self._end[0] or self.needs_base:
             return True
+        # A snapshot would confirm the backlog, which the members could then evict.
+        if self._has_backlog:
+            return False
         later = [wal for wal in self.timeline.logs if wal.last > base.number]
         is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
         return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)

@@ -75,28 +75,20 @@ class Archive:
         timeline = self._timelines.get(database, Timeline(database))
         return Replay(self._store, timeline, self._status.get(database), self._report)
 
-    def _find_database(self, name: str, until: Target) -> Database:
-        """Return the database that had a name at a time, or else the newest that begins before the target."""
+    def _find_database(self, name: str, time_us: int | None = None) -> Database:
+        """Return the database that had a name at a time, or else the newest."""
         if not (found := [database for database in self._timelines if database.name == name]):
             names = sorted({database.name for database in self._timelines})
             raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
-        if len(found) > 1 and until.time_us is not None:
+        if len(found) > 1 and time_us is not None:
             with scratch_directory() as directory, suppress(Rejected, KeyError):
-                return _listed_databases(self._catalog(until, directory)[0])[name]
-        # A promoted database continues the numbers of its predecessor.
-        covering = (
-            database
-            for database in found
-            if any(until.includes(base.number, 0) for base in self._timelines[database].snapshots)
-        )
-        newest = max(found)
-        chosen = max(covering, default=newest) if self._timelines[newest].snapshots else newest
+                return _listed_databases(self._catalog(Target(time_us=time_us), directory)[0])[name]
         if len(found) > 1:
             self.notes.append(
                 f"{len(found)} databases have had the name `{name}`."
-                f" Using {'the newest' if chosen == newest else chosen.folder}; specify a time to select another."
+                " Using the newest; specify a time to select an earlier one."
             )
-        return chosen
+        return max(found)
 
     def _describe_lag(self, database: Database) -> str | None:
         """Describe a database that is missing from the archive, or lags behind the rest of it."""
@@ -142,7 +134,7 @@ class Archive:
     ) -> BackupDirectory:
         """Write a point-in-time backup into an empty directory: of one database, or of all but the ``excluded``."""
         if name is not None and until.time_us is None:
-            return self._backup_database(directory, until, self._find_database(name, until))
+            return self._backup_database(directory, until, self._find_database(name))
         if ambiguity := self._ambiguity(SYSTEM, until):
             # For one database, `system` only provides the options and DENYs.
             if name is None:
@@ -256,7 +248,7 @@ class Archive:
     ) -> Iterator[dict[str, Any]]:
         """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
         replay, below = (
-            self._replay(self._find_database(name, until)),
+            self._replay(self._find_database(name, until.time_us)),
             until.number or 1 << 63,
         )
         last = replay.last()
