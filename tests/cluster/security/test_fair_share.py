@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 from tests.cluster.security.abuses import ABUSES, http_status, prepare, under_abuse
@@ -39,7 +40,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 
 def send_guess(connection: BoltConnection, user: str) -> None:
-    connection.send((LOGOFF,), (LOGON, login_token(user, "a guess")))
+    connection.send((LOGOFF,), (LOGON, login_token(user, f"guess {uuid4()}")))
 
 
 def test_a_correct_password_overtakes_the_guesses_of_another_address(node: Node) -> None:

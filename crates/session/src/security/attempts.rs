@@ -31,6 +31,8 @@ type SharedFailures = Arc<tokio::sync::Mutex<Failures>>;
 pub struct Failures {
     count: u32,
     last: Option<Instant>,
+    /// The digest of the last password, until its check has ended.
+    unfinished: Option<u64>,
 }
 
 impl Failures {
@@ -39,16 +41,25 @@ impl Failures {
         self.count < FAILURES_MAX || self.last.is_none_or(|last| now.duration_since(last) >= LOCKOUT)
     }
 
+    /// Counts an attempt as failed before its check. Repeating an abandoned one is no new guess, so a client
+    /// that times out on a busy node does not lock itself out.
+    pub fn begin(&mut self, digest: u64, now: Instant) {
+        if self.unfinished != Some(digest) {
+            self.record(false, now);
+            self.unfinished = Some(digest);
+        }
+    }
+
     /// Restarts the lockout after a check, which may have been queued for a long time.
     pub fn restart_lockout(&mut self, now: Instant) {
-        self.last = Some(now);
+        (self.last, self.unfinished) = (Some(now), None);
     }
 
     pub fn record(&mut self, succeeded: bool, now: Instant) {
         *self = if succeeded {
             Self::default()
         } else {
-            Self { count: self.count.saturating_add(1), last: Some(now) }
+            Self { count: self.count.saturating_add(1), last: Some(now), unfinished: None }
         };
     }
 }
@@ -63,6 +74,11 @@ pub struct Attempts {
 }
 
 impl Attempts {
+    /// Returns a keyed hash of a password, for [`Failures::begin`].
+    pub fn digest(&self, password: &str) -> u64 {
+        self.names.hash_one(password)
+    }
+
     /// Returns the failures for a user and address. The lock must be held while checking a password.
     pub fn failures(&self, user: &Arc<str>, address: Option<SocketAddr>) -> SharedFailures {
         self.entry((Some(self.names.hash_one(user)), network_of(address)))
@@ -118,6 +134,15 @@ mod tests {
         assert!(!failures.allows_attempt(now + LOCKOUT), "one more attempt for each pause");
         failures.record(true, now + 2 * LOCKOUT);
         assert!(failures.allows_attempt(now + 2 * LOCKOUT));
+    }
+
+    #[test]
+    fn abandoned_attempts_count_once_for_each_guess() {
+        for (digests, is_allowed) in [([1, 1, 1], true), ([1, 2, 3], false)] {
+            let (mut failures, now) = (Failures::default(), Instant::now());
+            digests.into_iter().for_each(|digest| failures.begin(digest, now));
+            assert_eq!(failures.allows_attempt(now), is_allowed);
+        }
     }
 
     #[tokio::test]

@@ -178,7 +178,7 @@ impl Security {
         }
         // Count the attempt first. Otherwise an attacker could disconnect whenever the response is not
         // immediate.
-        failures.record(false, Instant::now());
+        failures.begin(self.attempts.digest(password), Instant::now());
         let mut matches = self.verify(password, stored.as_ref(), client).await;
         if !matches && self.lease.catch_up(CATCH_UP_TIMEOUT).await {
             let newer = stored_hash(&self.lease.catalog.load(), name);
