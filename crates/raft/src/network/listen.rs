@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::pin::pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::BytesMut;
 use samyama_base::panics;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Mutex, mpsc};
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore, mpsc};
 
 use super::accept::Acceptor;
 use super::connection_limits::{ConnectionSlot, ConnectionSlots};
@@ -21,14 +21,40 @@ use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Channel, PeerHandler};
 use crate::messages::Response;
-use crate::{MemberId, StreamHandler};
+use crate::{GroupId, MemberId, StreamHandler};
 
 /// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How many large or small requests for one group may wait on a connection.
-const LARGE_REQUESTS_MAX: usize = 16;
-const SMALL_REQUESTS_MAX: usize = 256;
+/// How many requests for one group may wait on a connection.
+const QUEUED_REQUESTS_MAX: usize = 256;
+/// See [`ByteLimits`]. A request counts with at most half of this, so any two fit.
+const UNANSWERED_BYTES_MAX: usize = 8 << 20;
+
+/// The bytes that the unanswered requests of each peer, channel and group may take. A limit outlives its
+/// connection, because a peer that gets no response connects again and retransmits.
+#[derive(Default)]
+struct ByteLimits(parking_lot::Mutex<BTreeMap<(MemberId, Channel, GroupId), Weak<Semaphore>>>);
+
+impl ByteLimits {
+    fn get(&self, from: MemberId, channel: Channel, group: GroupId) -> Arc<Semaphore> {
+        let mut limits = self.0.lock();
+        limits.get(&(from, channel, group)).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let limit = Arc::new(Semaphore::new(UNANSWERED_BYTES_MAX));
+            if limits.len().is_power_of_two() {
+                limits.retain(|_, limit| limit.strong_count() > 0);
+            }
+            limits.insert((from, channel, group), Arc::downgrade(&limit));
+            limit
+        })
+    }
+}
+
+/// The waiting requests for one group.
+struct GroupQueue {
+    requests: mpsc::Sender<(Frame, OwnedSemaphorePermit)>,
+    byte_limit: Arc<Semaphore>,
+}
 
 /// Called when the heartbeat connection of a peer has ended.
 pub(crate) type OnPeerLost = Arc<dyn Fn(MemberId) + Send + Sync>;
@@ -45,16 +71,16 @@ pub(crate) struct PeerListener {
 /// Accepts connections until the task is aborted.
 pub(crate) async fn listen(listener: TcpListener, context: PeerListener) {
     let acceptor = Acceptor::new(listener, "a peer connection");
-    let slots = Arc::new(ConnectionSlots::default());
+    let (slots, limits) = (Arc::new(ConnectionSlots::default()), Arc::new(ByteLimits::default()));
     loop {
         let (stream, context) = (acceptor.next().await, context.clone());
         // The address is only unknown if the connection has ended already.
         let address = stream.peer_addr().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.ip());
-        let slot = slots.acquire(address);
+        let (slot, limits) = (slots.acquire(address), Arc::clone(&limits));
         tokio::spawn(async move {
             // The input is untrusted, so panics are contained. That is safe because a connection shares no
             // state with others and is closed after a panic.
-            match panics::contained_future(pin!(handle_connection(stream, slot, context))).await {
+            match panics::contained_future(pin!(handle_connection(stream, slot, context, &limits))).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!("a peer connection ended: {error}"),
                 Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
@@ -69,6 +95,7 @@ async fn handle_connection(
     stream: TcpStream,
     mut slot: ConnectionSlot,
     context: PeerListener,
+    limits: &ByteLimits,
 ) -> io::Result<()> {
     if !slot.wait.is_zero() {
         tokio::select! {
@@ -90,7 +117,7 @@ async fn handle_connection(
     if !slot.promote(from, channel, context.credentials.cluster_membership.is_member(from)) {
         return Err(superseded());
     }
-    let done = serve_connection(stream, from, channel, &mut slot, &context).await;
+    let done = serve_connection(stream, from, channel, &mut slot, &context, limits).await;
     if channel == Channel::Heartbeat {
         (context.on_peer_lost)(from);
     }
@@ -124,10 +151,11 @@ async fn serve_connection(
     channel: Channel,
     slot: &mut ConnectionSlot,
     context: &PeerListener,
+    limits: &ByteLimits,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
     let (handler, mut queues) =
-        (RequestHandler::new(from, channel, Arc::clone(&context.peer_handler), write), BTreeMap::new());
+        (RequestHandler::new(from, Arc::clone(&context.peer_handler), write), BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
         let frame = tokio::select! {
@@ -145,14 +173,15 @@ async fn serve_connection(
                 "the peer was removed from the cluster",
             ));
         }
-        handler.enqueue(queues.entry(frame.group).or_insert_with(|| handler.open()), frame).await?;
+        let queue =
+            queues.entry(frame.group).or_insert_with(|| handler.open(limits.get(from, channel, frame.group)));
+        handler.enqueue(queue, frame).await?;
     }
 }
 
 /// Handles requests on one connection.
 struct RequestHandler {
     from: MemberId,
-    channel: Channel,
     peer_handler: PeerHandler,
     /// Responses queued for the next write, at most one per group.
     unsent: parking_lot::Mutex<BytesMut>,
@@ -160,34 +189,25 @@ struct RequestHandler {
 }
 
 impl RequestHandler {
-    fn new(from: MemberId, channel: Channel, peer_handler: PeerHandler, write: PeerWriter) -> Arc<Self> {
-        Arc::new(Self {
-            from,
-            channel,
-            peer_handler,
-            unsent: parking_lot::Mutex::default(),
-            write: Mutex::new(write),
-        })
+    fn new(from: MemberId, peer_handler: PeerHandler, write: PeerWriter) -> Arc<Self> {
+        Arc::new(Self { from, peer_handler, unsent: parking_lot::Mutex::default(), write: Mutex::new(write) })
     }
 
     /// Rejects a request if its queue is full. A group does not respond while it installs a snapshot, and waiting
     /// for it would block the heartbeats of all others.
-    async fn enqueue(&self, queue: &mpsc::Sender<Frame>, frame: Frame) -> io::Result<()> {
-        match queue.try_send(frame) {
-            Ok(()) => Ok(()),
-            Err(TrySendError::Closed(_)) => Err(io::ErrorKind::BrokenPipe.into()),
-            Err(TrySendError::Full(frame)) => {
-                let response = Response::Rejected("this replica is busy".into()).encode();
-                put_frame(
-                    &mut self.unsent.lock(),
-                    frame.group,
-                    FrameKind::Response,
-                    frame.request,
-                    &response,
-                );
-                self.send().await
+    async fn enqueue(&self, queue: &GroupQueue, frame: Frame) -> io::Result<()> {
+        let (group, request) = (frame.group, frame.request);
+        let counted_bytes = frame.body.len().min(UNANSWERED_BYTES_MAX / 2) as u32;
+        if let Ok(bytes) = Arc::clone(&queue.byte_limit).try_acquire_many_owned(counted_bytes) {
+            match queue.requests.try_send((frame, bytes)) {
+                Ok(()) => return Ok(()),
+                Err(TrySendError::Closed(_)) => return Err(io::ErrorKind::BrokenPipe.into()),
+                Err(TrySendError::Full(_)) => {}
             }
         }
+        let response = Response::Rejected("this replica is busy".into()).encode();
+        put_frame(&mut self.unsent.lock(), group, FrameKind::Response, request, &response);
+        self.send().await
     }
 
     async fn respond(&self, frame: Frame) {
@@ -204,16 +224,14 @@ impl RequestHandler {
 
     /// Starts a task that handles the requests for one group. It ends with the connection, after finishing
     /// the current request.
-    fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
-        let (sender, mut requests) = mpsc::channel(match self.channel {
-            Channel::Append | Channel::Snapshot => LARGE_REQUESTS_MAX,
-            _ => SMALL_REQUESTS_MAX,
-        });
+    fn open(self: &Arc<Self>, byte_limit: Arc<Semaphore>) -> GroupQueue {
+        let (sender, mut requests) = mpsc::channel(QUEUED_REQUESTS_MAX);
         let handler = Arc::clone(self);
         // The handler contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
-            while let Some(frame) = requests.recv().await {
+            while let Some((frame, bytes)) = requests.recv().await {
                 handler.respond(frame).await;
+                drop(bytes);
                 // One flush of the log lets many groups respond.
                 tokio::task::yield_now().await;
                 if handler.send().await.is_err() {
@@ -221,7 +239,7 @@ impl RequestHandler {
                 }
             }
         });
-        sender
+        GroupQueue { requests: sender, byte_limit }
     }
 }
 
@@ -230,29 +248,33 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::GroupId;
 
     #[tokio::test]
     async fn a_group_that_does_not_respond_blocks_no_other() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = stream::connect(&listener.local_addr().unwrap().to_string()).await.unwrap();
         let server = PeerStream::Plain(listener.accept().await.unwrap().0);
-        let respond: PeerHandler = Arc::new(|_, group, body| match group {
+        let respond: PeerHandler = Arc::new(|_, group, _| match group {
             GroupId(0) => Box::pin(std::future::pending()),
-            _ => Box::pin(std::future::ready(body)),
+            _ => Box::pin(std::future::ready(Bytes::new())),
         });
-        let handler = RequestHandler::new(2, Channel::Append, respond, stream::split(server).1);
-        let queues = [handler.open(), handler.open()];
-        for group in std::iter::repeat_n(0, 2 * LARGE_REQUESTS_MAX).chain([1]) {
-            let frame =
-                Frame { group: GroupId(group), kind: FrameKind::Request, request: 0, body: Bytes::new() };
-            handler.enqueue(&queues[group as usize], frame).await.unwrap();
+        let handler = RequestHandler::new(2, respond, stream::split(server).1);
+        let (limits, body) = (ByteLimits::default(), Bytes::from(vec![0; UNANSWERED_BYTES_MAX]));
+        for group in [0, 0, 0, 0, 0, 1].map(GroupId) {
+            // Each request has a new queue, as after a reconnection.
+            let queue = handler.open(limits.get(2, Channel::Append, group));
+            handler
+                .enqueue(&queue, Frame { group, kind: FrameKind::Request, request: 0, body: body.clone() })
+                .await
+                .unwrap();
         }
-        let (mut responses, _write) = stream::split(client);
+        let ((mut responses, _write), mut rejections) = (stream::split(client), 0);
         while let Frame { group: GroupId(0), body, .. } =
-            read_frame(&mut responses, 1_024).await.unwrap().unwrap()
+            read_frame(&mut responses, 1 << 20).await.unwrap().unwrap()
         {
             assert!(matches!(Response::decode(body), Ok(Response::Rejected(_))));
+            rejections += 1;
         }
+        assert_eq!(rejections, 3);
     }
 }

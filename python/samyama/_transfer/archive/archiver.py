@@ -437,12 +437,10 @@ class Archiver:
     def _maintain(self) -> None:
         """Periodically check the store and delete expired objects. A failed expiry does not delay ``STATUS``."""
         every_s = min(LIST_EVERY_S, self._keep_s / 4)
+        retry_s = min(every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s)
         for task, work in (("the marker", self._check_marker), ("expiry", self._expire)):
             is_retry = task in self.problems
-            if self._is_due(
-                task,
-                min(every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s) if is_retry else every_s,
-            ):
+            if self._is_due(task, retry_s if is_retry else every_s):
                 self._attempt(task, work)
                 if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
                     self._follower(SYSTEM).report_failure(
