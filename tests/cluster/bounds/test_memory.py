@@ -10,6 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 from tests.cluster.bounds.cgroups import MemoryCgroup, can_limit_memory
+from tests.cluster.steady import STEADY
 from tests.support.command import samyama_command
 
 import samyama
@@ -256,7 +257,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
 ) -> None:
     # By default the allocator keeps freed memory for a second. That adds up to 80 MiB to each of the two measurements.
     monkeypatch.setenv("MIMALLOC_PURGE_DELAY", "0")
-    settings = {"raft": {"snapshot_log_entries": 20, "snapshot_log_percent": 0}}
+    settings = {"raft": STEADY["raft"] | {"snapshot_log_entries": 20, "snapshot_log_percent": 0}}
     with Cluster(3, settings=settings) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
         empty_bytes = psutil.Process(follower.pid).memory_info().rss
