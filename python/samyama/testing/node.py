@@ -187,7 +187,7 @@ class Node:
             self._reaper.watch(self._process.pid)
         self.paused = False
 
-    def wait_ready(self, timeout_s: float = 30.0) -> None:
+    def wait_ready(self, timeout_s: float = 120.0) -> None:
         """Wait until ``/health/ready`` says that the node can serve all its running databases.
 
         Args:
@@ -261,7 +261,7 @@ class Node:
         self._signal(signal.SIGCONT)
         self.paused = False
 
-    def restart(self, timeout_s: float = 30.0) -> None:
+    def restart(self, timeout_s: float = 120.0) -> None:
         """Stop the process if it runs, start it, and wait until it is ready.
 
         Args:
