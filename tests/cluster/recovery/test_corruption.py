@@ -182,7 +182,7 @@ def test_a_replica_that_cannot_replay_its_log_is_rebuilt() -> None:
 def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:
     text, node = str(uuid.uuid4()), cluster.node(1)
     # The escape keeps the fault from changing the query text, which is the key of the cache.
-    statement = f"RETURN '\\u{ord(text[0]):04x}{text[1:]}' AS text"
+    statement = f"RETURN '{text}' AS text".replace("-", r"\u002d")
     assert {local(node, statement) for _ in range(3)} == {text}
     with injected(cluster, fault := CorruptValue(text, lambda *_: [node])):
         assert local(node, statement) == fault.corrupted
