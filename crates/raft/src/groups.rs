@@ -50,10 +50,11 @@ impl Groups {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use std::future::ready;
+    use std::future::{pending, ready};
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
+    use futures_util::future::select_all;
     use tokio::net::TcpListener;
 
     use super::*;
@@ -61,7 +62,7 @@ mod tests {
     use crate::membership::ClusterMembership;
     use crate::messages::Request;
     use crate::network::handshake::Credentials;
-    use crate::network::listen::{PeerListener, listen};
+    use crate::network::listen::{OnPeerLost, PeerListener, listen};
     use crate::network::secrets::Secrets;
     use crate::network::tcp::TcpTransport;
     use crate::network::{Channel, GroupRequest, PeerStream, Transport};
@@ -81,38 +82,65 @@ mod tests {
         Credentials { cluster_membership, secrets, tls: None }
     }
 
-    #[tokio::test]
-    async fn a_request_for_a_closed_group_is_rejected_without_disconnecting() {
-        // Node 2 serves only the system group.
-        let others = Groups::default().peer_handler();
-        let peer_handler: PeerHandler = Arc::new(move |from, group, request| match group {
-            GroupId::SYSTEM => Box::pin(ready(Response::DiskSpace { has_space: true }.encode())),
-            _ => others(from, group, request),
-        });
-        let closed = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&closed);
+    const TIMEOUT: Duration = Duration::from_secs(60);
+    const SERVED: Response = Response::DiskSpace { has_space: true };
+
+    /// Starts node 2, which serves the system group and leaves all others to `others`.
+    async fn serve(others: PeerHandler, on_peer_lost: OnPeerLost) -> NodeAddress {
         let context = PeerListener {
             credentials: credentials(2),
-            peer_handler,
-            streams: Arc::new(NoStreams),
-            on_peer_lost: Arc::new(move |_| {
-                counter.fetch_add(1, Ordering::Relaxed);
+            peer_handler: Arc::new(move |from, group, request| match group {
+                GroupId::SYSTEM => Box::pin(ready(SERVED.encode())),
+                _ => others(from, group, request),
             }),
+            streams: Arc::new(NoStreams),
+            on_peer_lost,
+            byte_limits: Arc::default(),
         };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = NodeAddress { peer: listener.local_addr().unwrap().to_string(), ..Default::default() };
         tokio::spawn(listen(listener, context));
-        let timeout = Duration::from_secs(10);
-        let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), timeout);
+        address
+    }
+
+    /// Returns a function that sends `bytes` to a group, over a new connection.
+    fn connect(
+        address: NodeAddress,
+        channel: Channel,
+        bytes: bytes::Bytes,
+    ) -> impl AsyncFn(GroupId) -> Response {
+        let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), TIMEOUT);
         transport.set_members(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
-        let send = |group| {
-            let request = GroupRequest { group, bytes: Request::DiskSpace.encode() };
-            let call = transport.call(2, Channel::Heartbeat, request, timeout);
-            async move { Response::decode(call.await.unwrap()).unwrap() }
-        };
+        async move |group| {
+            let call = transport.call(2, channel, GroupRequest { group, bytes: bytes.clone() }, TIMEOUT);
+            Response::decode(call.await.unwrap()).unwrap()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_request_for_a_closed_group_is_rejected_without_disconnecting() {
+        let closed = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&closed);
+        let on_peer_lost = Arc::new(move |_| {
+            counter.fetch_add(1, Ordering::Relaxed);
+        });
+        let address = serve(Groups::default().peer_handler(), on_peer_lost).await;
+        let send = connect(address, Channel::Heartbeat, Request::DiskSpace.encode());
         let rejection = send(GroupId(7)).await;
         assert_eq!(rejection, Response::Rejected("Raft group 7 is not open on this node".into()));
-        assert_eq!(send(GroupId::SYSTEM).await, Response::DiskSpace { has_space: true });
+        assert_eq!(send(GroupId::SYSTEM).await, SERVED);
         assert_eq!(closed.load(Ordering::Relaxed), 0, "the connection was closed");
+    }
+
+    #[tokio::test]
+    async fn a_group_that_does_not_respond_blocks_no_other_and_has_one_byte_limit() {
+        let address = serve(Arc::new(|_, _, _| Box::pin(pending())), Arc::new(drop)).await;
+        // Two requests fit, and still count after a reconnection.
+        for requests in [3, 1] {
+            let send = connect(address.clone(), Channel::Append, vec![0; 8 << 20].into());
+            let (first, ..) = select_all((0..requests).map(|_| Box::pin(send(GroupId(7))))).await;
+            assert_eq!(first, Response::Rejected("this replica is busy".into()));
+            assert_eq!(send(GroupId::SYSTEM).await, SERVED);
+        }
     }
 }

@@ -336,6 +336,7 @@ impl ProcessState {
             peer_handler: self.groups.peer_handler(),
             streams: Arc::clone(&self.streams),
             on_peer_lost: self.on_peer_lost(),
+            byte_limits: Arc::default(),
         };
         self.tasks.lock().push(tokio::spawn(listen(listener, context)).abort_handle());
         Ok(())

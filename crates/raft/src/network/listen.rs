@@ -34,7 +34,7 @@ const UNANSWERED_BYTES_MAX: usize = 8 << 20;
 /// The bytes that the unanswered requests of each peer, channel and group may take. A limit outlives its
 /// connection, because a peer that gets no response connects again and retransmits.
 #[derive(Default)]
-struct ByteLimits(parking_lot::Mutex<BTreeMap<(MemberId, Channel, GroupId), Weak<Semaphore>>>);
+pub(crate) struct ByteLimits(parking_lot::Mutex<BTreeMap<(MemberId, Channel, GroupId), Weak<Semaphore>>>);
 
 impl ByteLimits {
     fn get(&self, from: MemberId, channel: Channel, group: GroupId) -> Arc<Semaphore> {
@@ -66,21 +66,22 @@ pub(crate) struct PeerListener {
     pub(crate) peer_handler: PeerHandler,
     pub(crate) streams: Arc<dyn StreamHandler>,
     pub(crate) on_peer_lost: OnPeerLost,
+    pub(crate) byte_limits: Arc<ByteLimits>,
 }
 
 /// Accepts connections until the task is aborted.
 pub(crate) async fn listen(listener: TcpListener, context: PeerListener) {
     let acceptor = Acceptor::new(listener, "a peer connection");
-    let (slots, limits) = (Arc::new(ConnectionSlots::default()), Arc::new(ByteLimits::default()));
+    let slots = Arc::new(ConnectionSlots::default());
     loop {
         let (stream, context) = (acceptor.next().await, context.clone());
         // The address is only unknown if the connection has ended already.
         let address = stream.peer_addr().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), |peer| peer.ip());
-        let (slot, limits) = (slots.acquire(address), Arc::clone(&limits));
+        let slot = slots.acquire(address);
         tokio::spawn(async move {
             // The input is untrusted, so panics are contained. That is safe because a connection shares no
             // state with others and is closed after a panic.
-            match panics::contained_future(pin!(handle_connection(stream, slot, context, &limits))).await {
+            match panics::contained_future(pin!(handle_connection(stream, slot, context))).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!("a peer connection ended: {error}"),
                 Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
@@ -95,7 +96,6 @@ async fn handle_connection(
     stream: TcpStream,
     mut slot: ConnectionSlot,
     context: PeerListener,
-    limits: &ByteLimits,
 ) -> io::Result<()> {
     if !slot.wait.is_zero() {
         tokio::select! {
@@ -117,7 +117,7 @@ async fn handle_connection(
     if !slot.promote(from, channel, context.credentials.cluster_membership.is_member(from)) {
         return Err(superseded());
     }
-    let done = serve_connection(stream, from, channel, &mut slot, &context, limits).await;
+    let done = serve_connection(stream, from, channel, &mut slot, &context).await;
     if channel == Channel::Heartbeat {
         (context.on_peer_lost)(from);
     }
@@ -151,7 +151,6 @@ async fn serve_connection(
     channel: Channel,
     slot: &mut ConnectionSlot,
     context: &PeerListener,
-    limits: &ByteLimits,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
     let (handler, mut queues) =
@@ -173,8 +172,9 @@ async fn serve_connection(
                 "the peer was removed from the cluster",
             ));
         }
-        let queue =
-            queues.entry(frame.group).or_insert_with(|| handler.open(limits.get(from, channel, frame.group)));
+        let queue = queues
+            .entry(frame.group)
+            .or_insert_with(|| handler.open(context.byte_limits.get(from, channel, frame.group)));
         handler.enqueue(queue, frame).await?;
     }
 }
@@ -240,41 +240,5 @@ impl RequestHandler {
             }
         });
         GroupQueue { requests: sender, byte_limit }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use bytes::Bytes;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn a_group_that_does_not_respond_blocks_no_other() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let client = stream::connect(&listener.local_addr().unwrap().to_string()).await.unwrap();
-        let server = PeerStream::Plain(listener.accept().await.unwrap().0);
-        let respond: PeerHandler = Arc::new(|_, group, _| match group {
-            GroupId(0) => Box::pin(std::future::pending()),
-            _ => Box::pin(std::future::ready(Bytes::new())),
-        });
-        let handler = RequestHandler::new(2, respond, stream::split(server).1);
-        let (limits, body) = (ByteLimits::default(), Bytes::from(vec![0; UNANSWERED_BYTES_MAX]));
-        for group in [0, 0, 0, 0, 0, 1].map(GroupId) {
-            // Each request has a new queue, as after a reconnection.
-            let queue = handler.open(limits.get(2, Channel::Append, group));
-            handler
-                .enqueue(&queue, Frame { group, kind: FrameKind::Request, request: 0, body: body.clone() })
-                .await
-                .unwrap();
-        }
-        let ((mut responses, _write), mut rejections) = (stream::split(client), 0);
-        while let Frame { group: GroupId(0), body, .. } =
-            read_frame(&mut responses, 1 << 20).await.unwrap().unwrap()
-        {
-            assert!(matches!(Response::decode(body), Ok(Response::Rejected(_))));
-            rejections += 1;
-        }
-        assert_eq!(rejections, 3);
     }
 }
