@@ -26,7 +26,7 @@ use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
-use crate::disk::{Disk, Disks, read_file, write_atomically};
+use crate::disk::{Disk, Disks, read_file, read_value, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
@@ -308,15 +308,11 @@ impl KnownPeers {
     /// # Errors
     /// When the file is corrupt.
     pub(crate) fn load(disk: Option<std::sync::Arc<dyn Disk>>) -> io::Result<KnownPeers> {
-        let mut known = BTreeMap::new();
-        if let Some(disk) = &disk
-            && disk.list()?.iter().any(|name| name == "PEERS")
-        {
-            let bytes = read_file(&**disk, "PEERS")?;
-            let corrupt = || Self::unusable(&**disk, "corrupt");
-            let content = open_envelope(PEERS_MAGIC, VERSION, &bytes).map_err(|_| corrupt())?;
-            known = borsh::from_slice(content).map_err(|_| corrupt())?;
-        }
+        let known = match disk.as_deref() {
+            Some(disk) => read_value(disk, "PEERS", PEERS_MAGIC, VERSION)?
+                .ok_or_else(|| Self::unusable(disk, "corrupt"))?,
+            None => BTreeMap::new(),
+        };
         Ok(KnownPeers { disk, known: Mutex::new(known) })
     }
 

@@ -11,8 +11,10 @@ mod writer;
 use std::io;
 use std::sync::Arc;
 
+use borsh::BorshDeserialize;
 pub(crate) use reader::{FileReader, PacedReader};
 pub use real::{OutOfFiles, RealDisk};
+use samyama_bytes::open_envelope;
 pub use writer::FileWriter;
 
 /// A directory. File names are plain, without separators.
@@ -88,6 +90,20 @@ pub fn read_file(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; file.len()? as usize];
     file.read_exact_at(&mut bytes, 0)?;
     Ok(bytes)
+}
+
+/// Reads a small file with one value in an envelope. Returns the default if it is missing, and None if it is corrupt.
+pub(crate) fn read_value<T: BorshDeserialize + Default>(
+    disk: &dyn Disk,
+    name: &str,
+    magic: &[u8; 8],
+    version: u16,
+) -> io::Result<Option<T>> {
+    if !disk.list()?.iter().any(|listed| listed == name) {
+        return Ok(Some(T::default()));
+    }
+    let bytes = read_file(disk, name)?;
+    Ok(open_envelope(magic, version, &bytes).ok().and_then(|content| borsh::from_slice(content).ok()))
 }
 
 /// Returns whether a call failed for lack of space or file descriptors ([`OutOfFiles`]), and so is retryable.

@@ -5,12 +5,14 @@
 
 use std::io;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_base::clock::CLOCK_SKEW_US_MAX;
-use samyama_bytes::{envelope, open_envelope, to_borsh};
+use samyama_bytes::{envelope, to_borsh};
+use tokio::sync::Notify;
 
-use crate::disk::{Disk, read_file, write_atomically};
+use crate::disk::{Disk, read_value, write_atomically};
 
 const NAME: &str = "CLOCK";
 const MAGIC: &[u8; 8] = b"SAMYCLCK";
@@ -39,6 +41,7 @@ impl ClockCorrection {
 #[derive(Default)]
 pub(super) struct Corrections {
     pub all: Vec<ClockCorrection>,
+    pub changed: Arc<Notify>,
     /// How many of the newest ones were observed without interruption, so that the next step adds to them.
     continuous: usize,
     current: Option<Period>,
@@ -54,13 +57,7 @@ struct Period {
 
 impl Corrections {
     pub fn load(disk: &dyn Disk) -> io::Result<Self> {
-        if !disk.list()?.iter().any(|name| name == NAME) {
-            return Ok(Self::default());
-        }
-        let bytes = read_file(disk, NAME)?;
-        let decoded =
-            open_envelope(MAGIC, VERSION, &bytes).ok().and_then(|content| borsh::from_slice(content).ok());
-        decoded.map(|all| Self { all, ..Self::default() }).ok_or_else(|| {
+        read_value(disk, NAME, MAGIC, VERSION)?.map(|all| Self { all, ..Self::default() }).ok_or_else(|| {
             let reason = format!("{}: corrupt. Delete it to forget past clock steps", disk.describe(NAME));
             io::Error::new(io::ErrorKind::InvalidData, reason)
         })
@@ -81,14 +78,29 @@ impl Corrections {
         if step_us == 0 {
             return;
         }
-        for earlier in self.all.iter_mut().rev().take(self.continuous) {
-            earlier.offset_us = ignore_skew(earlier.offset_us.saturating_add(step_us));
-        }
+        self.add_step(step_us);
         let [from_us, until_us] =
             [previous.from_us, now_us].map(|us| us.saturating_add_signed(previous.epoch_us));
         self.all.push(ClockCorrection { from_us, until_us, offset_us: step_us });
         self.all.drain(..self.all.len().saturating_sub(CORRECTIONS_MAX));
         self.continuous += 1;
+    }
+
+    /// Undoes the last step if it was observed since `since_us`, and a freeze of this length explains it.
+    pub fn retract(&mut self, frozen_us: i64, since_us: u64) {
+        if let (Some(period), Some(&last)) = (self.current, self.all.last())
+            && period.from_us >= since_us
+            && ignore_skew(last.offset_us.saturating_sub(frozen_us)) == 0
+        {
+            self.add_step(last.offset_us.saturating_neg());
+        }
+    }
+
+    fn add_step(&mut self, step_us: i64) {
+        for earlier in self.all.iter_mut().rev().take(self.continuous) {
+            earlier.offset_us = ignore_skew(earlier.offset_us.saturating_add(step_us));
+        }
+        self.changed.notify_one();
     }
 }
 

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use samyama_bytes::{envelope, open_envelope, to_borsh};
+use samyama_bytes::{envelope, to_borsh};
 
 use crate::MemberId;
-use crate::disk::{Disk, is_no_space, read_file, write_atomically};
+use crate::disk::{Disk, is_no_space, read_value, write_atomically};
 
 const NAME: &str = "GENERATIONS";
 const MAGIC: &[u8; 8] = b"SAMYGENS";
@@ -30,13 +30,7 @@ pub(crate) struct PeerGenerations {
 pub(super) type Generations = BTreeMap<MemberId, PeerGenerations>;
 
 pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
-    if !disk.list()?.iter().any(|name| name == NAME) {
-        return Ok(Generations::new());
-    }
-    let bytes = read_file(disk, NAME)?;
-    let decoded = open_envelope(MAGIC, VERSION, &bytes)
-        .ok()
-        .and_then(|content| borsh::from_slice::<(_, Vec<u8>)>(content).ok());
+    let decoded = read_value::<(_, Vec<u8>)>(disk, NAME, MAGIC, VERSION)?;
     decoded.map(|(generations, _padding)| generations).ok_or_else(|| {
         let reason = format!("{}: corrupt. Replace the node (samyama cluster replace)", disk.describe(NAME));
         io::Error::new(io::ErrorKind::InvalidData, reason)

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use openraft::AsyncRuntime;
 use parking_lot::Mutex;
-use samyama_bytes::{ReadBytes, WriteBytes, envelope, open_envelope};
+use samyama_bytes::{envelope, to_borsh};
 
-use crate::disk::{Disk, read_file, write_atomically};
+use crate::disk::{Disk, read_value, write_atomically};
 use crate::runtime::{Runtime, offloaded};
 
 const NAME: &str = "PROMISES";
@@ -38,19 +38,13 @@ impl PromiseRecord {
     /// # Errors
     /// When the file is corrupt.
     pub(crate) fn load(disk: Arc<dyn Disk>) -> io::Result<PromiseRecord> {
-        let mut longest = Duration::ZERO;
-        if disk.list()?.iter().any(|name| name == NAME) {
-            let bytes = read_file(&*disk, NAME)?;
-            let read =
-                open_envelope(MAGIC, VERSION, &bytes).ok().and_then(|mut content| content.take_u64().ok());
-            longest = Duration::from_millis(read.ok_or_else(|| {
-                let text = format!(
-                    "{}: corrupt; remove it and leave the node stopped for a minute before restarting",
-                    disk.describe(NAME)
-                );
-                io::Error::new(io::ErrorKind::InvalidData, text)
-            })?);
-        }
+        let longest = Duration::from_millis(read_value(&*disk, NAME, MAGIC, VERSION)?.ok_or_else(|| {
+            let text = format!(
+                "{}: corrupt; remove it and leave the node stopped for a minute before restarting",
+                disk.describe(NAME)
+            );
+            io::Error::new(io::ErrorKind::InvalidData, text)
+        })?);
         Ok(PromiseRecord { disk: Some(disk), state: Mutex::new(RecordState { longest, is_writing: false }) })
     }
 
@@ -70,8 +64,7 @@ impl PromiseRecord {
         let record = Arc::clone(record);
         drop(T::Rt::spawn(async move {
             let written = offloaded::<T, _>(move || {
-                let mut content = Vec::new();
-                content.put_u64(duration.as_millis() as u64);
+                let content = to_borsh(&(duration.as_millis() as u64));
                 write_atomically(&*disk, NAME, &envelope(MAGIC, VERSION, &content))
             });
             let written = written.await.and_then(|written| written);

@@ -73,18 +73,18 @@ pub(super) async fn store_generations<T: Runtime>(system: Arc<MemberState<T>>) {
 
 /// Stores the clock corrections when they change.
 pub(super) async fn store_corrections<T: Runtime>(health: Arc<NodeHealth>) {
-    let (mut stored, warnings) = (health.clock_corrections(), LogThrottle::default());
+    let warnings = LogThrottle::default();
+    let store = || {
+        let health = Arc::clone(&health);
+        offloaded::<T, _>(move || health.store_corrections())
+    };
     loop {
-        T::Rt::sleep(INTERVAL).await;
-        if health.clock_corrections() != stored {
-            let health = Arc::clone(&health);
-            match offloaded::<T, _>(move || health.store_corrections()).await.flatten() {
-                Ok(corrections) => stored = corrections,
-                Err(error) if warnings.due().is_some() => {
-                    tracing::warn!("could not record a clock step yet: {error}")
-                }
-                Err(_) => {}
+        health.corrections_changed().await;
+        while let Err(error) = store().await.flatten() {
+            if warnings.due().is_some() {
+                tracing::warn!("could not record a clock step yet: {error}");
             }
+            T::Rt::sleep(INTERVAL).await;
         }
     }
 }
