@@ -6,7 +6,7 @@ import json
 import shutil
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -420,10 +420,14 @@ def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> N
     )
 
 
-def test_archiving_continues_while_expiry_fails(source: Source) -> None:
+@pytest.mark.parametrize("damage", [Path.touch, Path.mkdir], ids=["corrupt", "unreadable"])
+def test_archiving_continues_while_expiry_fails(
+    source: Source, damage: Callable[[Path], None]
+) -> None:
     source.archive()
     archiver, number = source.archiver(), source.write()
-    (source.directory / "archive/RETENTION").write_text("corrupt")
+    (retention := source.directory / "archive/RETENTION").unlink()
+    damage(retention)
     assert archiver.run(threading.Event(), 60)
     assert "expiry" in archiver.problems
     assert source.fingerprint(Target()) == source.fingerprints[number]

@@ -47,14 +47,19 @@ def test_a_backlog_does_not_delay_the_other_databases(
         archive_once(cluster, tmp_path)
         for _ in range(5):
             query(cluster, "CREATE ({text: $text})", text="x" * 5_000_000)
+        query(cluster, "CREATE ROLE later", "system")
         archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
         (stop := threading.Event()).set()
         while not [*tmp_path.glob("neo4j_1/*.run")]:
             assert not archiver.run(stop)
+        assert any(b"later" in file.read_bytes() for file in tmp_path.glob("system_0/*.run"))
+        # A snapshot after the backlog must not let the members evict it.
         following = archiver._follower(database := Database("neo4j", 1))
-        assert following.timeline.restorable() < 5
-        assert not following.needs_snapshot(Policy(snapshot_every_s=0), 2**62)
+        following.add_snapshot(archiver._take_snapshot(database, None, None), 0)
+        assert not archiver.run(stop)
+        assert archiver._positions()[database].last == following.timeline.logs[-1].last < 5
         assert archiver.run(threading.Event(), 60)
+        assert not [*following.timeline.gaps(5)]
         assert archiver.status[database].last == 5
 
 

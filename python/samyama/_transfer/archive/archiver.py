@@ -77,7 +77,9 @@ class Archiver:
         layout.claim(store, self._id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
-        self._clock, self._now_us = self._list(), first.now_us
+        status = self._read_status()
+        self._list(status)
+        self._clock, self._now_us = status.clock, first.now_us
         #: How far the cluster's time is from the local clock, or 0 if they agree.
         self._skew_us = 0
         self._leader_seen_at: dict[Database, float] = {}
@@ -192,8 +194,7 @@ class Archiver:
         archived = {
             database: 0
             if follower.has_diverged or follower.needs_base or database not in self._written
-            # The snapshot of a stopped database does not replace the transactions before it.
-            else min(self._written[database], follower.timeline.restorable() or 0)
+            else min(self._written[database], follower.confirmed())
             for database, follower in self._followers.items()
         }
         stopped = (
@@ -419,20 +420,18 @@ class Archiver:
         check_stored(self._store, database, file)
         return file
 
-    def _list(self) -> layout.ClockRecord:
-        """Reload the store's listing, which another archiver or an operator may have changed.
-
-        Returns the stored clock.
-        """
-        status = layout.Status({})
+    def _read_status(self) -> layout.Status:
         with suppress(FileNotFoundError, CorruptBackup):
-            status = layout.read_status(self._store)
+            return layout.read_status(self._store)
+        return layout.Status({})
+
+    def _list(self, status: layout.Status) -> None:
+        """Reload the store's listing, which another archiver or an operator may have changed."""
         timelines = layout.list_timelines(self._store)
         for database in self._followers.keys() | timelines.keys():
             timeline = timelines.get(database, Timeline(database))
             new = Follower(self._store, timeline, status.databases.get(database))
             self._followers.setdefault(database, new).timeline = timeline
-        return status.clock
 
     def _maintain(self) -> None:
         """Periodically check the store and delete expired objects. A failed expiry does not delay ``STATUS``."""
@@ -442,6 +441,7 @@ class Archiver:
             is_retry = task in self.problems
             if self._is_due(task, retry_s if is_retry else every_s):
                 self._attempt(task, work)
+                # One failure of a remote store is no reason for an alert.
                 if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
                     self._follower(SYSTEM).report_failure(
                         f"{self._store}: {self.problems[task][0]}"
@@ -484,7 +484,7 @@ class Archiver:
             raise Rejected(f"{self._store} has become the archive of another cluster")
 
     def _expire(self) -> None:
-        self._list()
+        self._list(self._read_status())
         # Another archiver may have been given a new retention.
         self._keep_s = retention.read(self._store)
         keep_us = int(self._keep_s * 1e6)

@@ -83,7 +83,6 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
-        self._has_backlog = False
         self._doubted_until_us = self._skew_us = 0
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
@@ -111,13 +110,13 @@ class Follower:
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
             return
-        deadline, self._has_backlog = time.monotonic() + STEP_S_MAX, False
-        while (end := self._end[0]) < sources[0].last and not self._has_backlog:
+        deadline, is_overdue = time.monotonic() + STEP_S_MAX, False
+        while (end := self._end[0]) < sources[0].last and not is_overdue:
             if candidates := [source for source in sources if source.base <= end < source.last]:
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
-            self._has_backlog = self._end[0] < sources[0].last and time.monotonic() >= deadline
+            is_overdue = time.monotonic() >= deadline
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
@@ -192,6 +191,12 @@ class Follower:
 
     def _trusted(self, end: tuple[int, int | None]) -> tuple[int, int | None]:
         return end if end[0] > self._untrusted_until else (end[0], None)
+
+    def confirmed(self) -> int:
+        """Return the last transaction that members may evict. A snapshot does not replace the ones before it."""
+        last = self.timeline.restorable() or 0
+        gaps = (first for first, _ in self.timeline.gaps(last) if first not in self._reported_gaps)
+        return min(last, next(gaps, last + 1) - 1)
 
     def committed_end(self) -> tuple[int, int | None] | None:
         """Return the last archived transaction that is certainly committed, with its short fingerprint if known."""
@@ -296,7 +301,7 @@ class Follower:
         ):
             return
         complete_us = before.complete_us
-        if leader.complete_us and leader.last <= last:
+        if leader.complete_us and leader.last <= self.confirmed():
             has_gone_back = leader.complete_us < self._doubted_until_us
             complete_us = max(leader.complete_us, 0 if has_gone_back else complete_us)
         self._set_progress(last, complete_us)
@@ -327,9 +332,6 @@ class Follower:
             return False
         if base is None or last is None or last < self._end[0] or self.needs_base:
             return True
-        # A snapshot would confirm the backlog, which the members could then evict.
-        if self._has_backlog:
-            return False
         later = [wal for wal in self.timeline.logs if wal.last > base.number]
         is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
         return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)
