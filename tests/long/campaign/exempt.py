@@ -13,7 +13,6 @@ COMMANDS = {
     "cluster create": "It only writes files for nodes that do not exist yet.",
     "cluster renew": "It only writes certificates into a directory of `cluster create`.",
     "log move": "It needs an engine with RocksDB. `make long NAME=rocksdb` tests it.",
-    "log salvage": "It rejects a directory that is not corrupt. `test_salvage.py` tests it.",
 }
 
 #: By the names of their classes in ``samyama._cypher.ast``.

@@ -6,6 +6,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 from tests.cluster.recovery.helpers import flip_bit
@@ -183,22 +184,28 @@ def _scratch_database(run: Run, topology: tuple[int, int]) -> Iterator[Database]
     del run.model.databases[database.name]
 
 
+def _set_value(run: Run, database: Database, value: str) -> None:
+    run.administer(
+        "MATCH (n) SET n.value = $value", db=database.name, value=value, may_be_done=True
+    )
+
+
+def _wait_verified(run: Run) -> None:
+    verify = partial(run.command, "cluster verify", *addresses(run), may_reject=True)
+    run.wait("no repair", lambda: None if verify() else "see the trace")
+
+
 @operation(2)
 def corrupt_a_value(run: Run) -> None:
     """A scrub finds it, or else the replica diverges when the value is overwritten."""
     state, node, value = history_state(run), run.pick(run.cluster), run.random.randbytes(20).hex()
     with _scratch_database(run, (len(run.cluster.nodes), 0)) as database:
 
-        def set_value(value: str) -> None:
-            run.administer(
-                "MATCH (n) SET n.value = $value", db=database.name, value=value, may_be_done=True
-            )
-
         def is_corrupt() -> bool:
             read = run.statement("MATCH (n) RETURN n.value", db=database.name, **LOCAL)
             return run.send(read, nodes=[node]).value == [[fault.corrupted]]
 
-        set_value(value)
+        _set_value(run, database, value)
         check_all(run)
         _archive(run)
         fault = CorruptValue(value, lambda *_: [node], encoded=run.pick([False, False, True]))
@@ -206,18 +213,38 @@ def corrupt_a_value(run: Run) -> None:
         run.trace(f"node {node.id}: {fault.evidence()}")
         if len(run.cluster.nodes) >= 3 and run.pick([False, True]):
             state.had_corrupt_leader = True
-            set_value("new")
-        run.wait(
-            "no repair",
-            lambda: (
-                None
-                if run.command("cluster verify", *addresses(run), may_reject=True)
-                else "see the trace"
-            ),
-        )
+            _set_value(run, database, "new")
+        _wait_verified(run)
         if is_corrupt():
             raise Finding("wrong verdict", f"verified, but node {node.id} serves a corrupt value")
         _check_archive(run, database)
+
+
+@operation()
+def salvage_a_discarded_replica(run: Run) -> None:
+    """Its files lack the corruption that made it diverge in memory."""
+    if len(run.cluster.nodes) < 3:
+        raise Skip
+    state, node, value = history_state(run), run.pick(run.cluster), run.random.randbytes(20).hex()
+    with _scratch_database(run, (len(run.cluster.nodes), 0)) as database:
+        _set_value(run, database, value)
+        check_all(run)
+        if not node.status(database.name).nodes:
+            raise Skip
+        [group] = [entry.group for entry in node.status().placements if entry.name == database.name]
+        state.had_corrupt_leader = True
+        CorruptValue(value, lambda *_: [node]).begin(run.cluster, run.random)
+        _set_value(run, database, "new")
+        _wait_verified(run)
+        # A scrub may have reloaded the replica before it diverged.
+        reason = run.pick(sorted(node.directory.glob(f"data/quarantine/{group}-*/REASON")))
+        saved = run.directory / f"saved{run.model.number()}"
+        with stopped(run, node):
+            run.command("log salvage", reason.parent, "--standalone", "--to", saved)
+        with samyama.open(saved) as salvaged, salvaged.session(database=database.name) as session:
+            [values] = session.run("MATCH (n) RETURN collect(DISTINCT n.value)").value()
+        if values not in ([value], ["new"]):
+            raise Finding("wrong content", f"the salvaged {database.name} has {values}")
 
 
 @operation()
