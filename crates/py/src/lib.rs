@@ -106,6 +106,13 @@ fn now_us() -> u64 {
     samyama_base::clock::microseconds(samyama_base::clock::now_ns())
 }
 
+/// Returns the bounds of the commit times that a clock correction moves to the other side of `time_us`.
+#[pyfunction]
+fn clock_crossing(from_us: u64, until_us: u64, offset_us: i64, time_us: u64) -> Option<(u64, u64)> {
+    let correction = samyama_raft::ClockCorrection { from_us, until_us, offset_us };
+    Some(correction.crossing(time_us)?.into_inner())
+}
+
 #[pymodule]
 mod _core {
     /// The minimum time for which a server retains an idempotency key.
@@ -142,7 +149,7 @@ mod _core {
     use super::session::Session;
     #[pymodule_export]
     use super::{
-        built_in_procedures, flush_stderr, functions, is_optimized, log_stores, meter_process, move_log,
-        now_us, prepare_thread, reserve_standard_streams, version, write_stderr,
+        built_in_procedures, clock_crossing, flush_stderr, functions, is_optimized, log_stores,
+        meter_process, move_log, now_us, prepare_thread, reserve_standard_streams, version, write_stderr,
     };
 }

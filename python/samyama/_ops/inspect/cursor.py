@@ -49,10 +49,14 @@ class Cursor:
 
     def block(self, what: str) -> Cursor:
         """Read a length and a checksum, and return a cursor over the bytes that they describe."""
-        length, crc, offset = self.u32(), self.u32(), self.offset
-        if not (content := self.take(length)) or crc32c(content) != crc:
-            raise Corruption(self.file, offset, f"checksum mismatch in {what}")
-        return Cursor(content, self.file, offset)
+        length, crc = self.u32(), self.u32()
+        return self.slice(length).verified(crc, what)
+
+    def verified(self, crc: int, what: str) -> Cursor:
+        """Return this cursor if its data has the checksum. Zeroed bytes would pass as an empty block."""
+        if not self._data or crc32c(self._data) != crc:
+            raise self.corruption(f"checksum mismatch in {what}")
+        return self
 
     def u8(self) -> int:
         if self.at >= len(self._data):

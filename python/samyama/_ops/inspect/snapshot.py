@@ -310,10 +310,7 @@ class Snapshot(GraphFile):
         length, crc = start.u32(), start.u32()
         if length > bytes_max:
             raise Corruption(self.file, start.offset - 8, f"{length} bytes are declared for {what}")
-        offset, content = self._take(length, what)
-        if crc32c(content) != crc:
-            raise Corruption(self.file, offset, f"checksum mismatch in {what}")
-        return Cursor(content, self.file, offset)
+        return self._cursor(length, what).verified(crc, what)
 
     def _read_file_header(self) -> SnapshotHeader:
         if self._cursor(8, "the header").take(8) != b"SAMYSNAP":

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from samyama._core import now_us
+from samyama._core import clock_crossing, now_us
 from samyama._transfer.archive.layout import (
     FUTURE_US_MAX,
     SYSTEM,
@@ -21,9 +21,11 @@ def describe_ambiguity(
     replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
 ) -> str | None:
     """Return the candidate transactions if one with an unreliable time is next to ``time_us``."""
-    for low_us, high_us, first, last in _ambiguities(replay, corrections, time_us):
+    for reliable_us, low_us, high_us, first, last in _ambiguities(replay, corrections, time_us):
+        oldest = replay.timeline.oldest_base()
+        first = min(last, max(first, oldest.number + 1 if oldest else 0))
         advice = (
-            "restore each database with --database"
+            f"restore each database with --database, or the cluster until {format_time(reliable_us)}"
             if replay.timeline.database == SYSTEM
             else "list them with `samyama history`, and pass --database and a number to --until"
         )
@@ -38,22 +40,19 @@ def describe_ambiguity(
 
 def _ambiguities(
     replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
-) -> Iterator[tuple[int, int, int, int]]:
-    """Yield the bounds of the unreliable times, and the first and last candidate."""
+) -> Iterator[tuple[int, int, int, int, int]]:
+    """Yield an earlier reliable time, the bounds of the unreliable ones, and the first and last candidate."""
     for low_us, high_us, error_us in _steps(replay):
         if low_us - error_us <= time_us <= high_us + error_us:
             before, reliable_until_us, _ = _surrounding(replay, low_us)
             last, _, reliable_from_us = _surrounding(replay, high_us)
             if reliable_until_us < time_us <= (reliable_from_us or time_us):
-                yield low_us, high_us, before + 1, last
+                yield reliable_until_us, low_us, high_us, before + 1, last
     for from_us, until_us, offset_us in corrections:
-        # The correction moves the commits between these times to the other side of the target.
-        low_us = max(min(time_us, time_us - offset_us), from_us)
-        high_us = min(max(time_us, time_us - offset_us), until_us)
-        if low_us < high_us:
-            before, last = _surrounding(replay, low_us)[0], _surrounding(replay, high_us)[0]
+        if crossing_us := clock_crossing(from_us, until_us, offset_us, max(time_us, 0)):
+            before, last = (_surrounding(replay, bound_us)[0] for bound_us in crossing_us)
             if before != last:
-                yield from_us, until_us, before + 1, last
+                yield from_us + min(offset_us, 0), from_us, until_us, before + 1, last
 
 
 def _steps(replay: Replay) -> list[ClockStep]:
