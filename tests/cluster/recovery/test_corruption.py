@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import random
 import re
 import shutil
+import struct
 import uuid
 from collections.abc import Iterator
 from contextlib import suppress
@@ -180,6 +182,7 @@ def test_a_replica_that_cannot_replay_its_log_is_rebuilt() -> None:
 
 
 def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:
+    write_note(cluster)
     text, node = str(uuid.uuid4()), cluster.node(1)
     # The escape keeps the fault from changing the query text, which is the key of the cache.
     statement = f"RETURN '{text}' AS text".replace("-", r"\u002d")
@@ -188,6 +191,19 @@ def test_verify_discards_a_corrupt_plan(cluster: Cluster) -> None:
         assert local(node, statement) == fault.corrupted
     administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
     assert local(node, statement) == text
+
+
+def test_the_scrub_finds_a_corrupt_vector_index(cluster: Cluster) -> None:
+    text, encoded = write_note(cluster), "".join(random.choices("<=>?@ABC", k=32))
+    options = "{indexConfig: {`vector.similarity_function`: 'euclidean'}}"
+    query(cluster, f"CREATE VECTOR INDEX FOR (n:Note) ON n.vector OPTIONS {options}")
+    query(cluster, "CALL db.awaitIndexes()")
+    # Only the index has these bytes, because the property needs 64-bit floats.
+    vector = [0.1, *struct.unpack("<8f", encoded.encode())]
+    query(cluster, "MATCH (n:Note) SET n.vector = $vector", vector=vector)
+    with injected(cluster, CorruptValue(encoded, pick_leader)) as node:
+        assert "a vector index does not match" in Admin(node.http).scrub("neo4j", TIMEOUT_S)[0]
+    wait_repaired(node, text)
 
 
 def test_the_background_scrub_repairs_a_single_node() -> None:
