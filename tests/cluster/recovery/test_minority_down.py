@@ -283,9 +283,10 @@ def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluste
     cluster.links.cut(system.id, cut_off.id)
     cluster.links.cut(cut_off.id, system.id)
     cluster.wait_for_leader(cut_off.id, TIMEOUT_S)
-    assert f"node {cut_off.id} cannot reach the leader of system" in administer(
-        cluster, "status", code=Exit.FAILED
-    )
+    # Rebalancing may have moved the leadership before the node has noticed.
+    problem = f"node {cut_off.id} cannot reach the leader of system"
+    wait_until("the report", lambda: problem in administer(cluster, "status", code=None), TIMEOUT_S)
+    administer(cluster, "status", code=Exit.FAILED)
     assert Admin(cut_off.http).get("/health/ready?database=neo4j", TIMEOUT_S)[0] == 503
     with BoltConnection(third.bolt, timeout_s=TIMEOUT_S) as client:
         client.run("CREATE (n) DELETE n")

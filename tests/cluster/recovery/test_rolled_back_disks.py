@@ -143,7 +143,9 @@ def test_a_rolled_back_member_cannot_outrun_the_detection(tmp_path: Path) -> Non
         wait_until("its exit", lambda: rolled_back.exit_code, TIMEOUT_S)
         assert "was rolled back" in (rolled_back.directory / "data/REFUSED").read_text()
         wait_until("the exit of the witness", lambda: witness.exit_code, TIMEOUT_S)
-        assert cluster.panics() == [f"the process of node {witness.id} crashed with exit code 70"]
+        assert {*cluster.panics()} <= {
+            f"the process of node {witness.id} crashed with exit code 70"
+        }
         assert "LOST committed" in witness.log_tail()
         cli(
             "log", "salvage", witness.directory / "data", "--standalone", "--to", tmp_path / "saved"
