@@ -78,28 +78,14 @@ impl Corrections {
         if step_us == 0 {
             return;
         }
-        self.add_step(step_us);
+        for earlier in self.all.iter_mut().rev().take(self.continuous) {
+            earlier.offset_us = ignore_skew(earlier.offset_us.saturating_add(step_us));
+        }
         let [from_us, until_us] =
             [previous.from_us, now_us].map(|us| us.saturating_add_signed(previous.epoch_us));
         self.all.push(ClockCorrection { from_us, until_us, offset_us: step_us });
         self.all.drain(..self.all.len().saturating_sub(CORRECTIONS_MAX));
         self.continuous += 1;
-    }
-
-    /// Undoes the last step if it was observed since `since_us`, and a freeze of this length explains it.
-    pub fn retract(&mut self, frozen_us: i64, since_us: u64) {
-        if let (Some(period), Some(&last)) = (self.current, self.all.last())
-            && period.from_us >= since_us
-            && ignore_skew(last.offset_us.saturating_sub(frozen_us)) == 0
-        {
-            self.add_step(last.offset_us.saturating_neg());
-        }
-    }
-
-    fn add_step(&mut self, step_us: i64) {
-        for earlier in self.all.iter_mut().rev().take(self.continuous) {
-            earlier.offset_us = ignore_skew(earlier.offset_us.saturating_add(step_us));
-        }
         self.changed.notify_one();
     }
 }

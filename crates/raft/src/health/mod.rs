@@ -84,13 +84,8 @@ impl HealthTable {
         // A peer's uptime only gains on ours if this machine was frozen, as in a live migration. Then all epochs
         // move, although no clock has stepped.
         if let Some(previous) = self.peers.entry(from).or_default().reading
-            && let frozen_us = reading.uptime_us.saturating_sub(previous.uptime_us)
-            && frozen_us > signed_us(SKEW_MAX)
+            && reading.uptime_us.saturating_sub(previous.uptime_us) > signed_us(SKEW_MAX)
         {
-            // A peer that was frozen at the same time may have confirmed a step already.
-            self.clocks
-                .corrections
-                .retract(frozen_us, previous.at.saturating_sub(READING_TTL).as_micros() as u64);
             self.peers.values_mut().for_each(|peer| peer.reading = None);
             self.clocks.agreed_us = None;
             self.clocks.restart();
@@ -326,16 +321,5 @@ mod tests {
             }
             assert_eq!(table.clocks.corrections.all.len(), corrections);
         }
-    }
-
-    #[test]
-    fn two_frozen_machines_are_no_clock_step() {
-        let (mut table, at) = (HealthTable::default(), Duration::from_secs(60));
-        for system_us in [0, 3_000_000] {
-            table.record_reading(2, Reading { system_us, uptime_us: 0, at });
-            table.clocks.compare(&[system_us; 2], 3, at);
-            table.record_reading(3, Reading { system_us, uptime_us: system_us, at });
-        }
-        assert!(matches!(table.clocks.corrections.all[..], [ClockCorrection { offset_us: 0, .. }]));
     }
 }
