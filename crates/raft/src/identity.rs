@@ -77,6 +77,8 @@ impl Identity {
         incarnation: u64,
     ) -> io::Result<Identity> {
         let disk = &*disks.root;
+        // The previous process may have died between a rename and its sync. This one relies on what it reads.
+        disk.sync_directory()?;
         let names = disk.list()?;
         if names.iter().any(|name| name == REJECTED_MARKER) {
             return Err(reject(rejection_message(

@@ -29,12 +29,18 @@ pub(crate) struct PeerGenerations {
 
 pub(super) type Generations = BTreeMap<MemberId, PeerGenerations>;
 
+/// Also makes the file durable, in case [`store`] was interrupted.
 pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
-    let decoded = read_value::<(_, Vec<u8>)>(disk, NAME, MAGIC, VERSION)?;
-    decoded.map(|(generations, _padding)| generations).ok_or_else(|| {
+    let decoded = read_value::<(Generations, Vec<u8>)>(disk, NAME, MAGIC, VERSION)?;
+    let (generations, _padding) = decoded.ok_or_else(|| {
         let reason = format!("{}: corrupt. Replace the node (samyama cluster replace)", disk.describe(NAME));
         io::Error::new(io::ErrorKind::InvalidData, reason)
-    })
+    })?;
+    if !generations.is_empty() {
+        disk.open(NAME)?.sync_data()?;
+        disk.sync_directory()?;
+    }
+    Ok(generations)
 }
 
 pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()> {
@@ -54,7 +60,24 @@ pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::memory_fs::MemoryFs;
+    use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
+
+    #[test]
+    fn what_a_restart_has_read_survives_a_power_loss() -> io::Result<()> {
+        let memory_fs = MemoryFs::default();
+        // The second write is in place.
+        for own in 1..=2 {
+            store(&*memory_fs.disk("data"), &[(2, PeerGenerations { own, seen: 0 })].into())?;
+            memory_fs.set_capacity(Some(memory_fs.used()));
+        }
+        for killed_at in 0..memory_fs.call_count() {
+            let restarted = MemoryFs::from_calls(&memory_fs.calls()[..killed_at]);
+            let announced = load(&*restarted.disk("data"))?;
+            let rebooted = MemoryFs::from_image(synced_only(&Image::default(), &restarted.calls()));
+            assert!(load(&*rebooted.disk("data"))? == announced, "killed at call {killed_at}");
+        }
+        Ok(())
+    }
 
     #[test]
     fn generations_advance_on_a_full_disk() -> io::Result<()> {
