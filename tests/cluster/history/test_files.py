@@ -4,15 +4,25 @@ from __future__ import annotations
 
 import threading
 from pathlib import Path
+from typing import Any
 
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.history.outage import archiver_outage
-from tests.cluster.recovery.helpers import archive_once, query
+from tests.cluster.recovery.helpers import archive_once, query, restored_nodes
 
 import samyama
-from samyama._transfer.archive import Archiver, Policy, follower, open_store
+from samyama._transfer.archive import (
+    Archive,
+    Archiver,
+    Policy,
+    Target,
+    follower,
+    open_store,
+    reader,
+)
 from samyama._transfer.archive.layout import Database
+from samyama._transfer.archive.sources import fetch_log
 from samyama.errors import ClientError
 from samyama.testing import Cluster, wait_until
 
@@ -39,28 +49,38 @@ def test_stopping_a_database_does_not_release_its_unarchived_history(tmp_path: P
         assert (archiver.status[database].last, archiver._positions()[database].last) == (1, 0)
 
 
-def test_a_backlog_does_not_delay_the_other_databases(
+def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(follower, "STEP_S_MAX", 0)
+    database = Database("neo4j", 1)
+
+    def fetch_others(requested: Database, *arguments: Any) -> Any:
+        if requested == database:
+            raise ConnectionResetError
+        return fetch_log(requested, *arguments)
+
     with Cluster(1) as cluster, samyama.connect(cluster.uri) as client:
-        archive_once(cluster, tmp_path)
-        for _ in range(5):
-            query(cluster, "CREATE ({text: $text})", text="x" * 5_000_000)
-        query(cluster, "CREATE ROLE later", "system")
-        archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
+        archive_once(cluster, archive := tmp_path / "archive")
+        query(cluster, "CREATE ()")
+        monkeypatch.setattr(follower, "fetch_log", fetch_others)
+        archiver = Archiver(client, store := open_store(str(archive)), Policy(), 60)
+        following = archiver._follower(database)
+        following.add_snapshot(snapshot := archiver._take_snapshot(database, None, None), 0)
+        assert (following.timeline.restorable(), following.confirmed()) == (1, 0)
+        following._delete(snapshot)
+
+        query(cluster, "DROP DATABASE neo4j WAIT", "system")
         (stop := threading.Event()).set()
-        while not [*tmp_path.glob("neo4j_1/*.run")]:
+        while not (archiver.status and "neo4j" in archiver.problems):
             assert not archiver.run(stop)
-        assert any(b"later" in file.read_bytes() for file in tmp_path.glob("system_0/*.run"))
-        # A snapshot after the backlog must not let the members evict it.
-        following = archiver._follower(database := Database("neo4j", 1))
-        following.add_snapshot(archiver._take_snapshot(database, None, None), 0)
-        assert not archiver.run(stop)
-        assert archiver._positions()[database].last == following.timeline.logs[-1].last < 5
+        monkeypatch.setattr(reader, "LAG_US_MAX", 1)
+        (backup := tmp_path / "backup").mkdir()
+        (lagging := Archive(store, lambda _: None)).as_backup(backup, Target(), "neo4j")
+        assert "`neo4j` is only known to be complete until" in lagging.notes[0]
+
+        monkeypatch.undo()
         assert archiver.run(threading.Event(), 60)
-        assert not [*following.timeline.gaps(5)]
-        assert archiver.status[database].last == 5
+        assert restored_nodes(archive) == 1
 
 
 def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:

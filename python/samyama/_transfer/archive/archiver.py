@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 import threading
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
@@ -91,6 +91,8 @@ class Archiver:
         self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
         self._written: dict[Database, int] = {}
         self._system_last = 0
+        #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
+        self._lacks_dropped = False
         #: When each periodic task last ran, and when each current problem was last logged.
         self._done_at: dict[object, float] = {}
         self.problems: dict[str, tuple[str, float]] = {}
@@ -152,11 +154,15 @@ class Archiver:
 
     def _is_complete(self) -> bool:
         status = self.status
-        return self._listed_at >= 0 and all(
-            database in status
-            and status[database].complete_us >= self._began_us
-            and not self._follower(database).needs_base
-            for database in self._listed
+        return (
+            self._listed_at >= 0
+            and not self._lacks_dropped
+            and all(
+                database in status
+                and status[database].complete_us >= self._began_us
+                and not self._follower(database).needs_base
+                for database in self._listed
+            )
         )
 
     def _is_verified(self) -> bool:
@@ -190,7 +196,10 @@ class Archiver:
         return is_due
 
     def _positions(self) -> dict[Database, Archived]:
-        """Return what the members are told. A position of 0 raises their alert."""
+        """Return what the members are told. A position of 0 raises their alert.
+
+        Nodes have no metrics for a stopped or dropped database, so ``system`` raises its alerts.
+        """
         archived = {
             database: 0
             if follower.has_diverged or follower.needs_base or database not in self._written
@@ -201,17 +210,19 @@ class Archiver:
             database.name for database, stopped_us in self._listed.items() if stopped_us is not None
         )
         if any(f"the snapshot of {name}" in self.problems for name in stopped):
-            # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
         ages_ms = {
             database: abs(self._now_us - follower.verified_us) // 1_000
             for database, follower in self._followers.items()
             if follower.verified_us
         }
+        failures: Counter[Database] = Counter()
+        for database, follower in self._followers.items():
+            is_open = database in self._listed and self._listed[database] is None
+            for alerted in {database, database if is_open else SYSTEM}:
+                failures[alerted] += follower.unreported_failures
         return {
-            database: Archived(
-                number, ages_ms.get(database), self._followers[database].unreported_failures
-            )
+            database: Archived(number, ages_ms.get(database), failures[database])
             for database, number in archived.items()
         }
 
@@ -275,16 +286,9 @@ class Archiver:
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
-        steps = [(self._follower(database), found) for database, found in sources.items()]
-        list(
-            pool.map(
-                lambda step: self._attempt(
-                    step[0].timeline.database.name,
-                    lambda: step[0].step(step[1], self._clock.doubted_until_us, self._skew_us),
-                ),
-                steps,
-            )
-        )
+        if valid:
+            self._lacks_dropped = False
+        list(pool.map(self._step, [*map(self._follower, sources)], sources.values()))
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
         self._refresh()
         if not valid:
@@ -296,6 +300,15 @@ class Archiver:
         self._start_snapshot(self._now_us)
         self._maintain()
         self._verifier.step([self._follower(database) for database in self._listed], self._now_us)
+
+    def _step(self, follower: Follower, sources: list[Source]) -> None:
+        def step() -> bool:
+            follower.step(sources, self._clock.doubted_until_us, self._skew_us)
+            return True
+
+        database = follower.timeline.database
+        if not self._attempt(database.name, step) and database not in self._listed:
+            self._lacks_dropped = True
 
     def _follower(self, database: Database) -> Follower:
         return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import bisect
 import logging
-import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -29,8 +28,6 @@ __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 MERGED_FILES_MAX, MERGED_BYTES_MAX = 256, 4 << 20
 #: A new snapshot is taken once the log files exceed both the last snapshot and this size.
 LOG_BYTES_MIN = 64 << 20
-#: A backlog continues in the next round after this long, because all databases wait for each round.
-STEP_S_MAX = 2
 
 log = logging.getLogger("samyama.archive")
 
@@ -90,12 +87,15 @@ class Follower:
         self.unreported_failures = self.recent_failures = 0
         #: The log files to fetch again.
         self.corrupt_logs: list[LogFile] = []
-        self._reported_gaps: set[int] = set()
+        self._reported_gaps: set[tuple[int, int]] = set()
         self.verified_us = progress.verified_us if progress else 0
         self._first = progress.first if progress else None
 
     def step(self, sources: list[Source], doubted_until_us: int, skew_us: int) -> None:
-        """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
+        """Archive all transactions that these members have reported. Raises: OSError, Unavailable, Rejected.
+
+        A step has no time limit: ``progress`` and the clock checks are only correct for a whole backlog.
+        """
         self._doubted_until_us, self._skew_us = doubted_until_us, skew_us
         try:
             self._catch_up(sorted(sources, key=lambda source: -source.last))
@@ -110,13 +110,11 @@ class Follower:
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
             return
-        deadline, is_overdue = time.monotonic() + STEP_S_MAX, False
-        while (end := self._end[0]) < sources[0].last and not is_overdue:
+        while (end := self._end[0]) < sources[0].last:
             if candidates := [source for source in sources if source.base <= end < source.last]:
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
-            is_overdue = time.monotonic() >= deadline
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
@@ -135,8 +133,11 @@ class Follower:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
         for first, last in list(self.timeline.gaps(end)):
-            if not self._fetch_again(first, last, sources) and first not in self._reported_gaps:
-                self._reported_gaps.add(first)
+            if (
+                not self._fetch_again(first, last, sources)
+                and (first, last) not in self._reported_gaps
+            ):
+                self._reported_gaps.add((first, last))
                 self.report_failure(
                     f"transactions {first} to {last} are missing, and no member has them"
                 )
@@ -195,7 +196,7 @@ class Follower:
     def confirmed(self) -> int:
         """Return the last transaction that members may evict. A snapshot does not replace the ones before it."""
         last = self.timeline.restorable() or 0
-        gaps = (first for first, _ in self.timeline.gaps(last) if first not in self._reported_gaps)
+        gaps = (gap[0] for gap in self.timeline.gaps(last) if gap not in self._reported_gaps)
         return min(last, next(gaps, last + 1) - 1)
 
     def committed_end(self) -> tuple[int, int | None] | None:
@@ -301,7 +302,7 @@ class Follower:
         ):
             return
         complete_us = before.complete_us
-        if leader.complete_us and leader.last <= self.confirmed():
+        if leader.complete_us and leader.last <= last:
             has_gone_back = leader.complete_us < self._doubted_until_us
             complete_us = max(leader.complete_us, 0 if has_gone_back else complete_us)
         self._set_progress(last, complete_us)

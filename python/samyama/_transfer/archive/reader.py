@@ -200,10 +200,13 @@ class Archive:
         if database == SYSTEM:
             raise Rejected("`system` can only be restored with the whole cluster")
         time_us = self._write(database, until, directory)
-        if until == Target() and self._listing(database, [until], directory):
-            self.notes += filter(None, [self._describe_lag(database)])
         target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
+        with suppress(CorruptBackup):
+            # A dropped database lags only if it has outlived its archive.
+            overdue = Target(time_us=time_us + LAG_US_MAX)
+            if until == Target() and self._listing(database, [until, overdue], directory):
+                self.notes += filter(None, [self._describe_lag(database)])
         with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
