@@ -301,20 +301,21 @@ def test_the_status_of_an_archive_never_hides_a_lost_tail(tmp_path: Path) -> Non
     assert follower.needs_snapshot(Policy(), 3)
 
 
-def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster) -> None:
+@pytest.mark.parametrize("damage", ["corrupt snapshot", "deleted snapshot", "corrupt history"])
+def test_the_scrub_repairs_snapshots_and_history_files(cluster: Cluster, damage: str) -> None:
+    # Each case needs a new database: a scrub during a repair queues another, which could undo the next damage.
     write_note(cluster)
     write_many(cluster)
     node = cluster.followers()[0]
-    for damage in (
-        lambda: flip_bit(newest_snapshot(node), -15),
-        lambda: newest_snapshot(node).unlink(),
-        lambda: flip_bit(min(directory_of(node).glob("history/*.history")), -5),
-    ):
-        damage()
-        assert Admin(node.http).scrub("neo4j", TIMEOUT_S)
-        wait_until(
-            "the repair", lambda: not Admin(node.http).scrub("neo4j", TIMEOUT_S), TIMEOUT_S, 0.5
-        )
+    snapshot = newest_snapshot(node)
+    if damage == "corrupt snapshot":
+        flip_bit(snapshot, -15)
+    elif damage == "deleted snapshot":
+        snapshot.unlink()
+    else:
+        flip_bit(min(directory_of(node).glob("history/*.history")), -5)
+    assert Admin(node.http).scrub("neo4j", TIMEOUT_S)
+    wait_until("the repair", lambda: not Admin(node.http).scrub("neo4j", TIMEOUT_S), TIMEOUT_S, 0.5)
     node.restart(TIMEOUT_S)
     count = "CALL samyama.history.transactions() YIELD txId RETURN count(*)"
     wait_until("the whole history", lambda: local(node, count) == 26, TIMEOUT_S)
