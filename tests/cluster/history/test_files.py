@@ -9,20 +9,20 @@ from typing import Any
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.history.outage import archiver_outage
-from tests.cluster.recovery.helpers import archive_once, query, restored_nodes
+from tests.cluster.recovery.helpers import archive_once, cli, query, restored_nodes
 
 import samyama
+from samyama._client.admin import Admin, Member
 from samyama._transfer.archive import (
     Archive,
     Archiver,
     Policy,
-    Target,
     follower,
     open_store,
-    reader,
 )
-from samyama._transfer.archive.layout import Database
-from samyama._transfer.archive.sources import fetch_log
+from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.sources import Source, fetch_log
+from samyama._transfer.errors import CorruptBackup
 from samyama.errors import ClientError
 from samyama.testing import Cluster, wait_until
 
@@ -73,14 +73,32 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         (stop := threading.Event()).set()
         while not (archiver.status and "neo4j" in archiver.problems):
             assert not archiver.run(stop)
-        monkeypatch.setattr(reader, "LAG_US_MAX", 1)
-        (backup := tmp_path / "backup").mkdir()
-        (lagging := Archive(store, lambda _: None)).as_backup(backup, Target(), "neo4j")
-        assert "`neo4j` is only known to be complete until" in lagging.notes[0]
+        with pytest.raises(CorruptBackup, match="The last recoverable point is transaction 0"):
+            restored_nodes(archive)
+        assert Archive(store, lambda _: None).verify().problems
 
         monkeypatch.undo()
         assert archiver.run(threading.Event(), 60)
         assert restored_nodes(archive) == 1
+
+
+def test_a_restore_warns_if_the_archiver_has_missed_a_drop(tmp_path: Path) -> None:
+    with Cluster(1) as cluster:
+        archive_once(cluster, archive := tmp_path / "archive")
+        query(cluster, "CREATE ()")
+        query(cluster, "DROP DATABASE neo4j WAIT", "system")
+        cluster.node(1).restart()
+        archive_once(cluster, archive)
+    output = cli("restore", archive, "--database", "neo4j", "--to", tmp_path / "graph")
+    assert "was dropped, and is only known to be complete until" in output
+
+
+def test_a_lagging_member_does_not_lower_the_status_of_a_stopped_database(tmp_path: Path) -> None:
+    snapshots = [SnapshotFile(0, 0, 0, False, 0), SnapshotFile(20, 5, 0, True, 0)]
+    timeline, progress = Timeline(Database("neo4j", 1), snapshots), Progress(20, 9)
+    following = follower.Follower(open_store(str(tmp_path)), timeline, progress)
+    following.step([Source(Member(1, True, "", Admin("unused:1")), 0, 0, 0, None, 0)], 0, 0)
+    assert following.progress == progress
 
 
 def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:

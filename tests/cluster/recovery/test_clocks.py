@@ -25,7 +25,7 @@ from tests.cluster.recovery.helpers import (
 from samyama._base.exit_codes import Exit
 from samyama._ops.inspect.identity import read_corrections
 from samyama._transfer.archive import open_store
-from samyama._transfer.archive.layout import read_status
+from samyama._transfer.archive.layout import Database, list_timelines, read_status
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -164,14 +164,24 @@ def test_the_archiver_notices_a_node_that_starts_in_the_past(
             restored_nodes(tmp_path, before_the_write)
 
 
-def test_the_archiver_notices_a_node_that_starts_in_the_future(tmp_path: Path) -> None:
+@pytest.mark.parametrize("stops", [False, True])
+def test_the_archiver_notices_a_node_that_starts_in_the_future(stops: bool, tmp_path: Path) -> None:
     with instrument(Cluster(1)) as cluster:
         archive_once(cluster, tmp_path)
         with injected(cluster, ClockJump(30)) as node:
             node.restart(TIMEOUT_S)
             query(cluster, ORDERS, count=1)
             after_the_write = now()
+            if stops:
+                # The snapshot of the stopped database is archived before its log.
+                query(cluster, "STOP DATABASE neo4j WAIT", "system")
+                node.restart(TIMEOUT_S)
+                archive_once(cluster, tmp_path)
+                query(cluster, "START DATABASE neo4j WAIT", "system")
             assert "the cluster and the archiver differ" in archive_once(cluster, tmp_path)
+            assert (
+                list_timelines(open_store(str(tmp_path)))[Database("neo4j", 1)].logs[0].clock_step
+            )
         assert node.metrics("system")["samyama_archive_failures_total"]
         with pytest.raises(Rejected, match="is ambiguous"):
             restored_nodes(tmp_path, after_the_write)

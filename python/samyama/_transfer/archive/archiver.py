@@ -295,6 +295,9 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
+        if self._listed:
+            for database in self._followers.keys() - self._listed.keys():
+                self._followers[database].mark_dropped()
         self._check_leaders(sources)
         self._began_us = min(self._began_us, self._now_us)
         self._start_snapshot(self._now_us)

@@ -42,12 +42,26 @@ def _ambiguities(
     replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
 ) -> Iterator[tuple[int, int, int, int, int]]:
     """Yield an earlier reliable time, the bounds of the unreliable ones, and the first and last candidate."""
-    for low_us, high_us, error_us in _steps(replay):
-        if low_us - error_us <= time_us <= high_us + error_us:
-            before, reliable_until_us, _ = _surrounding(replay, low_us)
-            last, _, reliable_from_us = _surrounding(replay, high_us)
-            if reliable_until_us < time_us <= (reliable_from_us or time_us):
-                yield reliable_until_us, low_us, high_us, before + 1, last
+    steps = [
+        step
+        for step in _steps(replay)
+        if step.low_us - step.error_us <= time_us <= step.high_us + step.error_us
+    ]
+    for low_us, high_us, _ in steps:
+        if (
+            _surrounding(replay, low_us)[1]
+            < time_us
+            <= (_surrounding(replay, high_us)[2] or time_us)
+        ):
+            # The target may really be in any step that is within its error.
+            before, reliable_us, _ = _surrounding(replay, steps[0].low_us)
+            yield (
+                reliable_us,
+                low_us,
+                high_us,
+                before + 1,
+                _surrounding(replay, steps[-1].high_us)[0],
+            )
     for from_us, until_us, offset_us in corrections:
         if crossing_us := clock_crossing(from_us, until_us, offset_us, max(time_us, 0)):
             before, last = (_surrounding(replay, bound_us)[0] for bound_us in crossing_us)

@@ -80,6 +80,8 @@ class Follower:
         self.has_diverged = False
         #: Up to this transaction, the fingerprints in the log may come from a corrupt leader.
         self._untrusted_until = -1
+        #: The highest transaction that a member has reported.
+        self._reported_last = 0
         self._doubted_until_us = self._skew_us = 0
         #: Whether the latest state cannot be restored until there is a new snapshot.
         self.needs_base = False
@@ -104,6 +106,7 @@ class Follower:
             raise
 
     def _catch_up(self, sources: list[Source]) -> None:
+        self._reported_last = max(self._reported_last, sources[0].last)
         self._note_divergence(max(source.diverged for source in sources))
         self._end = self._end or self._stored_end() or self._resume_point(sources[0])
         leader = max(sources, key=lambda source: source.complete_us or 0)
@@ -161,7 +164,9 @@ class Follower:
         files = []
         while sources and first <= last:
             wal, content = fetch_log(self.timeline.database, first - 1, sources)
-            files.append(LogFile.of(wal, len(content)).with_clock_steps(step))
+            files.append(
+                LogFile.of(wal, len(content)).with_clock_steps(step, *self._clock_steps(wal))
+            )
             self._add_log(files[-1], content)
             first = files[-1].last + 1
         return files
@@ -269,13 +274,15 @@ class Follower:
     def _clock_steps(self, wal: HistoryLog) -> Iterator[ClockStep]:
         """A cluster that starts with wrong clocks cannot know that, but its archiver can."""
         known = self.progress or Progress(0, 0)
-        times_us = [time_us for number, time_us, _ in wal.positions() if number > known.last]
+        times_us = [time_us for _, time_us, _ in wal.positions()]
         if times_us and times_us[0] < self._doubted_until_us:
             yield ClockStep(times_us[0] - 1, times_us[-1])
         if times_us and self._skew_us:
             yield ClockStep(times_us[0] - 1, times_us[-1], self._skew_us + SKEW_US_MAX)
         if early_us := [
-            time_us for time_us in times_us if time_us < known.complete_us - SKEW_US_MAX
+            time_us
+            for number, time_us, _ in wal.positions()
+            if number > known.last and time_us < known.complete_us - SKEW_US_MAX
         ]:
             yield ClockStep(early_us[0] - 1, early_us[-1], abs(now_us() - early_us[0]))
 
@@ -305,12 +312,25 @@ class Follower:
         if leader.complete_us and leader.last <= last:
             has_gone_back = leader.complete_us < self._doubted_until_us
             complete_us = max(leader.complete_us, 0 if has_gone_back else complete_us)
+        elif last < before.last:
+            # `complete_us` holds for the stopped snapshot, and only a leader can show that it was ahead.
+            return
         self._set_progress(last, complete_us)
 
     def _set_progress(self, last: int, complete_us: int) -> None:
         if self._first is None and (base := self.timeline.oldest_base()):
             self._first = base.number
         self.progress = Progress(last, complete_us, self.verified_us, self._first)
+
+    def mark_dropped(self) -> None:
+        """Record a missing tail in ``STATUS``, because no later snapshot or member will reveal it."""
+        if self.progress and self._reported_last > max(
+            self.progress.last, self.timeline.restorable() or 0
+        ):
+            self._set_progress(self._reported_last, self.progress.complete_us)
+            self.report_failure(
+                f"it was dropped before transaction {self._reported_last} was archived"
+            )
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""

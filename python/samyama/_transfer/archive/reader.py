@@ -203,12 +203,13 @@ class Archive:
         target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(CorruptBackup):
-            # A dropped database lags only if it has outlived its archive.
-            overdue = Target(time_us=time_us + LAG_US_MAX)
-            if until == Target() and self._listing(database, [until, overdue], directory):
-                self.notes += filter(None, [self._describe_lag(database)])
-        with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
+        if until == Target() and self._listing(database, [until], directory):
+            self.notes += filter(None, [self._describe_lag(database)])
+        elif until == Target() and target_catalog:
+            self.notes.append(
+                f"`{database.name}` was dropped, and is only known to be complete until {format_time(time_us)}"
+            )
         if not self._last_listing(database, directory):
             raise Rejected(
                 f"no archived state of `system` lists `{database.name}`: pass a time to --until"
