@@ -20,7 +20,7 @@ from samyama._transfer.archive import (
     follower,
     open_store,
 )
-from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline, read_status
 from samyama._transfer.archive.sources import Source, fetch_log
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import ClientError
@@ -71,8 +71,12 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
 
         query(cluster, "DROP DATABASE neo4j WAIT", "system")
         (stop := threading.Event()).set()
-        while not (archiver.status and "neo4j" in archiver.problems):
+
+        def has_recorded_the_loss() -> bool:
             assert not archiver.run(stop)
+            return read_status(store).databases[database].last == 1
+
+        wait_until("STATUS", has_recorded_the_loss, 120)
         with pytest.raises(CorruptBackup, match="The last recoverable point is transaction 0"):
             restored_nodes(archive)
         assert Archive(store, lambda _: None).verify().problems

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from samyama._core import clock_crossing, now_us
 from samyama._transfer.archive.layout import (
@@ -15,6 +16,16 @@ from samyama._transfer.archive.layout import (
 from samyama._transfer.archive.replay import Replay
 
 __all__ = ["describe_ambiguity"]
+
+
+class _Ambiguity(NamedTuple):
+    #: An earlier time that is reliable, and the bounds of the unreliable ones.
+    reliable_us: int
+    low_us: int
+    high_us: int
+    #: The candidate transactions.
+    first: int
+    last: int
 
 
 def describe_ambiguity(
@@ -40,33 +51,25 @@ def describe_ambiguity(
 
 def _ambiguities(
     replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
-) -> Iterator[tuple[int, int, int, int, int]]:
-    """Yield an earlier reliable time, the bounds of the unreliable ones, and the first and last candidate."""
+) -> Iterator[_Ambiguity]:
     steps = [
         step
         for step in _steps(replay)
         if step.low_us - step.error_us <= time_us <= step.high_us + step.error_us
     ]
     for low_us, high_us, _ in steps:
-        if (
-            _surrounding(replay, low_us)[1]
-            < time_us
-            <= (_surrounding(replay, high_us)[2] or time_us)
-        ):
+        _, previous_us, _ = _surrounding(replay, low_us)
+        _, _, next_us = _surrounding(replay, high_us)
+        if previous_us < time_us <= (next_us or time_us):
             # The target may really be in any step that is within its error.
             before, reliable_us, _ = _surrounding(replay, steps[0].low_us)
-            yield (
-                reliable_us,
-                low_us,
-                high_us,
-                before + 1,
-                _surrounding(replay, steps[-1].high_us)[0],
-            )
+            last, _, _ = _surrounding(replay, steps[-1].high_us)
+            yield _Ambiguity(reliable_us, low_us, high_us, before + 1, last)
     for from_us, until_us, offset_us in corrections:
         if crossing_us := clock_crossing(from_us, until_us, offset_us, max(time_us, 0)):
             before, last = (_surrounding(replay, bound_us)[0] for bound_us in crossing_us)
             if before != last:
-                yield from_us + min(offset_us, 0), from_us, until_us, before + 1, last
+                yield _Ambiguity(from_us + min(offset_us, 0), from_us, until_us, before + 1, last)
 
 
 def _steps(replay: Replay) -> list[ClockStep]:
