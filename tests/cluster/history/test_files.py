@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import threading
+import time
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from tests.cluster.recovery.helpers import archive_once, cli, query, restored_no
 
 import samyama
 from samyama._client.admin import Admin, Member
+from samyama._core import now_us
 from samyama._transfer.archive import (
     Archive,
     Archiver,
@@ -20,8 +22,15 @@ from samyama._transfer.archive import (
     follower,
     open_store,
 )
-from samyama._transfer.archive.layout import Database, Progress, SnapshotFile, Timeline, read_status
-from samyama._transfer.archive.sources import Source, fetch_log
+from samyama._transfer.archive.layout import (
+    Database,
+    Progress,
+    SnapshotFile,
+    Timeline,
+    format_time,
+    read_status,
+)
+from samyama._transfer.archive.sources import Source, fetch_log, request_report
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import ClientError
 from samyama.testing import Cluster, wait_until
@@ -74,12 +83,13 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
 
         def has_recorded_the_loss() -> bool:
             assert not archiver.run(stop)
-            return read_status(store).databases[database].last == 1
+            return read_status(store).databases[database].lost == 1
 
         wait_until("STATUS", has_recorded_the_loss, 120)
         with pytest.raises(CorruptBackup, match="The last recoverable point is transaction 0"):
             restored_nodes(archive)
         assert Archive(store, lambda _: None).verify().problems
+        assert restored_nodes(archive, format_time(following.progress.complete_us)) == 0
 
         monkeypatch.undo()
         assert archiver.run(threading.Event(), 60)
@@ -94,7 +104,8 @@ def test_a_restore_warns_if_the_archiver_has_missed_a_drop(tmp_path: Path) -> No
         cluster.node(1).restart()
         archive_once(cluster, archive)
     output = cli("restore", archive, "--database", "neo4j", "--to", tmp_path / "graph")
-    assert "was dropped, and is only known to be complete until" in output
+    assert "Any later database with that name is not in the archive" in output
+    assert "only known to be complete until" in output
 
 
 def test_a_lagging_member_does_not_lower_the_status_of_a_stopped_database(tmp_path: Path) -> None:
@@ -103,6 +114,25 @@ def test_a_lagging_member_does_not_lower_the_status_of_a_stopped_database(tmp_pa
     following = follower.Follower(open_store(str(tmp_path)), timeline, progress)
     following.step([Source(Member(1, True, "", Admin("unused:1")), 0, 0, 0, None, 0)], 0, 0)
     assert following.progress == progress
+
+
+def test_a_late_response_vouches_only_for_the_time_of_its_request() -> None:
+    received_us = []
+
+    class Delayed(Admin):
+        def report_archived(self, archived: Any, timeout_s: float) -> str:
+            received_us.append(now_us())
+            time.sleep(0.1)
+            return super().report_archived(archived, max(timeout_s, 120))
+
+    with Cluster(1) as cluster:
+        member = Member(1, True, "", Delayed(cluster.node(1).http))
+        complete_us = wait_until(
+            "a leader",
+            lambda: request_report(member, {}).sources[Database("neo4j", 1)].complete_us,
+            120,
+        )
+    assert complete_us <= received_us[-1]
 
 
 def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:

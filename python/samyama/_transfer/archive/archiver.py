@@ -478,7 +478,7 @@ class Archiver:
             or written != self._written
             or self._clock.corrections != self._stored_corrections
             or any(
-                status[database].first != stored.first
+                (status[database].first, status[database].lost) != (stored.first, stored.lost)
                 for database, stored in self._stored_status.items()
                 if database in status
             )

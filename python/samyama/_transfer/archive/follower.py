@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from samyama._core import HistoryLog, now_us
 from samyama._transfer.archive.clock import SKEW_US_MAX
 from samyama._transfer.archive.layout import (
@@ -320,14 +322,15 @@ class Follower:
     def _set_progress(self, last: int, complete_us: int) -> None:
         if self._first is None and (base := self.timeline.oldest_base()):
             self._first = base.number
-        self.progress = Progress(last, complete_us, self.verified_us, self._first)
+        lost = self.progress.lost if self.progress else 0
+        self.progress = Progress(last, complete_us, self.verified_us, self._first, lost)
 
     def mark_dropped(self) -> None:
         """Record a missing tail in ``STATUS``, because no later snapshot or member will reveal it."""
         if self.progress and self._reported_last > max(
-            self.progress.last, self.timeline.restorable() or 0
+            self.progress.last, self.progress.lost, self.timeline.restorable() or 0
         ):
-            self._set_progress(self._reported_last, self.progress.complete_us)
+            self.progress = replace(self.progress, lost=self._reported_last)
             self.report_failure(
                 f"it was dropped before transaction {self._reported_last} was archived"
             )

@@ -271,6 +271,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     verified_us: int = 0
     #: The transaction of the oldest snapshot.
     first: int | None = None
+    #: The last transaction of a dropped database, if it could not be fetched.
+    lost: int = 0
 
 
 class ClockCorrection(NamedTuple):

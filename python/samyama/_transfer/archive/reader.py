@@ -204,12 +204,15 @@ class Archive:
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
-        if until == Target() and self._listing(database, [until], directory):
-            self.notes += filter(None, [self._describe_lag(database)])
-        elif until == Target() and target_catalog:
+        if not self._listing(database, [Target()], directory):
             self.notes.append(
-                f"`{database.name}` was dropped, and is only known to be complete until {format_time(time_us)}"
+                f"The archived `{database.name}` was dropped or replaced."
+                " Any later database with that name is not in the archive"
             )
+            if until == Target() and target_catalog:
+                self.notes.append(f"It is only known to be complete until {format_time(time_us)}")
+        elif until == Target():
+            self.notes += filter(None, [self._describe_lag(database)])
         if not self._last_listing(database, directory):
             raise Rejected(
                 f"no archived state of `system` lists `{database.name}`: pass a time to --until"
@@ -345,7 +348,7 @@ class Archive:
             verification.ranges[-1] += f", complete until {format_time(progress.complete_us)}"
         if reached < 0 and (progress or database == SYSTEM):
             problems.append(f"{self._store}/{database.folder} has no usable snapshot")
-        elif progress and reached < progress.last:
+        elif progress and reached < replay.last():
             problems.append(
                 f"{replay.describe_gap(reached)}. The last recoverable point is {state}"
             )

@@ -159,7 +159,7 @@ class Replay:
     def last(self) -> int:
         """Return the last transaction that the archive should have."""
         if self._progress is not None:
-            return self._progress.last
+            return max(self._progress.last, self._progress.lost)
         return max(
             [wal.last for wal in self.timeline.logs]
             + [snapshot.number for snapshot in self.timeline.snapshots],
@@ -181,13 +181,15 @@ class Replay:
         return None
 
     def _is_unchanged_until(self, state: State, time_us: int) -> bool:
-        """Return whether a snapshot shows that the transaction after ``state`` is not before a time."""
+        """Return whether ``STATUS`` or a snapshot shows that the transaction after ``state`` is not before a time."""
         later = [
             snapshot
             for snapshot in self.timeline.snapshots
             if not snapshot.is_stopped and snapshot.number == state.number + 1
         ]
-        return any(snapshot.time_us >= time_us for snapshot in later)
+        return time_us <= self.known_until_us(state) or any(
+            snapshot.time_us >= time_us for snapshot in later
+        )
 
     def _logs_with(self, number: int) -> list[LogFile]:
         return [wal for wal in self.timeline.logs if wal.first <= number <= wal.last]

@@ -72,7 +72,8 @@ _DECODER = msgspec.json.Decoder(_Response)
 def request_report(member: Member, archived: dict[Database, Archived]) -> Report:
     """Send a member the state of each database's archive.
 
-    ``complete_us`` is capped at the local clock, so that a member cannot declare the future complete.
+    ``complete_us`` is capped at the time of the request. Neither a fast clock nor a deposed leader that responds
+    late can then vouch for transactions that the other members have yet to report.
 
     Raises: Rejected, Unavailable, Unreachable.
     """
@@ -88,7 +89,7 @@ def request_report(member: Member, archived: dict[Database, Archived]) -> Report
             span.base,
             span.last,
             span.check,
-            span.complete_us and min(span.complete_us, now_us()),
+            span.complete_us and min(span.complete_us, sent_us),
             span.diverged,
         )
         for name, span in response.databases.items()
