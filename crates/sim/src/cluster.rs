@@ -20,7 +20,7 @@ use samyama_replica::history::changes::CaptureMode;
 use samyama_replica::history::retention::HistoryLimits;
 use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
-use samyama_replica::state::ReplicaState;
+use samyama_replica::state::{ReplicaState, WriteOptions};
 use samyama_replica::state_machine::Machine;
 use samyama_replica::submit::key_allocator::KeyAllocator;
 use samyama_replica::writer::{ReadyReceiver, WriterHandle};
@@ -267,7 +267,10 @@ impl Cluster {
         });
         let replica = ReplicaState::with_host(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
         replica.history.configure(HistoryLimits::of_size(self.setup.history_bytes_max()));
-        replica.set_capture_mode_source(|| CaptureMode::Full);
+        replica.set_write_options_source(|| WriteOptions {
+            is_read_only: false,
+            capture_mode: CaptureMode::Full,
+        });
         let machine = Machine::new(Arc::clone(&replica), self.setup.verify);
         let loss_one_in = match self.setup.defect {
             Some(Defect::LostEntry(one_in)) => Some(one_in),

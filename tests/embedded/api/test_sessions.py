@@ -224,3 +224,12 @@ def test_a_transformer_error_does_not_repeat_a_committed_write(db: samyama.Datab
     with pytest.raises(TransientError):
         db.execute_query("CREATE (:Counter {n: 0})", result_transformer_=cause_conflict)
     assert db.execute("MATCH (c:Counter) RETURN count(c)").value() == [1]
+
+
+def test_an_access_mode_applies_as_soon_as_it_is_acknowledged(db: samyama.Database) -> None:
+    for _ in range(200):
+        db.execute("ALTER DATABASE neo4j SET ACCESS READ ONLY")
+        with pytest.raises(ClientError, match="is read-only"):
+            db.execute("CREATE ()")
+        db.execute("ALTER DATABASE neo4j SET ACCESS READ WRITE")
+        db.execute("CREATE ()")

@@ -10,7 +10,7 @@ mod vector_files;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -29,6 +29,13 @@ use crate::history::changes::CaptureMode;
 use crate::host::{Host, Tokio, with_timeout};
 use crate::keys::{ForwardKey, ForwardKeyStatus, KeyTable};
 use crate::limits::{EPOCHS_MAX, FINGERPRINTS_MAX, PREPARED_MAX};
+
+/// The options of a database that apply to each commit.
+#[derive(Default)]
+pub struct WriteOptions {
+    pub is_read_only: bool,
+    pub capture_mode: CaptureMode,
+}
 
 /// The newest applied view, with the log index and the leader that it belongs to.
 #[derive(Clone)]
@@ -174,14 +181,13 @@ pub struct ReplicaState {
     pub keys: Mutex<KeyTable>,
     /// Updated before each view is published.
     pub history: Arc<History>,
-    capture_mode: OnceLock<Box<dyn Fn() -> CaptureMode + Send + Sync>>,
+    write_options: OnceLock<Box<dyn Fn() -> WriteOptions + Send + Sync>>,
     /// The views of in-flight entries, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
     /// The graph's fingerprint after each of the newest entries, oldest first.
     fingerprints: Mutex<VecDeque<(LogIndex, u128)>>,
     /// The log index of the published view.
     changed: watch::Sender<LogIndex>,
-    is_read_only: AtomicBool,
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
@@ -211,11 +217,10 @@ impl ReplicaState {
             upcoming: Mutex::default(),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
-            capture_mode: OnceLock::new(),
+            write_options: OnceLock::new(),
             prepared: Mutex::default(),
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
-            is_read_only: AtomicBool::new(false),
             allocated_bytes: AtomicU64::new(0),
             apply_progress: AtomicU64::new(0),
         })
@@ -225,23 +230,13 @@ impl ReplicaState {
         &self.host
     }
 
-    /// Returns whether an administrator made the database read-only. Checked before each commit.
-    pub fn is_read_only(&self) -> bool {
-        self.is_read_only.load(Ordering::Relaxed)
+    pub fn write_options(&self) -> WriteOptions {
+        self.write_options.get().map(|source| source()).unwrap_or_default()
     }
 
-    pub fn set_read_only(&self, is_read_only: bool) {
-        self.is_read_only.store(is_read_only, Ordering::Relaxed);
-    }
-
-    /// Returns the change capture mode. Checked before each commit.
-    pub fn capture_mode(&self) -> CaptureMode {
-        self.capture_mode.get().map_or(CaptureMode::Off, |mode| mode())
-    }
-
-    /// Sets the source of the capture mode, which defaults to off.
-    pub fn set_capture_mode_source(&self, mode: impl Fn() -> CaptureMode + Send + Sync + 'static) {
-        self.capture_mode.get_or_init(|| Box::new(mode));
+    /// The source is called on every use: a copy of the options would lag behind an acknowledged ALTER DATABASE.
+    pub fn set_write_options_source(&self, source: impl Fn() -> WriteOptions + Send + Sync + 'static) {
+        self.write_options.get_or_init(|| Box::new(source));
     }
 
     /// Returns the cumulative bytes allocated by graph changes on this node. Its growth since a view was

@@ -24,7 +24,7 @@ impl OpenEpoch {
     ) -> Result<(), Rejection> {
         self.check_open(transaction)?;
         match self.keys.status(keys, replica) {
-            KeyStatus::New if replica.is_read_only() && !transaction.effects.is_empty() => {
+            KeyStatus::New if replica.write_options().is_read_only && !transaction.effects.is_empty() => {
                 Err(Rejection::ReadOnly)
             }
             KeyStatus::New => {
@@ -126,7 +126,7 @@ impl Core {
             self.requeue(job);
         } else if result.effects.is_empty() && !statement.claims_key {
             open.respond(Waiter::new(job, Ok(result)));
-        } else if self.replica.is_read_only() {
+        } else if self.replica.write_options().is_read_only {
             reject(job, Rejection::ReadOnly);
         } else {
             transaction.changes_bytes = result.effects_bytes;

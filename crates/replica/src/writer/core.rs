@@ -240,7 +240,7 @@ impl Core {
             self.end(id);
             return false;
         };
-        if self.replica.is_read_only() {
+        if self.replica.write_options().is_read_only {
             self.abort_job(job, Rejection::ReadOnly);
             return false;
         }

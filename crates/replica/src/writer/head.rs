@@ -188,9 +188,14 @@ impl Head {
             }
             is_admitted
         };
-        let description =
-            Description::new(&self.draft, commit_us, origin, self.replica.capture_mode(), &mut admit)
-                .with_clocks(clock_us, rival_us);
+        let description = Description::new(
+            &self.draft,
+            commit_us,
+            origin,
+            self.replica.write_options().capture_mode,
+            &mut admit,
+        )
+        .with_clocks(clock_us, rival_us);
         let pushed = if self.record_memory.is_some() && description.lacks_changes() {
             Err(transient_error.map_or(HeadError::ChangesTooLarge, HeadError::NoMemory))
         } else {

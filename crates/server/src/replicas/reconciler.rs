@@ -7,7 +7,7 @@ use samyama_config::Config;
 use samyama_raft::GroupId;
 use samyama_replica::catalog::{DatabaseRecord, SystemCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog};
-use samyama_replica::state::ReplicaState;
+use samyama_replica::state::{ReplicaState, WriteOptions};
 use samyama_replica::state_machine::Machine;
 use samyama_session::database::{Database, DatabaseId};
 use samyama_session::history::retention;
@@ -18,24 +18,21 @@ use samyama_session::node::NodeContext;
 pub(super) fn open(
     node_context: &Arc<NodeContext>,
     config: &Config,
-
     record: &DatabaseRecord,
     consensus: Consensus,
     replica: Arc<ReplicaState>,
 ) {
-    // The writer reads the catalog itself, so that no write after an acknowledged ALTER DATABASE has the old mode.
     let (catalog, name) = (Arc::clone(node_context.shared_catalog()), Arc::clone(&record.desired.name));
-    replica.set_capture_mode_source(move || {
-        catalog.load().databases.get(&name).map(|now| now.capture_mode).unwrap_or_default()
+    replica.set_write_options_source(move || match catalog.load().databases.get(&name) {
+        Some(current) => {
+            WriteOptions { is_read_only: current.is_read_only, capture_mode: current.capture_mode }
+        }
+        None => WriteOptions::default(),
     });
     let id = DatabaseId { name: &record.desired.name, group: record.group, uuid: Arc::clone(&record.uuid) };
     let database =
         Database::new(id, consensus, replica, node_context.planner.clone(), config, &node_context.memory);
-    database.replica.set_read_only(record.is_read_only);
     node_context.add(&database);
-    // The catalog may have changed after the caller read it but before `watch_catalog` could see this
-    // database.
-    update_access_modes(node_context, &node_context.catalog());
     tokio::spawn(stop_on_failure(database, Arc::clone(node_context)));
 }
 
@@ -55,7 +52,6 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
     let catalog = node_context.catalog();
     close_dropped(node_context, &catalog);
     open_new(node_context, config, &catalog);
-    update_access_modes(node_context, &catalog);
 }
 
 /// Returns the empty state of a replica, with the limit of its history.
@@ -110,14 +106,6 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
         );
         open(node_context, config, record, Consensus::InMemory(in_memory), replica);
         tracing::info!(database = %name, "the database is open");
-    }
-}
-
-fn update_access_modes(node_context: &NodeContext, catalog: &SystemCatalog) {
-    for database in node_context.databases() {
-        database
-            .replica
-            .set_read_only(catalog.databases.get(&database.name).is_some_and(|record| record.is_read_only));
     }
 }
 

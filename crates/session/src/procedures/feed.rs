@@ -44,7 +44,7 @@ pub const PROCEDURES: &[SessionNative] = &[
 
 fn source(session: &SessionState) -> Result<Source, ExecError> {
     let SessionState { node_context, database, .. } = session;
-    if database.replica.capture_mode() == CaptureMode::Off {
+    if database.replica.write_options().capture_mode == CaptureMode::Off {
         let message = format!(
             "Change data capture is off. Run ALTER DATABASE `{}` SET OPTION txLogEnrichment 'FULL' in a standard database.",
             database.name
