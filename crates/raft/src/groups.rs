@@ -54,6 +54,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
+    use futures_util::FutureExt;
     use futures_util::future::select_all;
     use tokio::net::TcpListener;
 
@@ -138,9 +139,11 @@ mod tests {
         // Two requests fit, and still count after a reconnection.
         for requests in [3, 1] {
             let send = connect(address.clone(), Channel::Append, vec![0; 8 << 20].into());
-            let (first, ..) = select_all((0..requests).map(|_| Box::pin(send(GroupId(7))))).await;
+            let (first, _, accepted) = select_all((0..requests).map(|_| Box::pin(send(GroupId(7))))).await;
             assert_eq!(first, Response::Rejected("this replica is busy".into()));
             assert_eq!(send(GroupId::SYSTEM).await, SERVED);
+            // Another rejection would have arrived before that response.
+            assert!(accepted.into_iter().all(|request| request.now_or_never().is_none()));
         }
     }
 }

@@ -30,6 +30,7 @@ from samyama._transfer.archive.layout import (
     format_time,
     read_status,
 )
+from samyama._transfer.archive.snapshots import take_snapshot
 from samyama._transfer.archive.sources import Source, fetch_log, request_report
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import ClientError
@@ -74,8 +75,10 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         monkeypatch.setattr(follower, "fetch_log", fetch_others)
         archiver = Archiver(client, store := open_store(str(archive)), Policy(), 60)
         following = archiver._follower(database)
-        following.add_snapshot(snapshot := archiver._take_snapshot(database, None, None), 0)
-        assert (following.timeline.restorable(), following.confirmed()) == (1, 0)
+        snapshot = take_snapshot(store, archiver._members, 60, database, None, None)
+        following.add_snapshot(snapshot, 0)
+        archiver._written[database] = 1
+        assert (following.timeline.restorable(), archiver._positions()[database].last) == (1, 0)
         following._delete(snapshot)
 
         query(cluster, "DROP DATABASE neo4j WAIT", "system")
@@ -94,6 +97,7 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         monkeypatch.undo()
         assert archiver.run(threading.Event(), 60)
         assert restored_nodes(archive) == 1
+        assert read_status(store).databases[database].lost == 0
 
 
 def test_a_restore_warns_if_the_archiver_has_missed_a_drop(tmp_path: Path) -> None:

@@ -284,13 +284,25 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
         assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
         assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
 
+
+@pytest.mark.parametrize("is_dropped", [False, True])
+def test_a_lost_first_snapshot_raises_the_alert(
+    cluster: Cluster, tmp_path: Path, is_dropped: bool
+) -> None:
+    def failures() -> float:
+        metrics = cluster.node(1).metrics("system" if is_dropped else "neo4j")
+        return metrics["samyama_archive_failures_total"]
+
+    write_note(cluster)
+    archive_once(cluster, tmp_path)
+    if is_dropped:
         query(cluster, "DROP DATABASE neo4j WAIT", "system")
-        failures = cluster.node(1).metrics("system")["samyama_archive_failures_total"]
-        min(tmp_path.glob("neo4j_*/*.graph")).unlink()
-        lost = "the snapshot of transaction 1 is missing"
-        assert lost in cli("backup", "verify", tmp_path, code=Exit.FAILED)
-        assert lost in archive_once(cluster, tmp_path)
-        assert cluster.node(1).metrics("system")["samyama_archive_failures_total"] > failures
+    before = failures()
+    min(tmp_path.glob("neo4j_*/*.graph")).unlink()
+    lost = "the snapshot of transaction 1 is missing"
+    assert lost in cli("backup", "verify", tmp_path, code=Exit.FAILED)
+    assert lost in archive_once(cluster, tmp_path)
+    assert failures() > before
 
 
 def test_the_status_of_an_archive_never_hides_a_lost_tail(tmp_path: Path) -> None:

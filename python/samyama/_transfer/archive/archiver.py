@@ -18,25 +18,19 @@ from typing import TypeVar
 
 from samyama import _core
 from samyama._base import codes
-from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
-from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive import clock, layout, retention
 from samyama._transfer.archive.background import in_background
-from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
+from samyama._transfer.archive.follower import Diverged, Follower, Policy
 from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.snapshots import take_snapshot
 from samyama._transfer.archive.sources import Archived, Report, Source, request_report
 from samyama._transfer.archive.store import Store
-from samyama._transfer.archive.verifier import Verifier, check_stored
-from samyama._transfer.backup.cluster.download import Download, download_catalog
+from samyama._transfer.archive.verifier import Verifier
+from samyama._transfer.backup.cluster.download import download_catalog
 from samyama._transfer.errors import CorruptBackup
-from samyama.errors import (
-    AuthError,
-    Rejected,
-    SamyamaError,
-    Unavailable,
-)
+from samyama.errors import AuthError, Rejected, SamyamaError, Unavailable
 
 __all__ = ["Archiver"]
 
@@ -286,32 +280,33 @@ class Archiver:
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
-        if valid:
-            self._lacks_dropped = False
-        list(pool.map(self._step, [*map(self._follower, sources)], sources.values()))
+        stepped = pool.map(self._step, [*map(self._follower, sources)], sources.values())
+        failed = [database for database, is_ok in zip(sources, stepped, strict=True) if not is_ok]
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
         self._refresh()
         if not valid:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        if self._listed:
-            for database in self._followers.keys() - self._listed.keys():
-                self._followers[database].mark_dropped()
+        self._lacks_dropped = any(map(self._is_dropped, failed))
+        for database in filter(self._is_dropped, self._followers):
+            self._followers[database].mark_dropped()
         self._check_leaders(sources)
         self._began_us = min(self._began_us, self._now_us)
         self._start_snapshot(self._now_us)
         self._maintain()
         self._verifier.step([self._follower(database) for database in self._listed], self._now_us)
 
-    def _step(self, follower: Follower, sources: list[Source]) -> None:
+    def _step(self, follower: Follower, sources: list[Source]) -> bool:
         def step() -> bool:
             follower.step(sources, self._clock.doubted_until_us, self._skew_us)
             return True
 
-        database = follower.timeline.database
-        if not self._attempt(database.name, step) and database not in self._listed:
-            self._lacks_dropped = True
+        return bool(self._attempt(follower.timeline.database.name, step))
+
+    def _is_dropped(self, database: Database) -> bool:
+        """Also true for a database that is newer than the last listing."""
+        return bool(self._listed) and database not in self._listed
 
     def _follower(self, database: Database) -> Follower:
         return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))
@@ -398,43 +393,11 @@ class Archiver:
             failed: Future[SnapshotFile] = Future()
             failed.set_exception(error)
             return failed
-        return in_background(lambda: self._take_snapshot(database, stopped_us, end))
-
-    def _take_snapshot(
-        self, database: Database, stopped_us: int | None, end: tuple[int, int | None] | None
-    ) -> SnapshotFile:
-        """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
-        with scratch_directory() as directory:
-            download = Download(
-                *database,
-                directory / "graph",
-                self._timeout_s,
-                lambda _: None,
-                end and end[0],
+        return in_background(
+            lambda: take_snapshot(
+                self._store, self._members, self._timeout_s, database, stopped_us, end
             )
-            # Retry in a later round, so that this database does not block the others.
-            download.run(self._members, retries=False)
-            if (
-                time_us := stopped_us if download.commit_us is None else download.commit_us
-            ) is None:
-                raise Unavailable("the database has just been stopped")
-            with GraphFile(download.path) as graph:
-                file = SnapshotFile(
-                    graph.header.transaction_number,
-                    time_us,
-                    layout.short_fingerprint(graph.header.fingerprint),
-                    download.commit_us is None,
-                    graph.bytes,
-                )
-                if end is not None:
-                    is_at_end = file.number == end[0]
-                    fingerprint = (
-                        graph.header.fingerprint if is_at_end else download.earlier_fingerprint
-                    )
-                    check_snapshot(end, file.number, fingerprint)
-            self._store.write(file.name(database), download.path)
-        check_stored(self._store, database, file)
-        return file
+        )
 
     def _read_status(self) -> layout.Status:
         with suppress(FileNotFoundError, CorruptBackup):
@@ -507,7 +470,7 @@ class Archiver:
         before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
         self._store.remove_unfinished()
         for database, follower in list(self._followers.items()):
-            is_dropped = self._listed_at >= self._system_last and database not in self._listed
+            is_dropped = self._listed_at >= self._system_last and self._is_dropped(database)
             if is_dropped and follower.progress and 0 < follower.progress.complete_us < before_us:
                 follower.delete_all()
                 del self._followers[database]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from functools import cache, partial
 from typing import NamedTuple
 
 from samyama._core import clock_crossing, now_us
@@ -52,22 +53,23 @@ def describe_ambiguity(
 def _ambiguities(
     replay: Replay, corrections: Iterable[ClockCorrection], time_us: int
 ) -> Iterator[_Ambiguity]:
+    surrounding = cache(partial(_surrounding, replay))
     steps = [
         step
         for step in _steps(replay)
         if step.low_us - step.error_us <= time_us <= step.high_us + step.error_us
     ]
     for low_us, high_us, _ in steps:
-        _, previous_us, _ = _surrounding(replay, low_us)
-        _, _, next_us = _surrounding(replay, high_us)
+        _, previous_us, _ = surrounding(low_us)
+        _, _, next_us = surrounding(high_us)
         if previous_us < time_us <= (next_us or time_us):
             # The target may really be in any step that is within its error.
-            before, reliable_us, _ = _surrounding(replay, steps[0].low_us)
-            last, _, _ = _surrounding(replay, steps[-1].high_us)
+            before, reliable_us, _ = surrounding(steps[0].low_us)
+            last, _, _ = surrounding(steps[-1].high_us)
             yield _Ambiguity(reliable_us, low_us, high_us, before + 1, last)
     for from_us, until_us, offset_us in corrections:
         if crossing_us := clock_crossing(from_us, until_us, offset_us, max(time_us, 0)):
-            before, last = (_surrounding(replay, bound_us)[0] for bound_us in crossing_us)
+            before, last = (surrounding(bound_us)[0] for bound_us in crossing_us)
             if before != last:
                 yield _Ambiguity(from_us + min(offset_us, 0), from_us, until_us, before + 1, last)
 

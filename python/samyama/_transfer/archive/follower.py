@@ -275,15 +275,15 @@ class Follower:
 
     def _clock_steps(self, wal: HistoryLog) -> Iterator[ClockStep]:
         """A cluster that starts with wrong clocks cannot know that, but its archiver can."""
-        known = self.progress or Progress(0, 0)
-        times_us = [time_us for _, time_us, _ in wal.positions()]
+        known, positions = self.progress or Progress(0, 0), wal.positions()
+        times_us = [time_us for _, time_us, _ in positions]
         if times_us and times_us[0] < self._doubted_until_us:
             yield ClockStep(times_us[0] - 1, times_us[-1])
         if times_us and self._skew_us:
             yield ClockStep(times_us[0] - 1, times_us[-1], self._skew_us + SKEW_US_MAX)
         if early_us := [
             time_us
-            for number, time_us, _ in wal.positions()
+            for number, time_us, _ in positions
             if number > known.last and time_us < known.complete_us - SKEW_US_MAX
         ]:
             yield ClockStep(early_us[0] - 1, early_us[-1], abs(now_us() - early_us[0]))
@@ -322,7 +322,7 @@ class Follower:
     def _set_progress(self, last: int, complete_us: int) -> None:
         if self._first is None and (base := self.timeline.oldest_base()):
             self._first = base.number
-        lost = self.progress.lost if self.progress else 0
+        lost = self.progress.lost if self.progress and self.progress.lost > last else 0
         self.progress = Progress(last, complete_us, self.verified_us, self._first, lost)
 
     def mark_dropped(self) -> None:

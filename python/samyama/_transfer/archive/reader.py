@@ -183,7 +183,8 @@ class Archive:
         if name is not None:
             try:
                 with scratch_directory() as scratch:
-                    last = self._last_listing(listed[name], scratch)
+                    targets = itertools.chain([Target()], self._targets_before_drop(listed[name]))
+                    last = self._listing(listed[name], targets, scratch)
                 backup.other_catalogs = [last] if last else []
             except CorruptBackup as corruption:
                 self.notes.append(f"Later DENYs on `{name}` are not known: {corruption}")
@@ -205,6 +206,10 @@ class Archive:
         with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
         if not self._listing(database, [Target()], directory):
+            if not self._listing(database, self._targets_before_drop(database), directory):
+                raise Rejected(
+                    f"no archived state of `system` lists `{database.name}`: pass a time to --until"
+                )
             self.notes.append(
                 f"The archived `{database.name}` was dropped or replaced."
                 " Any later database with that name is not in the archive"
@@ -213,10 +218,6 @@ class Archive:
                 self.notes.append(f"It is only known to be complete until {format_time(time_us)}")
         elif until == Target():
             self.notes += filter(None, [self._describe_lag(database)])
-        if not self._last_listing(database, directory):
-            raise Rejected(
-                f"no archived state of `system` lists `{database.name}`: pass a time to --until"
-            )
         backup = self._finish(directory, [database], time_us)
         backup.other_catalogs = [target_catalog] if target_catalog else []
         return backup
@@ -232,16 +233,11 @@ class Archive:
                     return catalog
         return None
 
-    def _last_listing(self, database: Database, directory: Path) -> Catalog | None:
-        """Return the newest catalog that lists a database. It has the topology and DENYs of a dropped one."""
+    def _targets_before_drop(self, database: Database) -> Iterator[Target]:
+        """Yield the targets at which ``system`` may have a dropped database's topology and DENYs, newest first."""
         progress = self._status.get(database, Progress(0, 0))
         times_us = [snapshot.time_us for snapshot in self._replay(database).timeline.snapshots]
-        earlier = self._system_targets(max([progress.complete_us, *times_us]))
-        return self._listing(database, itertools.chain([Target()], earlier), directory)
-
-    def _system_targets(self, time_us: int) -> Iterator[Target]:
-        """Yield the recovery target of ``system`` at a time, and then each earlier one."""
-        yield (until := Target(time_us=time_us + 1))
+        yield (until := Target(time_us=max([progress.complete_us, *times_us]) + 1))
         for row in self.transactions(SYSTEM.name, None, until):
             yield Target(row["txId"])
 

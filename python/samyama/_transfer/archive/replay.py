@@ -175,9 +175,9 @@ class Replay:
             return self.describe_gap(state.number)
         if until.number is not None:
             return f"the archive ends with transaction {state.number}"
-        complete_us = self.known_until_us(state)
-        if until.time_us is not None and until.time_us > complete_us + 1:
-            return f"the archive is only known to be complete until {format_time(complete_us)}"
+        if until.time_us is not None:
+            complete = format_time(self.known_until_us(state))
+            return f"the archive is only known to be complete until {complete}"
         return None
 
     def _is_unchanged_until(self, state: State, time_us: int) -> bool:
@@ -187,7 +187,7 @@ class Replay:
             for snapshot in self.timeline.snapshots
             if not snapshot.is_stopped and snapshot.number == state.number + 1
         ]
-        return time_us <= self.known_until_us(state) or any(
+        return time_us <= self.known_until_us(state) + 1 or any(
             snapshot.time_us >= time_us for snapshot in later
         )
 

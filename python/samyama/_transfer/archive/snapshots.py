@@ -1,0 +1,51 @@
+"""Downloads a snapshot from the cluster into the archive."""
+
+from __future__ import annotations
+
+from samyama._base.directory import scratch_directory
+from samyama._client.admin import Member
+from samyama._ops.inspect.snapshot import GraphFile
+from samyama._transfer.archive.follower import check_snapshot
+from samyama._transfer.archive.layout import Database, SnapshotFile, short_fingerprint
+from samyama._transfer.archive.store import Store
+from samyama._transfer.archive.verifier import check_stored
+from samyama._transfer.backup.cluster.download import Download
+from samyama.errors import Unavailable
+
+__all__ = ["take_snapshot"]
+
+
+def take_snapshot(
+    store: Store,
+    members: list[Member],
+    timeout_s: float,
+    database: Database,
+    stopped_us: int | None,
+    end: tuple[int, int | None] | None,
+) -> SnapshotFile:
+    """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
+    with scratch_directory() as directory:
+        download = Download(
+            *database, directory / "graph", timeout_s, lambda _: None, end and end[0]
+        )
+        # Retry in a later round, so that this database does not block the others.
+        download.run(members, retries=False)
+        if (time_us := stopped_us if download.commit_us is None else download.commit_us) is None:
+            raise Unavailable("the database has just been stopped")
+        with GraphFile(download.path) as graph:
+            file = SnapshotFile(
+                graph.header.transaction_number,
+                time_us,
+                short_fingerprint(graph.header.fingerprint),
+                download.commit_us is None,
+                graph.bytes,
+            )
+            if end is not None:
+                is_at_end = file.number == end[0]
+                fingerprint = (
+                    graph.header.fingerprint if is_at_end else download.earlier_fingerprint
+                )
+                check_snapshot(end, file.number, fingerprint)
+        store.write(file.name(database), download.path)
+    check_stored(store, database, file)
+    return file
