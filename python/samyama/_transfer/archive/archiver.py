@@ -407,7 +407,7 @@ class Archiver:
     def _list(self, status: layout.Status) -> None:
         """Reload the store's listing, which another archiver or an operator may have changed."""
         timelines = layout.list_timelines(self._store)
-        for database in self._followers.keys() | timelines.keys():
+        for database in self._followers.keys() | timelines.keys() | status.databases.keys():
             timeline = timelines.get(database, Timeline(database))
             new = Follower(self._store, timeline, status.databases.get(database))
             self._followers.setdefault(database, new).timeline = timeline
