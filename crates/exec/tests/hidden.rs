@@ -48,7 +48,7 @@ fn graph() -> Draft {
         let names = (0..).zip(names);
         apply(&mut draft, names.map(|(id, name)| Effect::CreateToken { kind, id, name: (*name).into() }));
     }
-    let vector = IndexKind::Vector { dimensions: Some(2), similarity: vector::Similarity::Cosine };
+    let vector = IndexKind::Vector { dimensions: Some(2), options: vector::Similarity::Cosine.into() };
     let fulltext = IndexKind::Fulltext { others: Vec::new(), analyzer: "standard".into() };
     apply(
         &mut draft,

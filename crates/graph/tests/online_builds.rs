@@ -62,7 +62,7 @@ fn kinds() -> impl Strategy<Value = IndexKind> {
         IndexKind::Range,
         IndexKind::Text,
         IndexKind::Fulltext { others: vec![EntityKind::Node(LabelId(1))], analyzer: "standard".into() },
-        IndexKind::Vector { dimensions: None, similarity: Similarity::Euclidean },
+        IndexKind::Vector { dimensions: None, options: Similarity::Euclidean.into() },
     ])
 }
 

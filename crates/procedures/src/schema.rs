@@ -17,8 +17,8 @@ pub const PROCEDURES: &[Native] = &[
         signature: "engine.indexes(withUncommitted :: BOOLEAN) :: (name :: STRING, type :: STRING, entityType :: STRING, labels :: LIST<STRING>, \
                     keys :: LIST<STRING>, id :: INTEGER, progress :: FLOAT, isPopulating :: BOOLEAN, \
                     provider :: STRING, owner :: STRING, \
-                    analyzer :: STRING, dimensions :: INTEGER, isEuclidean :: BOOLEAN, entries :: INTEGER, \
-                    distinct :: INTEGER)",
+                    analyzer :: STRING, dimensions :: INTEGER, isEuclidean :: BOOLEAN, tuning :: MAP, \
+                    entries :: INTEGER, distinct :: INTEGER)",
         ..Native::internal(indexes)
     },
     Native {
@@ -56,11 +56,16 @@ fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResul
         row.extend([provider(&index.kind).into(), index.owner.clone().map_or(Value::Null, Value::String)]);
         row.extend(match &index.kind {
             IndexKind::Fulltext { analyzer, .. } => {
-                [Value::String(Arc::clone(analyzer)), Value::Null, Value::Null]
+                [Value::String(Arc::clone(analyzer)), Value::Null, Value::Null, Value::Null]
             }
-            IndexKind::Vector { dimensions, similarity } => {
+            IndexKind::Vector { dimensions, options } => {
                 let dimensions = dimensions.map_or(Value::Null, |count| Value::Integer(count.into()));
-                [Value::Null, dimensions, (*similarity == Similarity::Euclidean).into()]
+                [
+                    Value::Null,
+                    dimensions,
+                    (options.similarity == Similarity::Euclidean).into(),
+                    options.tuning.to_settings().into(),
+                ]
             }
             _ => Default::default(),
         });

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,6 +11,7 @@ from benchmarks.vectors import main as benchmark
 from click.testing import CliRunner
 
 import samyama
+from samyama._ops.inspect import verify
 from samyama.errors import ClientError, TransientError
 
 LINE = "UNWIND range(0, 5999) AS i CREATE (:P {i: i, kind: i % 3, v: [i, 0]})"
@@ -109,3 +111,30 @@ def test_the_benchmark_reports_the_recall() -> None:
     assert result.exit_code == 0, result.output
     (default,) = (row for row in result.output.splitlines() if row.startswith("default"))
     assert float(default.split()[1]) >= 0.95
+
+
+def test_vector_index_settings_are_stored_or_rejected(tmp_path: Path) -> None:
+    create = "CREATE VECTOR INDEX near FOR (n:N) ON n.v OPTIONS {indexConfig: $config}"
+    config = {
+        "vector.hnsw.m": 48,
+        "vector.hnsw.ef_construction": 300,
+        "vector.default_search_expansion_factor": 1.5,
+        "vector.quantization.enabled": False,
+        "vector.similarity_function": "EUCLIDEAN",
+    }
+    with samyama.open(tmp_path) as db:
+        for name, value in [
+            ("hnsw.m", 0),
+            ("hnsw.m", 1.5),
+            ("hnsw.ef", 1),
+            ("quantization.type", "binary"),
+            ("quantization.type", "scalar"),
+        ]:
+            with pytest.raises(samyama.SamyamaError, match=name.partition(".")[0]):
+                db.execute(create, config=config | {f"vector.{name}": value})
+        db.execute(create, config=config)
+    assert not verify(tmp_path).corruptions
+    with samyama.open(tmp_path) as db:
+        assert db.execute(
+            "SHOW VECTOR INDEXES YIELD options RETURN options.indexConfig"
+        ).value() == [config]

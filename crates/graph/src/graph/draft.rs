@@ -414,8 +414,11 @@ pub(crate) fn index_fact(index: &IndexDefinition) -> u128 {
         IndexKind::Text => hasher.word(1),
         IndexKind::Point => hasher.word(2),
         IndexKind::Fulltext { analyzer, .. } => hasher.word(3).bytes(analyzer.as_bytes()),
-        IndexKind::Vector { dimensions, similarity } => {
-            hasher.word(4).word(u64::from(dimensions.unwrap_or(0))).word(*similarity as u64)
+        IndexKind::Vector { dimensions, options } => {
+            hasher.word(4).word(u64::from(dimensions.unwrap_or(0)));
+            samyama_bytes::to_borsh(options)
+                .iter()
+                .fold(&mut hasher, |hasher, byte| hasher.word(u64::from(*byte)))
         }
     };
     hasher.finish()

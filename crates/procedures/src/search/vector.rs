@@ -60,7 +60,7 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
     {
         return Err(invalid(format!("the index has {expected} dimensions, but the vector has {length}")));
     }
-    if matches!(index.kind, IndexKind::Vector { similarity: Similarity::Cosine, .. })
+    if matches!(index.kind, IndexKind::Vector { options, .. } if options.similarity == Similarity::Cosine)
         && query.numbers().iter().all(|number| *number == 0.0)
     {
         return Err(invalid("the cosine similarity is not defined for a vector of zeros"));

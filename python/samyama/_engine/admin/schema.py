@@ -12,13 +12,14 @@ from samyama._engine.procedures.defined import constant
 
 VECTOR_DIMENSIONS_MAX = 4_096
 #: These settings only tune Neo4j's own indexes, and do not affect results here.
-_IGNORED_SETTINGS = (
-    "spatial.",
-    "vector.default_search_expansion_factor",
-    "vector.hnsw.",
-    "vector.quantization.",
-    "fulltext.eventually_consistent",
-)
+_IGNORED_SETTINGS = ("spatial.", "fulltext.eventually_consistent")
+#: The types and the maximum of each numeric setting. The minimum is 1.
+_VECTOR_TUNING = {
+    "vector.hnsw.m": ((int,), 512),
+    "vector.hnsw.ef_construction": ((int,), 3_200),
+    "vector.default_search_expansion_factor": ((int, float), 10_000),
+}
+_IS_QUANTIZED = "vector.quantization.enabled"
 #: The token lookup indexes are part of the store. They have the names that Neo4j gives them.
 _LOOKUPS = (
     ("index_343aff4e", "NODE", "(n) ON EACH labels(n)"),
@@ -59,14 +60,30 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
                 problem = f"unknown similarity function `{value}`: expected cosine or euclidean"
                 _require(value.lower() in ("cosine", "euclidean"), problem)
                 settings["isEuclidean"] = value.lower() == "euclidean"
+            case "vector", _, _ if name in _VECTOR_TUNING:
+                kinds, highest = _VECTOR_TUNING[name]
+                problem = f"{name} must be from 1 to {highest}, got {reprlib.repr(value)}"
+                _require(type(value) in kinds and 1 <= value <= highest, problem)
+                settings[name] = value
+            case "vector", "vector.quantization.enabled", bool():
+                _set_quantized(settings, value)
+            case "vector", "vector.quantization.type", str():
+                problem = f"unsupported quantization type `{value}`: expected scalar or none"
+                _require(value.lower() in ("scalar", "none"), problem)
+                _set_quantized(settings, value.lower() == "scalar")
             case _:
                 problem = f"`{name}` is not a setting for this kind of index, or cannot be {reprlib.repr(value)}"
                 _require(name.startswith(_IGNORED_SETTINGS), problem)
     yield IndexSettings(settings)
 
 
+def _set_quantized(settings: dict[str, object], is_quantized: bool) -> None:
+    problem = f"{_IS_QUANTIZED} contradicts vector.quantization.type"
+    _require(settings.setdefault(_IS_QUANTIZED, is_quantized) == is_quantized, problem)
+
+
 def _options(index: Map) -> Map:
-    config = {}
+    config = dict(index.get("tuning") or {})
     if index.get("analyzer"):
         config = {"fulltext.analyzer": index["analyzer"], "fulltext.eventually_consistent": False}
     if index.get("isEuclidean") is not None:

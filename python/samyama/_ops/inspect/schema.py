@@ -73,7 +73,8 @@ def read_index(cursor: Cursor) -> Index:
         others = tuple(_read_entity(cursor) for _ in range(cursor.u32()))
         details += tuple(words_of_text(cursor.text32()))
     elif kind == "vector":
-        details += (cursor.u32() if cursor.flag() else 0, cursor.u8())
+        details += (cursor.u32() if cursor.flag() else 0, flags := cursor.u8())
+        details += tuple(cursor.take(9 if flags & 2 else 0))
     entity, keys = _read_entity(cursor), _read_keys(cursor)
     owner = cursor.text32() if cursor.flag() else None
     return Index(kind, id, name, entity, keys, owner, others, details)

@@ -10,6 +10,7 @@ pub mod names;
 use std::sync::Arc;
 
 use samyama_graph::fulltext::{Analyzer, DEFAULT_ANALYZER};
+use samyama_graph::vector::{Tuning, VectorOptions};
 use samyama_graph::{
     ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId,
     Similarity, Value,
@@ -352,10 +353,13 @@ fn index_kind(
             } else {
                 None
             },
-            similarity: if let Some(Value::Boolean(true)) = setting("isEuclidean") {
-                Similarity::Euclidean
-            } else {
-                Similarity::Cosine
+            options: VectorOptions {
+                similarity: if let Some(Value::Boolean(true)) = setting("isEuclidean") {
+                    Similarity::Euclidean
+                } else {
+                    Similarity::Cosine
+                },
+                tuning: Tuning::from_settings(setting),
             },
         },
         IndexType::Lookup => return Err(ExecError::internal("a lookup index cannot be created")),

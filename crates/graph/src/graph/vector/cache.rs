@@ -10,9 +10,8 @@ use imbl::ordmap::DiffItem;
 use samyama_bytes::FormatError;
 
 use super::hnsw::Hnsw;
-use super::{APPROXIMATE_MIN, Vector};
+use super::{APPROXIMATE_MIN, Vector, VectorOptions};
 use crate::IndexId;
-use crate::schema::Similarity;
 
 /// An index's vectors of one dimension, by entity id.
 pub(super) type Vectors = OrdMap<u64, Vector>;
@@ -35,8 +34,8 @@ pub(super) struct BuiltGraph {
 }
 
 impl BuiltGraph {
-    fn new(similarity: Similarity) -> Self {
-        BuiltGraph { hnsw: Hnsw::new(similarity), vectors: Vectors::new(), changes: 0 }
+    fn new(options: VectorOptions) -> Self {
+        BuiltGraph { hnsw: Hnsw::new(options), vectors: Vectors::new(), changes: 0 }
     }
 
     /// Applies a batch of the changes leading to `target`. Returns true if none remain.
@@ -98,7 +97,7 @@ impl Cache {
         vectors: &Vectors,
         space: (IndexId, usize),
         transaction: u64,
-        similarity: Similarity,
+        options: VectorOptions,
     ) -> Option<HnswBuilder> {
         let mut state = self.lock();
         state.target_at = transaction;
@@ -112,12 +111,7 @@ impl Cache {
         state.behind_since.get_or_insert(transaction);
         let had_builder = std::mem::replace(&mut state.has_builder, true);
         drop(state);
-        (!had_builder).then(|| HnswBuilder {
-            cache: Arc::downgrade(self),
-            space,
-            similarity,
-            replacement: None,
-        })
+        (!had_builder).then(|| HnswBuilder { cache: Arc::downgrade(self), space, options, replacement: None })
     }
 
     /// Returns how many committed vectors a builder has yet to add. That is 0 once it has reached `transaction`.
@@ -149,7 +143,7 @@ pub struct HnswBuilder {
     cache: Weak<Cache>,
     /// The index and the vector dimension.
     pub space: (IndexId, usize),
-    similarity: Similarity,
+    options: VectorOptions,
     /// A new HNSW graph, which replaces one with many tombstones when it is complete.
     replacement: Option<BuiltGraph>,
 }
@@ -169,7 +163,7 @@ impl HnswBuilder {
     pub fn load(&mut self, bytes: &[u8]) -> Result<(), FormatError> {
         let Some(cache) = self.cache.upgrade() else { return Ok(()) };
         let target = cache.lock().target.clone();
-        let (hnsw, mut vectors) = (Hnsw::decode(bytes, self.similarity, &target)?, target.clone());
+        let (hnsw, mut vectors) = (Hnsw::decode(bytes, self.options, &target)?, target.clone());
         target.keys().filter(|id| !hnsw.contains(**id)).for_each(|id| drop(vectors.remove(id)));
         cache.lock().built = Some(Arc::new(BuiltGraph { hnsw, vectors, changes: 0 }));
         Ok(())
@@ -219,7 +213,7 @@ impl HnswBuilder {
     }
 
     fn advance(&mut self, before: Option<&BuiltGraph>, target: &Vectors) -> (BuiltGraph, bool) {
-        let empty = || BuiltGraph::new(self.similarity);
+        let empty = || BuiltGraph::new(self.options);
         let mut built = before.filter(|_| !target.is_empty()).cloned().unwrap_or_else(empty);
         let is_complete = built.advance(target);
         let replacement = self.replacement.take();

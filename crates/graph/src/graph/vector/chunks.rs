@@ -38,3 +38,38 @@ impl<T: Clone> ChunkedVec<T> {
         &mut Arc::make_mut(&mut self.chunks[position as usize / CHUNK_LEN])[position as usize % CHUNK_LEN]
     }
 }
+
+/// Like [`ChunkedVec`], for lists of a bounded length. Each is stored inline, after its length.
+#[derive(Clone)]
+pub(super) struct ChunkedLists {
+    chunks: Vec<Arc<[u32]>>,
+    stride: usize,
+}
+
+impl ChunkedLists {
+    pub(super) fn new(len_max: usize) -> Self {
+        ChunkedLists { chunks: Vec::new(), stride: 1 + len_max }
+    }
+
+    /// Returns the memory of a list without reading it.
+    pub(super) fn slot(&self, position: u32) -> &[u32] {
+        &self.chunks[position as usize / CHUNK_LEN][position as usize % CHUNK_LEN * self.stride..]
+            [..self.stride]
+    }
+
+    pub(super) fn get(&self, position: u32) -> &[u32] {
+        let slot = self.slot(position);
+        &slot[1..][..slot[0] as usize]
+    }
+
+    /// Replaces a list, or appends one.
+    pub(super) fn set(&mut self, position: u32, list: &[u32]) {
+        let (chunk, row) = (position as usize / CHUNK_LEN, position as usize % CHUNK_LEN);
+        if chunk == self.chunks.len() {
+            self.chunks.push(vec![0; CHUNK_LEN * self.stride].into());
+        }
+        let slot = &mut Arc::make_mut(&mut self.chunks[chunk])[row * self.stride..][..self.stride];
+        slot[0] = list.len() as u32;
+        slot[1..][..list.len()].copy_from_slice(list);
+    }
+}

@@ -5,10 +5,9 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
-use super::Vector;
 use super::cache::{Cache, HnswBuilder, Vectors};
+use super::{Vector, VectorOptions};
 use crate::index::source::{IndexSource, Report};
-use crate::schema::Similarity;
 use crate::store::reclaim::reclaim;
 use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
@@ -35,7 +34,7 @@ pub(crate) struct VectorIndex {
     pub(super) entity: EntityKind,
     pub(super) key: KeyId,
     dimensions: Option<u32>,
-    pub(super) similarity: Similarity,
+    pub(super) options: VectorOptions,
     /// Nonempty spaces by dimension.
     pub(super) spaces: OrdMap<usize, VectorSpace>,
 }
@@ -76,9 +75,9 @@ impl VectorIndex {
         source: &IndexSource,
         report: Report<'_>,
     ) -> Option<Self> {
-        let IndexKind::Vector { dimensions, similarity } = definition.kind else { return None };
+        let IndexKind::Vector { dimensions, options } = definition.kind else { return None };
         let (id, entity, key) = (definition.id, definition.entity, *definition.keys.first()?);
-        let mut index = VectorIndex { id, entity, key, dimensions, similarity, spaces: OrdMap::new() };
+        let mut index = VectorIndex { id, entity, key, dimensions, options, spaces: OrdMap::new() };
         index.update(source, source.scan(report));
         Some(index)
     }
@@ -121,7 +120,7 @@ impl VectorIndex {
             other => Vector::from_value(&other.to_value())?,
         };
         let fits = self.dimensions.is_none_or(|expected| expected as usize == vector.numbers().len());
-        (fits && vector.is_comparable(self.similarity)).then_some(vector)
+        (fits && vector.is_comparable(self.options.similarity)).then_some(vector)
     }
 
     fn stored(&self, id: u64) -> Option<&Vector> {
@@ -211,7 +210,7 @@ impl Graph {
                     vectors,
                     (index.id, *length),
                     self.transaction_number(),
-                    index.similarity,
+                    index.options,
                 ));
             }
         }

@@ -18,7 +18,7 @@ pub use self::cache::{BuildProgress, HnswBuilder};
 pub(crate) use self::entries::{VectorIndex, VectorIndexes};
 pub use self::nearest::VectorSearch;
 pub use self::numbers::Vector;
-pub use crate::schema::Similarity;
+pub use crate::schema::{Similarity, Tuning, VectorOptions};
 
 use crate::Value;
 

@@ -9,13 +9,14 @@ use imbl::ordmap::DiffItem;
 
 use super::entries::VectorSpace;
 use super::hnsw::Beam;
-use super::{APPROXIMATE_MIN, Vector};
+use super::{APPROXIMATE_MIN, Tuning, Vector};
 use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
 use crate::{Graph, IndexId};
 
-/// The default candidate count is twice the requested count plus this.
-const EXTRA_CANDIDATES: usize = 12;
+/// The default candidate count is twice the requested count plus this. Short text queries lie far from all
+/// vectors and need many (`benchmarks/recall.py`).
+const EXTRA_CANDIDATES: usize = 180;
 /// HNSW search falls back to a scan after visiting one in this many vectors. That happens with selective
 /// filters, which also make the scan cheap.
 const VECTORS_PER_VISIT_MIN: usize = 8;
@@ -72,10 +73,11 @@ impl Nearest<'_> {
 
     /// Adds the HNSW results as candidates and returns the entities missing from the HNSW graph. Adds nothing
     /// and returns None if a full scan is needed.
-    fn approximate(&mut self, space: &VectorSpace) -> Option<Vec<u64>> {
+    fn approximate(&mut self, space: &VectorSpace, tuning: Tuning) -> Option<Vec<u64>> {
         let VectorSearch { query, count, is_exact, candidates, among, filter } = self.search;
         let len = among.map_or(usize::MAX, <[u64]>::len).min(space.vectors.len());
-        let width = candidates.unwrap_or(2 * count.min(len) + EXTRA_CANDIDATES).max(count);
+        let expanded = count.min(len) * tuning.expansion_percent as usize / 100;
+        let width = candidates.unwrap_or(2 * expanded + EXTRA_CANDIDATES).max(count);
         if is_exact || len < APPROXIMATE_MIN || width > len / VECTORS_PER_VISIT_MIN {
             return None;
         }
@@ -98,7 +100,7 @@ impl Nearest<'_> {
         let beam = Beam { width, visits_max, accepts: Some(&accepts) };
         let mut points = built.hnsw.search(query, &beam).filter(|points| points.len() == width)?;
         // The points are ordered by quantized distance, so oversample before exact reranking.
-        points.truncate(count + (width - count).div_ceil(4));
+        points.truncate(expanded + width.saturating_sub(expanded).div_ceil(4));
         points.iter().for_each(|(vector, _)| prefetch(vector.numbers()));
         for (vector, entities) in points {
             entities.iter().filter(|id| accepts(**id)).take(count).for_each(|id| self.offer(*id, vector));
@@ -119,7 +121,8 @@ impl Graph {
         search: VectorSearch<'_>,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<Vec<(u64, f64)>, E> {
-        let index = self.vectors.get(index).filter(|index| search.query.is_comparable(index.similarity));
+        let index =
+            self.vectors.get(index).filter(|index| search.query.is_comparable(index.options.similarity));
         let space = index.and_then(|index| index.spaces.get(&search.query.numbers().len()));
         let (Some(index), Some(space)) = (index, space) else { return Ok(Vec::new()) };
         let filter = &|id: u64| {
@@ -127,10 +130,10 @@ impl Graph {
                 && (!self.is_restricted() || self.can_read_values(index.entity, id, &[index.key]))
                 && (search.filter)(id)
         };
-        let similarity = index.similarity;
+        let similarity = index.options.similarity;
         let mut nearest =
             Nearest { search: VectorSearch { filter, ..search }, similarity, found: BinaryHeap::new() };
-        match nearest.approximate(space).as_deref().or(search.among) {
+        match nearest.approximate(space, index.options.tuning).as_deref().or(search.among) {
             Some(ids) => nearest.scan(ids.iter().filter_map(|id| space.vectors.get_key_value(id)), check)?,
             None => nearest.scan(space.vectors.iter(), check)?,
         }

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::VectorOptions;
 use crate::Value;
 use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
@@ -88,7 +89,17 @@ pub(super) struct Quantized {
 }
 
 impl Quantized {
-    pub(super) fn new(vector: &Vector, similarity: Similarity) -> Self {
+    pub(super) fn new(vector: &Vector, VectorOptions { similarity, tuning }: VectorOptions) -> Self {
+        if !tuning.is_quantized {
+            // With an infinite error, every distance is computed exactly.
+            return Quantized {
+                vector: vector.clone(),
+                bytes: Arc::default(),
+                scale: 0.0,
+                norm_sq: 0.0,
+                error: f64::INFINITY,
+            };
+        }
         // The bits of positive floats sort like their values, and the compiler can vectorize integer
         // comparisons.
         let numbers = &vector.numbers;

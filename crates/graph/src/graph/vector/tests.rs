@@ -36,12 +36,13 @@ fn set(id: u64, value: Value) -> Effect {
     Effect::SetNodeProperty { id: NodeId(id), key: KeyId(0), value }
 }
 
-fn indexed(similarity: Similarity, vector: impl Fn(u64) -> Value) -> Draft {
+fn indexed(options: impl Into<VectorOptions>, vector: impl Fn(u64) -> Value) -> Draft {
     let mut draft = Draft::default();
     let token = |kind| Effect::CreateToken { kind, id: 0, name: "v".into() };
     apply(&mut draft, [TokenKind::Label, TokenKind::PropertyKey].map(token));
     apply(&mut draft, (0..LEN).map(|id| create(id, vector(id))));
-    let (kind, entity) = (IndexKind::Vector { dimensions: None, similarity }, EntityKind::Node(LabelId(0)));
+    let (kind, entity) =
+        (IndexKind::Vector { dimensions: None, options: options.into() }, EntityKind::Node(LabelId(0)));
     let index =
         IndexDefinition { id: INDEX, name: "v".into(), kind, entity, keys: vec![KeyId(0)], owner: None };
     apply(&mut draft, [Effect::CreateIndex(index)]);
@@ -57,7 +58,7 @@ fn build(graph: &Graph) {
 /// Checks scores and recall, and returns the average number of entities visited.
 fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
     const QUERIES: u64 = 20;
-    let similarity = graph.vectors.get(INDEX).expect("the index exists").similarity;
+    let similarity = graph.vectors.get(INDEX).expect("the index exists").options.similarity;
     let stored: Vec<_> = (0..graph.next_node_id().0)
         .filter(|id| accepts(*id) && graph.has_label(NodeId(*id), LabelId(0)))
         .filter_map(|id| Some((id, components(&graph.node_property(NodeId(id), KeyId(0)))?)))
@@ -74,7 +75,7 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
             stored.iter().map(|(id, v)| (*id, similarity.score(v, &numbers).unwrap())).collect();
         all.sort_by(|a, b| b.1.total_cmp(&a.1));
         let search =
-            VectorSearch { query, count: 10, is_exact: false, candidates: None, among: None, filter };
+            VectorSearch { query, count: 10, is_exact: false, candidates: Some(32), among: None, filter };
         let ranks = |search| -> Vec<usize> {
             let found = graph.nearest_vectors::<()>(INDEX, search, &|| Ok(())).unwrap();
             let rank =
@@ -205,6 +206,27 @@ fn a_stale_saved_graph_is_usable_immediately() {
     assert!(check(&view, -0.5, |_| true) < LEN / 10);
     assert_eq!(builder.step(), BuildProgress::CaughtUp);
     assert!(check(&view, -0.5, |_| true) < LEN / 10);
+    let changed = indexed(Similarity::Cosine, |id| point(if id % 10 == 0 { id + LEN } else { id }, -0.5));
+    let mut builder = changed.request_vector_builds().pop().unwrap();
+    builder.load(&saved).unwrap();
+    assert_eq!(builder.step(), BuildProgress::Behind, "many misplaced points start a rebuild");
     let other = indexed(Similarity::Cosine, |id| point(id + 1, -0.5));
     assert!(other.request_vector_builds()[0].load(&saved).is_err());
+}
+
+#[test]
+fn tuning_survives_a_snapshot_and_shapes_the_graph() {
+    let saved_bytes = |tuning| {
+        let (options, mut bytes) = (VectorOptions { similarity: Similarity::Cosine, tuning }, Vec::new());
+        crate::write_snapshot(&indexed(options, |id| point(id, -0.5)).freeze(), &mut bytes).unwrap();
+        let view = read_snapshot(&mut &bytes[..]).unwrap();
+        assert_eq!(view.vectors.get(INDEX).unwrap().options, options);
+        let mut builder = view.request_vector_builds().pop().unwrap();
+        while builder.step() == BuildProgress::Behind {}
+        builder.save().unwrap().1.len()
+    };
+    let exact = Tuning { is_quantized: false, ..Tuning::default() };
+    let default_bytes = saved_bytes(exact);
+    assert!(saved_bytes(Tuning { m: 1, ..exact }) < default_bytes);
+    assert!(saved_bytes(Tuning { ef_construction: 1, ..exact }) < default_bytes);
 }

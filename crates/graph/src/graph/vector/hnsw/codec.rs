@@ -4,9 +4,9 @@ use imbl::OrdMap;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use smallvec::SmallVec;
 
-use super::{Hnsw, LINKS_MAX, Links, top_layer};
+use super::{Hnsw, Links, links_max, top_layer};
+use crate::graph::vector::VectorOptions;
 use crate::graph::vector::numbers::{Quantized, Vector};
-use crate::schema::Similarity;
 
 fn checksum(vector: &Vector) -> u32 {
     crc32c::crc32c(
@@ -23,7 +23,7 @@ impl Hnsw {
             out.put_uint(entities.len() as u64);
             entities.iter().for_each(|entity| out.put_uint(*entity));
             for layer in 0..=top_layer(point) {
-                let links = self.links(point, layer).as_slice();
+                let links = self.links(point, layer);
                 out.put_uint(links.len() as u64);
                 links.iter().for_each(|link| out.put_uint((*link).into()));
             }
@@ -34,11 +34,11 @@ impl Hnsw {
     /// points become tombstones.
     pub(in crate::graph::vector) fn decode(
         mut bytes: &[u8],
-        similarity: Similarity,
+        options: VectorOptions,
         vectors: &OrdMap<u64, Vector>,
     ) -> Result<Self, FormatError> {
         let (mut hnsw, mut vectors_by_point, count) =
-            (Hnsw::new(similarity), Vec::new(), bytes.take_count()? as u32);
+            (Hnsw::new(options), Vec::new(), bytes.take_count()? as u32);
         for point in 0..count {
             let (expected, mut entities, mut vector) = (bytes.take_u32()?, SmallVec::new(), None);
             for _ in 0..bytes.take_count()? {
@@ -54,16 +54,17 @@ impl Hnsw {
                     entities.push(entity);
                 }
             }
-            hnsw.bottom.push(decode_links(&mut bytes, 0, count)?);
+            hnsw.bottom.set(point, &decode_links(&mut bytes, 0, count, options)?);
             hnsw.upper.push(
                 (1..=top_layer(point))
-                    .map(|layer| decode_links(&mut bytes, layer, count))
+                    .map(|layer| decode_links(&mut bytes, layer, count, options))
                     .collect::<Result<_, _>>()?,
             );
             hnsw.entities.push(entities);
             vectors_by_point.push(vector);
         }
         hnsw.tombstones = vectors_by_point.iter().filter(|vector| vector.is_none()).count();
+        hnsw.misplaced = hnsw.tombstones;
         let Some(any) =
             vectors_by_point.iter().flatten().next().filter(|_| 2 * hnsw.tombstones < vectors_by_point.len())
         else {
@@ -71,9 +72,8 @@ impl Hnsw {
         };
         for (point, vector) in (0..).zip(&vectors_by_point) {
             // A tombstone is only used for routing, so it can borrow a neighbor's position.
-            let near =
-                || hnsw.bottom.get(point).as_slice().iter().find_map(|link| vectors_by_point[*link as usize]);
-            hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), similarity));
+            let near = || hnsw.bottom.get(point).iter().find_map(|link| vectors_by_point[*link as usize]);
+            hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), options));
         }
         hnsw.entry = (0..count).rev().max_by_key(|point| top_layer(*point));
         Ok(hnsw)
@@ -84,11 +84,16 @@ impl Hnsw {
     }
 }
 
-fn decode_links(bytes: &mut &[u8], layer: usize, count: u32) -> Result<Links, FormatError> {
+fn decode_links(
+    bytes: &mut &[u8],
+    layer: usize,
+    count: u32,
+    options: VectorOptions,
+) -> Result<Links, FormatError> {
     let mut links = Links::default();
     for at in 0..bytes.take_count()? {
         let point = bytes.take_uint_as()?;
-        if at == LINKS_MAX || point >= count || top_layer(point) < layer {
+        if at == links_max(options) || point >= count || top_layer(point) < layer {
             return malformed(format!("invalid link to point {point}"));
         }
         links.push(point);

@@ -14,17 +14,11 @@ use std::collections::BinaryHeap;
 use imbl::OrdMap;
 use smallvec::{SmallVec, smallvec};
 
-use super::chunks::ChunkedVec;
+use super::VectorOptions;
+use super::chunks::{ChunkedLists, ChunkedVec};
 use super::numbers::{Quantized, Vector};
-use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
 
-/// Maximum links per point and layer. Together with the count, they fill two cache lines.
-const LINKS_MAX: usize = 31;
-/// Maximum links selected on insertion. Later insertions add more.
-const NEW_LINKS_MAX: usize = 20;
-/// The candidate list size on insertion (`efConstruction`).
-const EF_CONSTRUCTION: usize = 100;
 /// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
 /// The sample size for estimating filter selectivity.
@@ -32,23 +26,7 @@ const SAMPLE_POINTS: usize = 256;
 /// An unfiltered search visits at least this many points per result.
 const VISITS_PER_RESULT_MIN: usize = 8;
 
-#[derive(Clone, Copy, Default)]
-#[repr(align(64))]
-struct Links {
-    len: u32,
-    points: [u32; LINKS_MAX],
-}
-
-impl Links {
-    fn as_slice(&self) -> &[u32] {
-        &self.points[..self.len as usize]
-    }
-
-    fn push(&mut self, point: u32) {
-        self.points[self.len as usize] = point;
-        self.len += 1;
-    }
-}
+type Links = SmallVec<[u32; 32]>;
 
 /// A point and its distance from a query. Nonnegative floats sort like their bit patterns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,10 +47,10 @@ pub(super) struct Beam<'a> {
 
 #[derive(Clone)]
 pub(super) struct Hnsw {
-    similarity: Similarity,
+    options: VectorOptions,
     points: ChunkedVec<Quantized>,
     /// The links of each point in layer 0.
-    bottom: ChunkedVec<Links>,
+    bottom: ChunkedLists,
     /// Each point's links in layers 1 and above.
     upper: ChunkedVec<Box<[Links]>>,
     /// The entities of each point, in ascending order.
@@ -81,25 +59,28 @@ pub(super) struct Hnsw {
     /// A point of the top layer.
     entry: Option<u32>,
     tombstones: usize,
+    /// The tombstones that were loaded from a file. Their vectors are lost, so they mislead searches.
+    misplaced: usize,
 }
 
 impl Hnsw {
-    pub(super) fn new(similarity: Similarity) -> Self {
+    pub(super) fn new(options: VectorOptions) -> Self {
         Hnsw {
-            similarity,
+            options,
             points: ChunkedVec::new(),
-            bottom: ChunkedVec::new(),
+            bottom: ChunkedLists::new(links_max(options)),
             upper: ChunkedVec::new(),
             entities: ChunkedVec::new(),
             point_of: OrdMap::new(),
             entry: None,
             tombstones: 0,
+            misplaced: 0,
         }
     }
 
-    /// Returns true if more than a third of the points are tombstones.
+    /// Returns true if more than a third of the points are tombstones, or a twentieth are misplaced.
     pub(super) fn needs_rebuild(&self) -> bool {
-        self.tombstones * 3 > self.points.len()
+        self.tombstones * 3 > self.points.len() || self.misplaced * 20 > self.points.len()
     }
 
     pub(super) fn remove(&mut self, entity: u64) {
@@ -114,14 +95,16 @@ impl Hnsw {
     /// Adds an entity, or replaces its vector.
     pub(super) fn insert(&mut self, entity: u64, vector: &Vector) {
         self.remove(entity);
-        let (new, point) = (Quantized::new(vector, self.similarity), self.points.len() as u32);
+        let (new, point) = (Quantized::new(vector, self.options), self.points.len() as u32);
         let top = top_layer(point);
         let mut nearest = self.descend(&new, top);
         let mut links = vec![Links::default(); top + 1];
-        let beam = Beam { width: EF_CONSTRUCTION, visits_max: usize::MAX, accepts: None };
+        let beam =
+            Beam { width: self.options.tuning.ef_construction.into(), visits_max: usize::MAX, accepts: None };
         for layer in (0..=top.min(self.height())).rev() {
             nearest = self.search_layer(&new, &nearest, layer, &beam).unwrap_or_default();
-            links[layer] = self.select_neighbors(&nearest, NEW_LINKS_MAX);
+            // Later insertions add more.
+            links[layer] = self.select_neighbors(&nearest, usize::from(self.options.tuning.m) * 5 / 4);
         }
         if let Some(duplicate) = nearest.first().filter(|candidate| candidate.distance_bits == 0) {
             let entities = self.entities.get_mut(duplicate.point);
@@ -131,12 +114,12 @@ impl Hnsw {
             return;
         }
         self.points.push(new);
-        self.bottom.push(links[0]);
+        self.bottom.set(point, &links[0]);
         self.upper.push(links[1..].into());
         self.entities.push(smallvec![entity]);
         self.point_of.insert(entity, point);
         for (layer, links) in links.iter().enumerate() {
-            links.as_slice().iter().for_each(|neighbor| self.link(*neighbor, point, layer));
+            links.iter().for_each(|neighbor| self.link(*neighbor, point, layer));
         }
         if self.entry.is_none() || top > self.height() {
             self.entry = Some(point);
@@ -149,7 +132,7 @@ impl Hnsw {
         if !self.accepts_enough(beam) {
             return None;
         }
-        let query = Quantized::new(query, self.similarity);
+        let query = Quantized::new(query, self.options);
         let found = self.search_layer(&query, &self.descend(&query, 0), 0, beam)?;
         let content = |candidate: &Candidate| {
             (&self.points.get(candidate.point).vector, &self.entities.get(candidate.point)[..])
@@ -170,12 +153,15 @@ impl Hnsw {
         self.entry.map_or(0, top_layer)
     }
 
-    fn links(&self, point: u32, layer: usize) -> &Links {
+    fn links(&self, point: u32, layer: usize) -> &[u32] {
         if layer == 0 { self.bottom.get(point) } else { &self.upper.get(point)[layer - 1] }
     }
 
     fn score(&self, query: &Quantized, point: u32) -> Candidate {
-        Candidate { distance_bits: query.distance(self.points.get(point), self.similarity).to_bits(), point }
+        Candidate {
+            distance_bits: query.distance(self.points.get(point), self.options.similarity).to_bits(),
+            point,
+        }
     }
 
     /// Returns the points at which a search in `layer` begins.
@@ -219,7 +205,7 @@ impl Hnsw {
                     continue;
                 }
                 open.push(Reverse(candidate));
-                prefetch(self.links(point, layer));
+                prefetch(self.bottom.slot(point));
                 if beam.accepts.is_none_or(|accepts| self.entities.get(point).iter().any(|id| accepts(*id))) {
                     found.push(candidate);
                 }
@@ -233,7 +219,7 @@ impl Hnsw {
             if visits > beam.visits_max {
                 return None;
             }
-            unvisited.extend(self.links(next.point, layer).as_slice().iter().filter(|p| is_first_visit(**p)));
+            unvisited.extend(self.links(next.point, layer).iter().filter(|p| is_first_visit(**p)));
         }
     }
 
@@ -244,7 +230,7 @@ impl Hnsw {
         for candidate in candidates {
             let vector = self.points.get(candidate.point);
             let is_nearer = |other: &u32| self.score(vector, *other).distance_bits < candidate.distance_bits;
-            if chosen.as_slice().len() < count_max && !chosen.as_slice().iter().any(is_nearer) {
+            if chosen.len() < count_max && !chosen.iter().any(is_nearer) {
                 chosen.push(candidate.point);
             }
         }
@@ -252,20 +238,25 @@ impl Hnsw {
     }
 
     fn link(&mut self, from: u32, to: u32, layer: usize) {
-        let mut links = *self.links(from, layer);
-        if links.as_slice().len() < LINKS_MAX {
+        let mut links = Links::from_slice(self.links(from, layer));
+        if links.len() < links_max(self.options) {
             links.push(to);
         } else {
-            let all = links.as_slice().iter().chain([&to]);
+            let all = links.iter().chain([&to]);
             let mut candidates: Vec<_> = all.map(|point| self.score(self.points.get(from), *point)).collect();
             candidates.sort_unstable();
-            links = self.select_neighbors(&candidates, LINKS_MAX);
+            links = self.select_neighbors(&candidates, links_max(self.options));
         }
         match layer {
-            0 => *self.bottom.get_mut(from) = links,
+            0 => self.bottom.set(from, &links),
             _ => self.upper.get_mut(from)[layer - 1] = links,
         }
     }
+}
+
+/// Returns the maximum links per point and layer. By default, they and their count take 128 bytes.
+fn links_max(options: VectorOptions) -> usize {
+    2 * usize::from(options.tuning.m) - 1
 }
 
 /// A deterministic substitute for a random number.

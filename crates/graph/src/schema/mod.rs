@@ -1,9 +1,12 @@
 //! Definitions of indexes and constraints, and the range of an index lookup.
 
+mod vector_options;
+
 use std::sync::Arc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
+pub use self::vector_options::{Tuning, VectorOptions};
 use crate::{IndexId, KeyId, LabelId, TypeId, Value};
 
 /// The entities that an index or constraint covers: the nodes with a label, or the relationships of a type.
@@ -29,7 +32,7 @@ pub enum IndexKind {
     /// An index on lists of numbers of the same length. The module [`crate::graph::vector`] keeps its content.
     Vector {
         dimensions: Option<u32>,
-        similarity: Similarity,
+        options: VectorOptions,
     },
 }
 
@@ -138,7 +141,7 @@ pub struct Violation {
     pub key: KeyId,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Similarity {
     Cosine,
     Euclidean,
