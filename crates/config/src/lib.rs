@@ -43,6 +43,9 @@ pub struct Config {
     /// The hash of the user-defined procedures, or empty if there are none. Not a user setting.
     #[serde(skip)]
     pub procedures_hash: String,
+    /// Whether an embedded database was opened with `read_only`. Not a user setting.
+    #[serde(skip)]
+    pub is_read_only: bool,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -320,6 +323,11 @@ impl Config {
         Ok(Self { flat_settings, ..config })
     }
 
+    /// Returns whether the node runs inside an application.
+    pub fn is_embedded(&self) -> bool {
+        self.listen.bolt.is_empty()
+    }
+
     /// Returns the advertised addresses, each of which defaults to its listen address.
     pub fn advertised(&self) -> samyama_raft::NodeAddress {
         let or = |advertised: &String, listen: &String| {
@@ -405,6 +413,7 @@ impl Config {
                 .parse()
                 .map_err(|reason| ConfigError(format!("storage.log: {reason}")))?,
             segment_bytes: self.storage.segment_bytes,
+            is_log_elastic: self.is_embedded(),
             log_memory_bytes_max: crate::LOG_MEMORY_BYTES_MAX,
             snapshot_log_bytes: self.raft.snapshot_log_bytes,
             snapshot_log_entries: self.raft.snapshot_log_entries,

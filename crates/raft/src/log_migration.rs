@@ -14,7 +14,7 @@ use crate::{GroupId, LogStore};
 /// How many bytes of entries are written at a time.
 const BATCH_BYTES: u64 = 8 << 20;
 pub(crate) const OFFLINE_OPTIONS: LogOptions =
-    LogOptions { segment_bytes: 64 << 20, sync: true, memory_bytes_max: 0 };
+    LogOptions { segment_bytes: 64 << 20, is_elastic: false, sync: true, memory_bytes_max: 0 };
 
 /// Migrates the log in a data directory to this backend. The new log is written next to the old one and
 /// swapped in atomically. Returns the number of entries, or None if the log already uses this backend.

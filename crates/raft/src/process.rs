@@ -25,7 +25,7 @@ use tokio::task::AbortHandle;
 
 use crate::disk::instrumented::{DiskMetrics, InstrumentedDisk};
 use crate::disk::real::make_private;
-use crate::disk::{Disk, Disks, RealDisk};
+use crate::disk::{Disk, Disks, RealDisk, directory_bytes};
 use crate::groups::Groups;
 use crate::health::NodeHealth;
 use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_rejected};
@@ -168,11 +168,6 @@ fn open_disks(directory: &Arc<Directory>, metrics: &DiskMetrics) -> io::Result<D
     let metrics = DiskMetrics { startup: Arc::clone(&metrics.startup), ..DiskMetrics::default() };
     let snapshots = Arc::new(InstrumentedDisk::new(open_disk(directory, "snapshots")?, metrics));
     Ok(Disks { root: Arc::new(RealDisk(Arc::clone(directory))), log, snapshots })
-}
-
-/// Returns the size of all files of a directory.
-fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
-    disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
 }
 
 fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {

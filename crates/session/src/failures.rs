@@ -480,6 +480,11 @@ pub fn catalog_lease_expired() -> Failure {
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
 
+pub fn opened_read_only() -> Failure {
+    let message = "The database was opened with read_only=True. Open it without that option to write.";
+    Failure::new(codes::WRITE_ON_READ_ONLY_ACCESS_DATABASE, gql::DATABASE_READ_ONLY, message)
+}
+
 #[cfg(test)]
 mod tests {
     use samyama_replica::writer::Rejection;

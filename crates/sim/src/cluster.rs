@@ -182,6 +182,7 @@ impl Cluster {
             leases_allowed: true,
             log_store: samyama_raft::LogStore::Files,
             segment_bytes: self.setup.segment_bytes,
+            is_log_elastic: false,
             log_memory_bytes_max: self.setup.log_memory_bytes,
             snapshot_log_bytes: 1 << 30,
             snapshot_log_entries: self.setup.snapshot_entries,
@@ -269,6 +270,7 @@ impl Cluster {
         replica.history.configure(HistoryLimits::of_size(self.setup.history_bytes_max()));
         replica.set_write_options_source(|| WriteOptions {
             is_read_only: false,
+            may_be_closed: false,
             capture_mode: CaptureMode::Full,
         });
         let machine = Machine::new(Arc::clone(&replica), self.setup.verify);
@@ -547,8 +549,12 @@ fn disks(drive: &Arc<Drive>, process: Option<&Arc<SimProcess>>) -> Disks {
 /// Reads a log with the real recovery code.
 fn recover(disks: &Disks, config: &NodeConfig) -> io::Result<NodeLog> {
     let owner = MemberEnvironment::log_owner(disks, config)?;
-    let options =
-        LogOptions { segment_bytes: config.segment_bytes, sync: true, memory_bytes_max: usize::MAX };
+    let options = LogOptions {
+        segment_bytes: config.segment_bytes,
+        is_elastic: false,
+        sync: true,
+        memory_bytes_max: usize::MAX,
+    };
     let opened = NodeLog::open(Arc::clone(&disks.log), owner, options);
     Ok(opened.map_err(|error| io::Error::other(error.to_string()))?.0)
 }

@@ -294,3 +294,65 @@ def test_a_read_that_waits_for_a_majority_fails_when_its_database_is_closed() ->
             driver.execute_query("STOP DATABASE pair")
             with pytest.raises(BoltFailure, match="DatabaseUnavailable"):
                 reader.summary()
+
+
+def test_read_only_waits_for_a_commit_in_progress(cluster: Cluster, admin: BoltConnection) -> None:
+    leader = cluster.leader(TIMEOUT_S, database="one")
+    with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as writer, ThreadPoolExecutor() as pool:
+        writer.run("CREATE ({text: ''})", db="one")
+        before = leader.status("one").applied_index
+        write = "UNWIND range(1, 400) AS i CREATE ({text: $text + i})"
+        commit = pool.submit(writer.run, write, {"text": "x" * 100_000}, db="one")
+        wait_until(
+            "its first entries",
+            lambda: leader.status("one").applied_index > before + 3,
+            TIMEOUT_S,
+            0.01,
+        )
+        admin.run("ALTER DATABASE one SET ACCESS READ ONLY WAIT")
+        assert admin.run("RETURN COUNT { () }", db="one", mode="r").value == 401
+        commit.result()
+
+
+def test_a_copy_is_durable_when_it_is_acknowledged(tmp_path: Path) -> None:
+    with samyama.open(tmp_path) as db:
+        db.execute("UNWIND range(1, 50000) AS i CREATE ({i: i})")
+        with db.session(database="system") as session:
+            transaction = session.begin_transaction()
+            transaction.run(copy := "CREATE DATABASE copy OPTIONS {copyOf: 'neo4j'}")
+            with pytest.raises(samyama.SamyamaError, match="Its copy 'copy'"):
+                transaction.run("DROP DATABASE neo4j")
+        db.execute(copy)
+        assert any(tmp_path.glob("groups/2/snapshots/snap-*[0-9a-f]"))
+        db.execute("DROP DATABASE neo4j")
+
+
+def test_altering_an_alias_is_not_silently_skipped() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE ALIAS live FOR DATABASE neo4j")
+        with pytest.raises(samyama.SamyamaError, match="It is an alias of 'neo4j'"):
+            db.execute("ALTER DATABASE live IF EXISTS SET ACCESS READ ONLY")
+
+
+@pytest.mark.parametrize(
+    "command", ["ALTER DATABASE both SET ACCESS READ ONLY", "DROP DATABASE both CASCADE ALIASES"]
+)
+def test_a_composite_transaction_is_checked_at_commit(command: str) -> None:
+    with samyama.open() as db, db.session(database="both") as session:
+        db.execute("CREATE COMPOSITE DATABASE both WAIT")
+        db.execute("CREATE ALIAS both.a FOR DATABASE neo4j")
+        transaction = session.begin_transaction()
+        transaction.run("USE both.a CREATE ()").consume()
+        db.execute(command)
+        with pytest.raises(samyama.SamyamaError, match=r"read-only|was closed"):
+            transaction.commit()
+        assert db.execute("RETURN COUNT { () }").value() == [0]
+
+
+def test_a_database_stays_read_only_until_its_seed_is_replicated(admin: BoltConnection) -> None:
+    admin.run("CREATE DATABASE unseeded OPTIONS {seed: '00000000-0000-4000-8000-000000000001'}")
+    for command in ("START", "STOP"):
+        admin.run(f"{command} DATABASE unseeded")
+        with pytest.raises(BoltFailure, match="still being copied"):
+            admin.run("ALTER DATABASE unseeded SET ACCESS READ WRITE")
+    admin.run("DROP DATABASE unseeded")

@@ -72,6 +72,9 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
             )
             assert Admin(node.http).get("/health/ready?database=solo", TIMEOUT_S)[0] == 503
 
+        query(cluster, "CREATE DATABASE clone OPTIONS {copyOf: 'neo4j'}", "system")
+        query(cluster, "DROP DATABASE clone", "system")
+
         backup, uri = tmp_path / "backup", cluster.uri
         assert "no member can send `solo`" in cli(
             "backup", uri, "--to", backup, "--timeout-s", 5, code=Exit.UNKNOWN
@@ -192,19 +195,19 @@ def test_an_isolated_primary_rejects_writes_once_a_command_has_returned(
     with (
         BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as late,
         BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as early,
+        BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as blocked,
+        ThreadPoolExecutor() as threads,
     ):
+        early.run("CREATE (:Locked)", db="solo")
         early.begin(db="solo")
-        early.run("CREATE ()")
+        early.run(update := "MATCH (n:Locked) SET n.count = coalesce(n.count, 0) + 1")
+        writes = [threads.submit(blocked.run, update, db="solo")]
         cluster.isolate(isolated.id)
         with BoltConnection(
             cluster.wait_for_leader(isolated.id, database="system").bolt, timeout_s=TIMEOUT_S
         ) as admin:
             admin.run(f"{command} DATABASE solo", db="system")
-        with ThreadPoolExecutor() as threads:
-            writes = [
-                threads.submit(late.run, "CREATE ()", db="solo"),
-                threads.submit(early.commit),
-            ]
+        writes += [threads.submit(late.run, "CREATE ()", db="solo"), threads.submit(early.commit)]
     cluster.heal()
     assert all("Nothing was done" in str(write.exception()) for write in writes)
 

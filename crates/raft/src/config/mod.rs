@@ -92,6 +92,8 @@ pub struct NodeConfig {
     pub log_store: LogStore,
     /// The size of a log segment.
     pub segment_bytes: u64,
+    /// Whether segments start small, and the log releases its unused space when it closes.
+    pub is_log_elastic: bool,
     /// The size limit of each group's in-memory log tail, in payload bytes. Older entries are read from disk.
     pub log_memory_bytes_max: usize,
     /// A new snapshot is built when the log since the last one has reached this many bytes or

@@ -7,6 +7,7 @@
 
 use std::io;
 use std::marker::PhantomData;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -377,6 +378,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
             return Ok(Snapshot { meta, snapshot: SnapshotData { file: None, is_received: false } });
         };
         let (header, check) = (Arc::new(meta_to_header(&meta, self.ids_max)), self.check);
+        let is_failing = Arc::clone(&store.is_failing);
         loop {
             let (store, header, source) = (store.clone(), Arc::clone(&header), Arc::clone(source));
             let guard = Arc::clone(&self.build_lock).lock_owned().await;
@@ -389,6 +391,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
                 Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
                 built => Ok(built),
             });
+            is_failing.store(!matches!(built, Ok(Ok(_))), Ordering::Relaxed);
             let built = match built {
                 Ok(built) => built,
                 // A panic or an encoding error affects only this group, which keeps serving: the state was

@@ -12,7 +12,7 @@
 
 use std::io::{self, Read, Write};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use super::snapshot_header::{SnapshotHeader, SnapshotOwner, read_header, write_header};
@@ -55,6 +55,8 @@ pub(crate) struct SnapshotStore {
     owner: SnapshotOwner,
     /// The size of the newest finished snapshot, or 0 if there is none.
     newest_bytes: Arc<AtomicU64>,
+    /// Whether the last attempt to build a snapshot failed.
+    pub(super) is_failing: Arc<AtomicBool>,
     /// Whether the store is closed. Also guards the directory entries. Not held during a sync.
     is_closed: Arc<Mutex<bool>>,
 }
@@ -80,7 +82,13 @@ impl SnapshotStore {
             disk.remove(name)?;
         }
         disk.sync_directory()?;
-        let store = SnapshotStore { disk, owner, newest_bytes: Arc::default(), is_closed: Arc::default() };
+        let store = SnapshotStore {
+            disk,
+            owner,
+            newest_bytes: Arc::default(),
+            is_failing: Arc::default(),
+            is_closed: Arc::default(),
+        };
         store.record_newest()?;
         Ok(store)
     }
@@ -100,6 +108,16 @@ impl SnapshotStore {
     /// Returns the size of the newest finished snapshot, or 0 if there is none.
     pub(crate) fn newest_bytes(&self) -> u64 {
         self.newest_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_failing(&self) -> bool {
+        self.is_failing.load(Ordering::Relaxed)
+    }
+
+    /// Removes the snapshots before an index.
+    pub(crate) fn remove_before(&self, index: LogIndex) -> io::Result<()> {
+        let first = format!("snap-{index:016x}");
+        self.names()?.iter().filter(|name| **name < first).try_for_each(|old| self.remove_if_exists(old))
     }
 
     fn name(header: &SnapshotHeader) -> String {

@@ -74,7 +74,8 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
             Kind::Memory => Log::in_memory(),
             Kind::Files => {
                 let disk = Arc::new(RealDisk::new(&directory.path().join("log")).unwrap());
-                let options = LogOptions { segment_bytes: 4096, sync: true, memory_bytes_max: 100 };
+                let options =
+                    LogOptions { segment_bytes: 4096, is_elastic: false, sync: true, memory_bytes_max: 100 };
                 let (log, writer, repair) = Log::open(disk, [7; 24], options).unwrap();
                 assert!(repair.is_none(), "a new log needs no repair");
                 writer.spawn();

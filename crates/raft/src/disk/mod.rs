@@ -81,6 +81,11 @@ pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result
     disk.sync_directory()
 }
 
+/// Returns the size of all files of a directory.
+pub(crate) fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
+    disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
+}
+
 /// Returns the whole content of a file.
 ///
 /// # Errors

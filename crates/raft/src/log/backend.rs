@@ -39,6 +39,14 @@ pub trait RaftLogBackend: Send {
     /// Called before anything is written, except in a simulation. The backend may start helper threads here.
     fn begin(&mut self) {}
 
+    /// Releases unused disk space after the last write.
+    ///
+    /// # Errors
+    /// As [`RaftLogBackend::write`]. No record is lost.
+    fn shrink(&mut self) -> Result<(), WriteError> {
+        Ok(())
+    }
+
     /// Called when nothing more will be written. When it returns, no write is in progress, so another process
     /// may open the files immediately.
     fn end(&mut self) {}

@@ -25,7 +25,8 @@ fn append(log: &Log, index: u64) {
 #[tokio::test]
 async fn nothing_is_written_after_a_log_is_closed() {
     let memory_fs = MemoryFs::default();
-    let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
+    let options =
+        LogOptions { segment_bytes: 1 << 16, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let old = node.group(GroupId::SYSTEM).unwrap();
     let thread = writer.spawn();
@@ -51,7 +52,8 @@ async fn nothing_is_written_after_a_log_is_closed() {
 #[tokio::test]
 async fn a_group_can_be_reopened_while_others_stay_open() {
     let memory_fs = MemoryFs::default();
-    let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
+    let options =
+        LogOptions { segment_bytes: 1 << 16, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let thread = writer.spawn();
     let (first, second) = (node.group(GroupId::SYSTEM).unwrap(), node.group(GroupId(5)).unwrap());
@@ -80,7 +82,8 @@ async fn a_group_can_be_reopened_while_others_stay_open() {
 #[tokio::test]
 async fn a_group_with_unwritten_entries_cannot_be_reopened() {
     let memory_fs = MemoryFs::default();
-    let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 1_000 };
+    let options =
+        LogOptions { segment_bytes: 1 << 16, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
     let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
     let log = node.group(GroupId(5)).unwrap();
     append(&log, 0);
@@ -134,7 +137,8 @@ pub(super) fn assert_dropped_group_reopens_empty(open: impl Fn() -> (NodeLog, Wr
 fn a_dropped_group_reopens_empty() {
     let memory_fs = MemoryFs::default();
     assert_dropped_group_reopens_empty(|| {
-        let options = LogOptions { segment_bytes: 1 << 16, sync: true, memory_bytes_max: 0 };
+        let options =
+            LogOptions { segment_bytes: 1 << 16, is_elastic: false, sync: true, memory_bytes_max: 0 };
         let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
         (node, writer)
     });

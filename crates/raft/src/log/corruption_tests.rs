@@ -22,7 +22,7 @@ struct Content {
 }
 
 fn options(segment_bytes: u64) -> LogOptions {
-    LogOptions { segment_bytes, sync: true, memory_bytes_max: usize::MAX }
+    LogOptions { segment_bytes, is_elastic: false, sync: true, memory_bytes_max: usize::MAX }
 }
 
 fn read(image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), CorruptionError> {

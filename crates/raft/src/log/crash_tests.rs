@@ -23,7 +23,8 @@ use crate::disk::memory_fs::{Call, Fault, Image, MemoryFs, crash_states, describ
 use crate::{GroupId, Leadership};
 
 const OWNER: [u8; 24] = [7; 24];
-const OPTIONS: LogOptions = LogOptions { segment_bytes: 4096, sync: true, memory_bytes_max: 1_000 };
+const OPTIONS: LogOptions =
+    LogOptions { segment_bytes: 4096, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
 
 const GROUPS: [GroupId; 2] = [GroupId::SYSTEM, GroupId(7)];
 const SNAPSHOTS: [&str; 2] = ["snapshots", "snapshots-7"];

@@ -79,7 +79,7 @@ fn run_workload() {
     let memory_fs = MemoryFs::default();
     // Only in large segments does the helper write zeros.
     let segment_bytes = if draw(10) == 0 { 160 << 10 } else { 2_048 << draw(3) };
-    let options = LogOptions { segment_bytes, sync: true, memory_bytes_max: 500 };
+    let options = LogOptions { segment_bytes, is_elastic: false, sync: true, memory_bytes_max: 500 };
     let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), OWNER, options).unwrap();
     let writer = writer.spawn();
     let clients = GROUPS.map(|group| {

@@ -316,6 +316,11 @@ impl WriterLoop {
             }
         }
         if self.is_closed {
+            if self.failed.is_none()
+                && let Err(WriteError::NoSpace(reason) | WriteError::Failed(reason)) = self.backend.shrink()
+            {
+                tracing::warn!("could not shrink the log: {reason}");
+            }
             self.backend.end();
         }
         let flushed =

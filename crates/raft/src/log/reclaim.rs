@@ -33,14 +33,19 @@ impl Contents {
     }
 
     /// Returns the records with which the next segment begins: the state of each group, and the old entries of some.
-    pub(super) fn initial_records(&self, segment_bytes: u64) -> Vec<(GroupId, LogRecord)> {
+    /// With `rewrites_all`, entries of any age are included.
+    pub(super) fn initial_records(
+        &self,
+        segment_bytes: u64,
+        rewrites_all: bool,
+    ) -> Vec<(GroupId, LogRecord)> {
         let (mut extents, mut space) = (self.extents(), segment_bytes / REWRITE_DIVISOR);
         // If not all groups fit, the oldest entries go first.
         extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
         let mut rewritten = BTreeMap::new();
         for (group, Extent { range, bytes, oldest_age, .. }) in extents {
             let age_min = if bytes <= SMALL_BYTES_MAX { 1 } else { REWRITE_AGE };
-            if oldest_age >= age_min && bytes <= space {
+            if (rewrites_all || oldest_age >= age_min) && bytes <= space {
                 space -= bytes;
                 match self.locations.read(group, range) {
                     Ok(entries) => drop(rewritten.insert(group, entries)),
@@ -56,6 +61,12 @@ impl Contents {
             records.extend(entries.into_iter().map(|entry| (group, LogRecord::Entry(entry))));
         }
         records
+    }
+
+    /// Returns the size of all entries, if one segment can begin with them.
+    pub(super) fn rewritable_bytes(&self, segment_bytes: u64) -> Option<u64> {
+        Some(self.extents().iter().map(|(_, extent)| extent.bytes).sum())
+            .filter(|bytes| *bytes <= segment_bytes / REWRITE_DIVISOR)
     }
 
     /// Returns the mostly idle groups that pin old segments.

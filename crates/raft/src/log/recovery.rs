@@ -84,7 +84,7 @@ fn create_log(
     options: LogOptions,
 ) -> io::Result<(Arc<dyn DiskFile>, Contents)> {
     let mut contents = Contents::default();
-    let file = segment::create_spare(disk, options.segment_bytes)?;
+    let file = segment::create_spare(disk, options.segment_bytes_after(0))?;
     contents.begin(disk, &file, 0, owner, &[])?;
     Ok((file, contents))
 }
@@ -299,7 +299,7 @@ impl LogScan {
             return Ok((file, SegmentStart { offset: newest.offset as u64, sequence: self.sequence }));
         }
         // The crash happened after the segment was sealed and before the next one was started.
-        let file = segment::create_spare(disk, options.segment_bytes)?;
+        let file = segment::create_spare(disk, options.segment_bytes_after(self.contents.segments.len()))?;
         let states = self.contents.states();
         let start = self.contents.begin(disk, &file, self.sequence, owner, &states)?;
         Ok((file, start))

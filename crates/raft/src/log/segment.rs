@@ -21,7 +21,7 @@ use crate::disk::{Disk, DiskFile};
 
 const MAGIC: &[u8; 8] = b"SAMYAWAL";
 const VERSION: u16 = 1;
-const SPARE: &str = "spare.tmp";
+pub(super) const SPARE: &str = "spare.tmp";
 /// The size of the header. Records begin after it.
 pub(super) const HEADER_BYTES: u64 = 512;
 /// The number of zero bytes with which a spare file begins. More are written later, ahead of the records.

@@ -20,7 +20,7 @@ use super::frontier::Frontier;
 use super::helper::{Helper, HelperJob, SpareResult};
 use super::segment::{self, HEADER_BYTES};
 use crate::GroupId;
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, directory_bytes};
 use crate::threads::{Receiver, channel};
 
 /// The number of bytes to zero-fill at a time. The next fill starts when less than half remains ahead of the
@@ -28,16 +28,28 @@ use crate::threads::{Receiver, channel};
 const ZEROS_AHEAD_BYTES: u64 = 4 << 20;
 /// The space that each segment keeps for its seal.
 const SEAL_BYTES: u64 = 64;
+/// The size of the first segment of an elastic log.
+const ELASTIC_BYTES_MIN: u64 = 256 << 10;
 
 /// Settings of the on-disk log.
 #[derive(Clone, Copy, Debug)]
 pub struct LogOptions {
     /// The size of a segment file.
     pub segment_bytes: u64,
+    /// Whether segments double up to that size, and closing the log releases its unused space.
+    pub is_elastic: bool,
     /// Whether `fdatasync` is called before a callback reports success.
     pub sync: bool,
     /// The size limit of each group's in-memory log tail, in payload bytes. Older entries are read from disk.
     pub memory_bytes_max: usize,
+}
+
+impl LogOptions {
+    /// Returns the size of a segment that has this many predecessors in use.
+    pub(super) fn segment_bytes_after(&self, segments: usize) -> u64 {
+        let elastic = ELASTIC_BYTES_MIN << segments.min(32);
+        if self.is_elastic { elastic.min(self.segment_bytes) } else { self.segment_bytes }
+    }
 }
 
 /// The position where the next record is written, and what the log contains up to there. Recovery returns it.
@@ -57,6 +69,9 @@ pub(super) struct Segments {
     owner: [u8; 24],
     options: LogOptions,
     position: WritePosition,
+    /// The sizes of the current segment and of the next one.
+    segment_bytes: u64,
+    spare_bytes: u64,
     /// The seed of the checksums in the current segment.
     seed: u32,
     /// The sequence number of the first record since the last sync.
@@ -103,13 +118,17 @@ impl Segments {
         let len = position.file.len()?;
         let first_sequence = position.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         let metrics = Arc::<LogMetrics>::default();
+        let count = position.contents.segments.len();
+        let segment_bytes = options.segment_bytes_after(count.saturating_sub(1));
         // Space for a segment is usually reserved when it is created, and then this call needs none. If the
         // call fails, only the current length of the file is certain to have space.
-        let is_reserved = position.file.reserve(options.segment_bytes).is_ok();
+        let is_reserved = position.file.reserve(segment_bytes).is_ok();
         let mut segments = Segments {
+            segment_bytes,
+            spare_bytes: options.segment_bytes_after(count),
             seed: seed(&owner, first_sequence),
             batch_first: position.sequence,
-            reserved: if is_reserved { options.segment_bytes.max(len) } else { len },
+            reserved: if is_reserved { segment_bytes.max(len) } else { len },
             is_sealed: false,
             preamble_end: HEADER_BYTES,
             zeros_until: len,
@@ -156,10 +175,10 @@ impl Segments {
     /// Ensures that `bytes` fit at the write position and that writing them needs no new disk space.
     /// Starts the next segment if necessary.
     fn ensure_space(&mut self, bytes: u64) -> Result<(), WriteError> {
-        let is_full = self.position.offset + bytes + SEAL_BYTES > self.options.segment_bytes;
+        let is_full = self.position.offset + bytes + SEAL_BYTES > self.segment_bytes;
         // A batch that is larger than a segment gets its own segment, which then grows beyond the usual size.
         if self.is_sealed || (is_full && self.position.offset > self.preamble_end) {
-            self.rotate()?;
+            self.rotate(false)?;
         }
         let end = self.position.offset + bytes + SEAL_BYTES;
         if end > self.reserved {
@@ -171,7 +190,7 @@ impl Segments {
     }
 
     /// Seals and syncs the current segment, then starts the next one.
-    fn rotate(&mut self) -> Result<(), WriteError> {
+    fn rotate(&mut self, rewrites_all: bool) -> Result<(), WriteError> {
         // Stop zero-filling this segment, so that the helper prepares the spare file sooner.
         self.frontier.advance(u64::MAX);
         let spare = self.take_spare()?;
@@ -185,7 +204,7 @@ impl Segments {
             self.metrics.record_fsync();
             self.is_sealed = true;
         }
-        let records = self.position.contents.initial_records(self.options.segment_bytes);
+        let records = self.position.contents.initial_records(self.options.segment_bytes, rewrites_all);
         let first_sequence = self.position.sequence;
         let start = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
         let SegmentStart { offset, sequence } = match start {
@@ -202,11 +221,13 @@ impl Segments {
         (self.position.offset, self.position.sequence) = (offset, sequence);
         (self.preamble_end, self.batch_first) = (offset, sequence);
         self.frontier = Arc::new(Frontier::at(offset));
-        self.reserved = self.options.segment_bytes.max(offset);
+        self.segment_bytes = self.spare_bytes;
+        self.reserved = self.segment_bytes.max(offset);
         self.is_sealed = false;
         self.metrics
             .set_compaction_blockers(self.position.contents.compaction_blockers(self.options.segment_bytes));
         self.remove_obsolete();
+        self.spare_bytes = self.options.segment_bytes_after(self.position.contents.segments.len());
         Ok(())
     }
 
@@ -259,7 +280,7 @@ impl Segments {
     /// Asks the helper for the spare file, and returns the channel for its response.
     fn request_spare(&self) -> Receiver<SpareResult> {
         let (reply, responses) = channel();
-        self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, reply });
+        self.helper.submit(HelperJob::Spare { bytes: self.spare_bytes, reply });
         responses
     }
 
@@ -289,8 +310,8 @@ impl Segments {
                 Err(_) => {}
             }
         }
-        let is_due = self.position.offset > self.options.segment_bytes / 2
-            || self.metrics.disk_full_reason().is_some();
+        let is_due =
+            self.position.offset > self.segment_bytes / 2 || self.metrics.disk_full_reason().is_some();
         if is_due && matches!(self.spare, Spare::Absent) {
             self.spare = Spare::Requested(self.request_spare());
         }
@@ -298,8 +319,8 @@ impl Segments {
             return Ok(());
         };
         let from = self.zeros_until;
-        if self.position.offset + ZEROS_AHEAD_BYTES / 2 > from && from < self.options.segment_bytes {
-            let until = (from + ZEROS_AHEAD_BYTES).min(self.options.segment_bytes);
+        if self.position.offset + ZEROS_AHEAD_BYTES / 2 > from && from < self.segment_bytes {
+            let until = (from + ZEROS_AHEAD_BYTES).min(self.segment_bytes);
             // This is set before the zeros are written. If the writer overtakes the helper thread, it writes
             // where there are no zeros yet, which is slower but just as correct.
             self.zeros_until = until;
@@ -333,6 +354,26 @@ impl RaftLogBackend for Segments {
 
     fn begin(&mut self) {
         self.helper.start();
+    }
+
+    fn shrink(&mut self) -> Result<(), WriteError> {
+        if !self.options.is_elastic {
+            return Ok(());
+        }
+        self.end();
+        let disk = Arc::clone(&self.disk);
+        let io_error = |error| classify(&*disk, "", &error);
+        self.spare = Spare::Absent;
+        if disk.list().map_err(io_error)?.iter().any(|name| name == segment::SPARE) {
+            disk.remove(segment::SPARE).map_err(io_error)?;
+        }
+        let used_bytes = directory_bytes(&*disk).map_err(io_error)?.max(self.reserved);
+        let live_bytes = self.position.contents.rewritable_bytes(self.options.segment_bytes);
+        if live_bytes.is_some_and(|live_bytes| used_bytes > 2 * live_bytes + ELASTIC_BYTES_MIN) {
+            self.spare_bytes = self.options.segment_bytes_after(0);
+            self.rotate(true)?;
+        }
+        Ok(())
     }
 
     fn end(&mut self) {

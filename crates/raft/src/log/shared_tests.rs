@@ -5,10 +5,11 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::disk::memory_fs::MemoryFs;
+use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
 use crate::{GroupId, Leadership};
 
-const OPTIONS: LogOptions = LogOptions { segment_bytes: 16 << 10, sync: true, memory_bytes_max: 2_000 };
+const OPTIONS: LogOptions =
+    LogOptions { segment_bytes: 16 << 10, is_elastic: false, sync: true, memory_bytes_max: 2_000 };
 const OTHER: GroupId = GroupId(7);
 
 struct Logs {
@@ -21,8 +22,12 @@ struct Logs {
 
 impl Logs {
     fn new() -> Logs {
+        Self::with_options(OPTIONS)
+    }
+
+    fn with_options(options: LogOptions) -> Logs {
         let memory_fs = MemoryFs::default();
-        let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], OPTIONS).unwrap();
+        let (node, writer, _) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
         let [first, other] = [GroupId::SYSTEM, OTHER].map(|group| node.group(group).unwrap());
         Logs { memory_fs, node, writer, first, other }
     }
@@ -186,4 +191,26 @@ fn entries_that_are_no_longer_in_memory_are_read_from_disk() {
     }
     let lengths: Vec<_> = read.finish().iter().map(|entry| entry.payload.len()).collect();
     assert_eq!(lengths, [500, 500, 500, 7]);
+}
+
+#[test]
+fn an_elastic_log_shrinks_on_close_and_survives_a_crash_meanwhile() {
+    let options = LogOptions { segment_bytes: 8 << 20, is_elastic: true, ..OPTIONS };
+    let mut logs = Logs::with_options(options);
+    logs.append(OTHER, 5, 20_000);
+    logs.append(GroupId::SYSTEM, 8, 200_000);
+    assert_eq!(logs.segments(), 4, "segments double in size");
+    logs.fill(0);
+    let (written, open_calls) = (logs.other.read(0..9, usize::MAX).unwrap(), logs.memory_fs.call_count());
+    drop(logs.node.close());
+    while logs.writer.step() == WriteProgress::Wrote {}
+    assert_eq!(logs.memory_fs.live().names().len(), 1);
+    let calls = logs.memory_fs.calls();
+    for end in open_calls..=calls.len() {
+        let after_power_loss = MemoryFs::from_image(synced_only(&Image::default(), &calls[..end]));
+        for memory_fs in [MemoryFs::from_calls(&calls[..end]), after_power_loss] {
+            let (node, ..) = NodeLog::open(memory_fs.disk("log"), [7; 24], options).unwrap();
+            assert_eq!(node.group(OTHER).unwrap().read(0..9, usize::MAX).unwrap(), written);
+        }
+    }
 }

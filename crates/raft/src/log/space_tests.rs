@@ -16,7 +16,8 @@ use crate::disk::memory_fs::{Fault, MemoryFs};
 use crate::disk::{Disk, DiskFile, RealDisk};
 
 const OWNER: [u8; 24] = [7; 24];
-const OPTIONS: LogOptions = LogOptions { segment_bytes: 16 << 10, sync: true, memory_bytes_max: 1_000 };
+const OPTIONS: LogOptions =
+    LogOptions { segment_bytes: 16 << 10, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
 const LEADER: Leadership = Leadership { term: 0, node: 0 };
 
 fn append(log: &Log, len: usize, acknowledged: &Arc<AtomicUsize>) {
@@ -185,7 +186,8 @@ fn zero_filling_never_overwrites_records() {
     let directory = tempfile::tempdir().unwrap();
     let (sender, start) = channel();
     let disk = || Arc::new(SlowZeros(RealDisk::new(directory.path()).unwrap(), sender.clone()));
-    let options = LogOptions { segment_bytes: 32 << 20, sync: true, memory_bytes_max: 1_000 };
+    let options =
+        LogOptions { segment_bytes: 32 << 20, is_elastic: false, sync: true, memory_bytes_max: 1_000 };
     let (log, writer, _) = Log::open(disk(), OWNER, options).unwrap();
     let thread = writer.spawn();
     let acknowledged = Arc::new(AtomicUsize::new(0));

@@ -152,6 +152,7 @@ pub(crate) fn open_log<T: Runtime>(
     let is_standalone = move || cluster_membership.others().is_empty();
     let options = LogOptions {
         segment_bytes: config.segment_bytes,
+        is_elastic: config.is_log_elastic,
         sync: config.sync,
         memory_bytes_max: config.log_memory_bytes_max,
     };

@@ -12,6 +12,7 @@
 pub(crate) mod address_change;
 pub(crate) mod admission;
 pub(crate) mod change;
+mod compaction;
 pub(crate) mod crash_notice;
 pub(crate) mod environment;
 pub(crate) mod event_log;

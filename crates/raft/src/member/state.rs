@@ -90,6 +90,11 @@ impl<T: Runtime> MemberState<T> {
         self.server.snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes)
     }
 
+    /// Returns the log growth below which rewriting the snapshot would cost too much.
+    pub(super) fn snapshot_threshold_bytes(&self) -> u64 {
+        self.snapshot_bytes().saturating_mul(self.config.snapshot_log_percent) / 100
+    }
+
     /// Returns whether this node is the only voter, and so a quorum by itself.
     pub(crate) fn is_sole_voter(&self, current: &Metrics<T>) -> bool {
         let mut voters = current.membership_config.membership().voter_ids();

@@ -353,8 +353,7 @@ impl Watcher {
         self.bytes_at_snapshot = Some(before);
         let new_bytes = bytes - before;
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
-        let threshold = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
-        let is_due = (is_long || is_large) && new_bytes >= threshold;
+        let is_due = (is_long || is_large) && new_bytes >= inner.snapshot_threshold_bytes();
         let is_corrupt = inner.watched.is_snapshot_corrupt.swap(false, Ordering::Relaxed);
         if is_corrupt {
             tracing::error!("this node's snapshot is corrupt; writing a new one. Check the disk");

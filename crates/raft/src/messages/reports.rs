@@ -20,6 +20,8 @@ pub enum ReplicaStatus {
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ReplicaReport {
+    /// Whether the replica is read-only and has no write in progress.
+    pub is_frozen: bool,
     pub state: ReplicaStatus,
     /// If the node leads the group: its members, with their voting status.
     pub led: Option<Vec<(MemberId, bool)>>,

@@ -114,6 +114,11 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Lets clients use an open replica, because it has become a member of its group.
     fn serve(&self, group: GroupId, member: Member<T>);
 
+    /// Returns whether a replica is read-only and has no write in progress.
+    fn is_frozen(&self, _group: GroupId) -> bool {
+        false
+    }
+
     /// Stops serving a replica that is about to be closed.
     fn withdraw(&self, group: GroupId);
 

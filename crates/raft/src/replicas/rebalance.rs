@@ -218,7 +218,11 @@ mod tests {
     fn a_transfer_is_due_if_the_preferred_leader_is_a_responsive_follower() {
         let group = GroupId(2);
         let report = |(node, lag_us)| {
-            let replica = ReplicaReport { state: ReplicaStatus::Online, led: (node == 1).then(Vec::new) };
+            let replica = ReplicaReport {
+                state: ReplicaStatus::Online,
+                led: (node == 1).then(Vec::new),
+                is_frozen: false,
+            };
             (node, NodeReport { lag_us, replicas: [(group, replica)].into(), ..NodeReport::default() })
         };
         let reports = Reports([(1, 0), (2, 0), (3, 90_000)].map(report).into());

@@ -33,6 +33,15 @@ impl Reports {
             && states.any(|state| state == Some(&ReplicaStatus::Online))
     }
 
+    /// Returns a node that leads a group and may still commit writes.
+    pub fn writing_leader(&self, group: GroupId) -> Option<MemberId> {
+        let is_writing = |replica: &ReplicaReport| replica.led.is_some() && !replica.is_frozen;
+        self.0
+            .iter()
+            .find(|(_, report)| report.replicas.get(&group).is_some_and(is_writing))
+            .map(|(node, _)| *node)
+    }
+
     /// Returns the node that leads a group, and the group's members, with their voting status.
     pub fn leader(&self, group: GroupId) -> Option<(MemberId, &[(MemberId, bool)])> {
         self.0.iter().find_map(|(node, report)| Some((*node, report.replicas.get(&group)?.led.as_deref()?)))
@@ -47,7 +56,14 @@ impl<T: Runtime> ReplicaManager<T> {
         let report = |(group, state)| {
             let member = if group == GroupId::SYSTEM { Some(&self.system) } else { open.get(&group) };
             let serving = member.filter(|_| state == ReplicaStatus::Online);
-            (group, ReplicaReport { led: serving.and_then(|member| member.inner.led_members()), state })
+            (
+                group,
+                ReplicaReport {
+                    led: serving.and_then(|member| member.inner.led_members()),
+                    state,
+                    is_frozen: self.host.is_frozen(group),
+                },
+            )
         };
         let replicas = states.into_iter().map(report).collect();
         let members = &self.environment.cluster_membership;
@@ -95,7 +111,9 @@ mod tests {
     #[test]
     fn a_quorum_needs_an_online_replica_but_no_leader() {
         let has_quorum = |states: Vec<ReplicaStatus>| {
-            let replicas = states.into_iter().map(|state| [(GroupId(2), ReplicaReport { state, led: None })]);
+            let replicas = states
+                .into_iter()
+                .map(|state| [(GroupId(2), ReplicaReport { state, led: None, is_frozen: false })]);
             let nodes = replicas.map(|all| NodeReport { replicas: all.into(), ..NodeReport::default() });
             Reports((1..).zip(nodes).collect()).has_quorum(GroupId(2), &[1, 2, 3])
         };

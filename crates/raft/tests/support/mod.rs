@@ -157,6 +157,7 @@ pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory
         leases_allowed: true,
         log_store: samyama_raft::LogStore::Files,
         segment_bytes: 1 << 20,
+        is_log_elastic: false,
         log_memory_bytes_max: 16 << 20,
         snapshot_log_bytes: 1 << 30,
         snapshot_log_entries: 1 << 30,

@@ -7,6 +7,7 @@
 mod index_builds;
 mod vector_builds;
 mod vector_files;
+mod write_options;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
@@ -23,19 +24,13 @@ use samyama_graph::View;
 use samyama_raft::{Leadership, LogIndex};
 
 use self::vector_files::VectorFiles;
+use self::write_options::WriteGate;
+pub use self::write_options::WriteOptions;
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::history::History;
-use crate::history::changes::CaptureMode;
 use crate::host::{Host, Tokio, with_timeout};
 use crate::keys::{ForwardKey, ForwardKeyStatus, KeyTable};
 use crate::limits::{EPOCHS_MAX, FINGERPRINTS_MAX, PREPARED_MAX};
-
-/// The options of a database that apply to each commit.
-#[derive(Default)]
-pub struct WriteOptions {
-    pub is_read_only: bool,
-    pub capture_mode: CaptureMode,
-}
 
 /// The newest applied view, with the log index and the leader that it belongs to.
 #[derive(Clone)]
@@ -181,7 +176,7 @@ pub struct ReplicaState {
     pub keys: Mutex<KeyTable>,
     /// Updated before each view is published.
     pub history: Arc<History>,
-    write_options: OnceLock<Box<dyn Fn() -> WriteOptions + Send + Sync>>,
+    write_gate: WriteGate,
     /// The views of in-flight entries, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
     /// The graph's fingerprint after each of the newest entries, oldest first.
@@ -217,7 +212,7 @@ impl ReplicaState {
             upcoming: Mutex::default(),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
-            write_options: OnceLock::new(),
+            write_gate: WriteGate::default(),
             prepared: Mutex::default(),
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
@@ -228,15 +223,6 @@ impl ReplicaState {
 
     pub fn host(&self) -> &Arc<dyn Host> {
         &self.host
-    }
-
-    pub fn write_options(&self) -> WriteOptions {
-        self.write_options.get().map(|source| source()).unwrap_or_default()
-    }
-
-    /// The source is called on every use: a copy of the options would lag behind an acknowledged ALTER DATABASE.
-    pub fn set_write_options_source(&self, source: impl Fn() -> WriteOptions + Send + Sync + 'static) {
-        self.write_options.get_or_init(|| Box::new(source));
     }
 
     /// Returns the cumulative bytes allocated by graph changes on this node. Its growth since a view was

@@ -13,7 +13,16 @@ use super::transaction::Transaction;
 use crate::engine::{Statement, WriteResult};
 use crate::keys::TransactionKeys;
 use crate::limits::LIGHT_EFFECTS_MAX;
-use crate::state::ReplicaState;
+use crate::state::{ReplicaState, WriteOptions};
+
+/// Repeats the session's check of the catalog, because a write may have run or waited for locks since then.
+pub(super) fn catalog_rejection(options: &WriteOptions) -> Option<Rejection> {
+    if options.may_be_closed {
+        Some(Rejection::NotLeader)
+    } else {
+        options.is_read_only.then_some(Rejection::ReadOnly)
+    }
+}
 
 impl OpenEpoch {
     fn check_commit(
@@ -21,11 +30,15 @@ impl OpenEpoch {
         transaction: &Transaction,
         keys: &TransactionKeys,
         replica: &ReplicaState,
+        options: &WriteOptions,
     ) -> Result<(), Rejection> {
         self.check_open(transaction)?;
         match self.keys.status(keys, replica) {
-            KeyStatus::New if replica.write_options().is_read_only && !transaction.effects.is_empty() => {
-                Err(Rejection::ReadOnly)
+            KeyStatus::New
+                if !transaction.effects.is_empty()
+                    && let Some(rejection) = catalog_rejection(options) =>
+            {
+                Err(rejection)
             }
             KeyStatus::New => {
                 let mut all = transaction.authorizations.iter();
@@ -48,7 +61,8 @@ impl Core {
         let JobKind::Commit { transaction, forward } = &mut job.kind else { return };
         let (id, keys) =
             (job.id, TransactionKeys { forward: *forward, client: transaction.client_key.clone() });
-        if let Err(rejection) = open.check_commit(transaction, &keys, &self.replica) {
+        let permit = self.replica.write_permit();
+        if let Err(rejection) = open.check_commit(transaction, &keys, &self.replica, &permit.options) {
             return self.abort_job(job, rejection);
         }
         if let Some(error) = transaction.rebuild_error.take() {
@@ -121,13 +135,14 @@ impl Core {
         mut result: WriteResult,
     ) {
         let Some(open) = &mut self.open else { return self.requeue(job) };
+        let permit = self.replica.write_permit();
         if !matches!(open.keys.status(&statement.keys, &self.replica), KeyStatus::New) {
             // Another transaction has claimed the key. The rerun receives that transaction's result.
             self.requeue(job);
         } else if result.effects.is_empty() && !statement.claims_key {
             open.respond(Waiter::new(job, Ok(result)));
-        } else if self.replica.write_options().is_read_only {
-            reject(job, Rejection::ReadOnly);
+        } else if let Some(rejection) = catalog_rejection(&permit.options) {
+            reject(job, rejection);
         } else {
             transaction.changes_bytes = result.effects_bytes;
             transaction.builds.append(&mut result.builds);

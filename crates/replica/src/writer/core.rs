@@ -12,6 +12,7 @@ use samyama_base::ticks::TimeSlice;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::WriterLimits;
+use super::commit::catalog_rejection;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, key_record};
 use super::head::Head;
 use super::history::Effects;
@@ -240,8 +241,9 @@ impl Core {
             self.end(id);
             return false;
         };
-        if self.replica.write_options().is_read_only {
-            self.abort_job(job, Rejection::ReadOnly);
+        let permit = self.replica.write_permit();
+        if let Some(rejection) = catalog_rejection(&permit.options) {
+            self.abort_job(job, rejection);
             return false;
         }
         if job.attempts.is_long || has_many_rows(&statement) {

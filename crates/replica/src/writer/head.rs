@@ -65,6 +65,12 @@ pub enum HeadError {
 /// A savepoint taken before a statement. Without a copy, rollback rebuilds the head.
 pub struct Savepoint(pub(super) Option<Draft>);
 
+impl Drop for Head {
+    fn drop(&mut self) {
+        self.replica.set_accepted(0);
+    }
+}
+
 impl Head {
     pub fn new(epoch: WriterEpoch, view: &View, replica: Arc<ReplicaState>) -> Self {
         let (last_commit_us, record_memory) =
@@ -207,6 +213,7 @@ impl Head {
         }
         self.reservation = reservation;
         self.last_commit_us = commit_us;
+        self.replica.set_accepted(number);
         self.draft.finish_transaction(number);
         self.batch.push(effects);
         let (node, relationship) = (self.draft.next_node_id(), self.draft.next_relationship_id());

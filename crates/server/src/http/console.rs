@@ -131,7 +131,7 @@ fn settings(handlers: &Handlers, host: &str) -> String {
 /// Returns the Bolt address on the host that served the page. The browser can reach that host, but possibly
 /// not the node's cluster address.
 pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
-    let address = handlers.node_context.system().raft.status().address.bolt;
+    let address = handlers.node_context.cluster_status().address.bolt;
     match (host_of(host), address.rsplit_once(':')) {
         (host, Some((_, port))) if !host.is_empty() => format!("{host}:{port}"),
         _ => address,
@@ -140,7 +140,7 @@ pub fn bolt_address(handlers: &Handlers, host: &str) -> String {
 
 /// Returns the addresses of all members as Content-Security-Policy sources.
 fn bolt_sources(handlers: &Handlers, host: &str) -> String {
-    let members = handlers.node_context.system().raft.status().members;
+    let members = handlers.node_context.cluster_status().members;
     let mut addresses: Vec<String> = members.into_iter().map(|member| member.address.bolt).collect();
     addresses.push(bolt_address(handlers, host));
     // CSP cannot express IPv6 addresses.

@@ -13,7 +13,7 @@ use super::{Handlers, NOT_SERVED, console, json, status, text};
 /// Returns this node's addresses, using the host name from the request.
 pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     let bolt = console::bolt_address(handlers, host);
-    let address = handlers.node_context.system().raft.status().address.http;
+    let address = handlers.node_context.cluster_status().address.http;
     let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &address } else { host });
     let document = json!({
         "bolt_direct": format!("bolt://{bolt}"),

@@ -19,7 +19,7 @@ use crate::limits::READY_TIMEOUT;
 /// Returns the node's status as a JSON object. `python/samyama/_client/status.py` reads it.
 pub fn page(handlers: &Handlers) -> String {
     let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
-    let status = database.raft.status();
+    let status = handlers.node_context.status_of(database);
     let mut others = handlers.node_context.databases();
     others.retain(|other| other.group != database.group && !other.is_composite());
     let health = handlers.node_context.health();

@@ -88,6 +88,10 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         }
     }
 
+    fn is_frozen(&self, group: GroupId) -> bool {
+        self.states.lock().get(&group).is_some_and(|replica| replica.is_frozen())
+    }
+
     fn withdraw(&self, group: GroupId) {
         if let Some(node_context) = self.node_context.upgrade() {
             node_context

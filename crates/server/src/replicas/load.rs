@@ -55,7 +55,7 @@ pub async fn load_databases(
     startup.end()?;
     match node_context.database(DEFAULT_DATABASE) {
         // An embedded database has no other node to fall back on.
-        DatabaseLookup::Quarantined(_, reason) if config.listen.bolt.is_empty() => {
+        DatabaseLookup::Quarantined(_, reason) if config.is_embedded() => {
             Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {reason}")))
         }
         _ => Ok(()),

@@ -23,11 +23,19 @@ pub(super) fn open(
     replica: Arc<ReplicaState>,
 ) {
     let (catalog, name) = (Arc::clone(node_context.shared_catalog()), Arc::clone(&record.desired.name));
-    replica.set_write_options_source(move || match catalog.load().databases.get(&name) {
-        Some(current) => {
-            WriteOptions { is_read_only: current.is_read_only, capture_mode: current.capture_mode }
+    let (lease, group, is_read_only) =
+        (Arc::clone(&node_context.security.lease), record.group, config.is_read_only);
+    replica.set_write_options_source(move || {
+        // Read before the catalog, because the lease may be renewed in between.
+        let is_current = lease.is_catalog_current();
+        match catalog.load().databases.get(&name).filter(|current| current.group == group) {
+            Some(current) => WriteOptions {
+                is_read_only: is_read_only || current.is_read_only,
+                may_be_closed: current.desired.is_stopped || !is_current,
+                capture_mode: current.capture_mode,
+            },
+            None => WriteOptions { may_be_closed: true, ..WriteOptions::default() },
         }
-        None => WriteOptions::default(),
     });
     let id = DatabaseId { name: &record.desired.name, group: record.group, uuid: Arc::clone(&record.uuid) };
     let database =

@@ -268,7 +268,15 @@ fn check(
     // A keyed write may already be committed. The writer replays its result or rejects it.
     let has_key = settings.client_key.is_some() || settings.forward.is_some();
     let writes = plan.kind() != PlanKind::Read && plan.mode() != PlanMode::Explain;
-    if writes && !has_key && settings.database.replica.write_options().is_read_only {
+    if writes && client.node_context.settings.is_read_only {
+        return Err(failures::opened_read_only());
+    }
+    if writes
+        && !has_key
+        && let options = settings.database.replica.write_options()
+        && options.is_read_only
+        && !options.may_be_closed
+    {
         return Err(failures::read_only_database(Some(&settings.database.name)));
     }
     let missing: Vec<Arc<str>> =

@@ -118,14 +118,8 @@ pub struct MemoryStats {
 impl MemoryManager {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
-        let smallest = meter::memory_limits().into_iter().map(|limit| limit.bytes).min();
-        let bytes_max = match (bytes_max, smallest) {
-            (0, None) => u64::MAX,
-            (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
-            (set, _) => set,
-        };
         let manager = Self {
-            bytes_max,
+            bytes_max: limit_bytes(bytes_max),
             meter: Meter::new(),
             stats: Mutex::default(),
             purged_at: Mutex::new(Instant::now()),
@@ -307,6 +301,15 @@ pub async fn track_entity_count(manager: Arc<MemoryManager>, count: impl Fn() ->
 fn return_freed_memory() {
     // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
+}
+
+/// Returns the memory limit of a node. A setting of 0 selects a share of the machine's or container's memory.
+pub fn limit_bytes(configured: u64) -> u64 {
+    match (configured, meter::memory_limits().into_iter().map(|limit| limit.bytes).min()) {
+        (0, None) => u64::MAX,
+        (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
+        (set, _) => set,
+    }
 }
 
 #[cfg(test)]

@@ -25,7 +25,8 @@ use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
 use samyama_raft::{
-    ClockCorrection, GroupId, LogIndex, MemberId, MembershipState, NodeHealth, RaftProcess, RaftStatus, Tokio,
+    ClockCorrection, GroupId, LogIndex, MemberId, MembershipState, NodeAddress, NodeHealth, RaftProcess,
+    RaftStatus, Tokio,
 };
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog, SystemCatalog};
 use samyama_replica::engine::cores::CORES;
@@ -97,6 +98,10 @@ pub struct Settings {
     pub query_memory_bytes_max: usize,
     /// The address at which clients reach this node.
     pub advertised_address: AdvertisedAddress,
+    /// Where an embedded database is served. Its membership does not record that.
+    pub served_address: OnceLock<NodeAddress>,
+    /// Whether an embedded database was opened with `read_only`.
+    pub is_read_only: bool,
     /// Every setting with its value as a string, for SHOW SETTINGS.
     pub flat: Vec<(String, String)>,
     /// The edition of Neo4j that `dbms.components()` reports.
@@ -132,6 +137,8 @@ impl NodeContext {
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 advertised_address: AdvertisedAddress::new(config),
+                served_address: OnceLock::new(),
+                is_read_only: config.is_read_only,
                 flat: config.flat_settings.clone(),
                 edition: config.procedures.edition.clone(),
                 data_directory: raft.as_ref().and_then(RaftProcess::directory),
@@ -160,6 +167,20 @@ impl NodeContext {
     /// Returns the `system` database, whose membership defines the cluster.
     pub fn system(&self) -> &Arc<Database> {
         &self.databases.system
+    }
+
+    /// Returns the status of a database's group, with the address at which this node is served.
+    pub fn status_of(&self, database: &Database) -> RaftStatus {
+        let mut status = database.raft.status();
+        if let Some(served) = self.settings.served_address.get() {
+            status.address = served.clone();
+            status.members.iter_mut().for_each(|member| member.address = served.clone());
+        }
+        status
+    }
+
+    pub fn cluster_status(&self) -> RaftStatus {
+        self.status_of(self.system())
     }
 
     /// Returns the locally applied catalog of users, privileges, databases and aliases.

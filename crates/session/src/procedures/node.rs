@@ -11,7 +11,7 @@ use samyama_base::os_usage;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 use samyama_procedures::native::{OpenResult, rows};
-use samyama_raft::{MembershipState, Reason};
+use samyama_raft::{MembershipState, RaftStatus, Reason};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
 
@@ -36,7 +36,9 @@ pub const PROCEDURES: &[SessionNative] = &[
         signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
             voter :: BOOLEAN)",
         description: "The members of this database. Those of `system` are the members of the cluster.",
-        ..SessionNative::dbms(|_, session, context| to_cursor(context, members(&session.database)))
+        ..SessionNative::dbms(|_, session, context| {
+            to_cursor(context, members(&session.node_context.status_of(&session.database)))
+        })
     },
     SessionNative {
         signature: "samyama.elections() :: (database :: STRING, term :: INTEGER, atMillis :: INTEGER, \
@@ -141,8 +143,7 @@ fn rows_per_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row
     session.node_context.databases().iter().flat_map(list).collect()
 }
 
-fn members(database: &Database) -> Vec<Row> {
-    let status = database.raft.status();
+fn members(status: &RaftStatus) -> Vec<Row> {
     let role = |id: u64| match status.leader {
         _ if id == status.id => role_name(status.role),
         Some(leader) if leader == id => "leader",

@@ -142,7 +142,7 @@ fn member_row(member: &MemberStatus, status: &RaftStatus) -> Vec<Value> {
 }
 
 fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> OpenResult {
-    let status = session.node_context.system().raft.status();
+    let status = session.node_context.cluster_status();
     let is_down = |id| session.node_context.health().is_some_and(|health| health.is_down(id));
     rows(
         status
@@ -194,7 +194,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
 
 /// Returns the members and the leader of a database. There are no reports on an in-memory node.
 fn locate(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
-    let cluster = node_context.system().raft.status();
+    let cluster = node_context.cluster_status();
     let leader = reports.map_or(Some(cluster.id), |reports| Some(reports.leader(record.group)?.0));
     match node_context.database(&record.desired.name) {
         // The leader knows the followers' lag. Without a leader, a replica is more informative than the

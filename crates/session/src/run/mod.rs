@@ -274,6 +274,13 @@ impl Session for ClientSession {
         if let Mode::Composite(transaction) = &open.mode {
             // Each subquery checks privileges on its own database.
             self.client.security_context(&open.settings)?;
+            if transaction.has_writes() {
+                let composite = &open.settings.database;
+                Box::pin(self.client.require_running(composite)).await?;
+                if composite.replica.write_options().is_read_only {
+                    return Err(failures::read_only_database(Some(&composite.name)));
+                }
+            }
             let bookmark = Box::pin(transaction.commit()).await;
             self.client.registration.end(true);
             return Ok(CommitReply {

@@ -87,7 +87,8 @@ class Databases(Accounts):
             self.fail("`ALTER DATABASE` requires at least one clause with SET")
         if self.accept_word("OPTIONS"):
             self._database_options(command, at)
-        command.wait_seconds = self._wait()
+        # A copy exists only in memory at first.
+        command.wait_seconds = self._wait(by_default=command.copy_of is not None)
         command.end = self.end()
         return command
 
@@ -169,9 +170,9 @@ class Databases(Accounts):
             start, self.end(), name, if_exists, is_composite, drops_aliases, wait
         )
 
-    def _wait(self) -> ast.Expr | None:
+    def _wait(self, *, by_default: bool = False) -> ast.Expr | None:
         """Parses WAIT or NOWAIT. Returns the timeout, in seconds."""
-        if self.accept_word("NOWAIT") or not self.accept_word("WAIT"):
+        if self.accept_word("NOWAIT") or not (self.accept_word("WAIT") or by_default):
             return None
         start = self.start()
         if self.kinds[self.at] == EOF or self.is_op(";"):

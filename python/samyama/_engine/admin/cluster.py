@@ -28,6 +28,8 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its seed id, and whether seeding is still in progress (until its access mode is next set).
     seed: str | None = None
     seeding: bool | None = None
+    #: While seeding, the group of the database that it is a copy of.
+    source_group: int | None = None
     stopped: bool = False
     read_only: bool = False
     #: ``DIFF`` or ``FULL`` if its change feed is on.

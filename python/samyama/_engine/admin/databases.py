@@ -5,7 +5,8 @@ from uuid import UUID
 
 from samyama._base import codes
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE, name_error
-from samyama._engine.admin.cluster import Cluster, now_ms
+from samyama._base.quorum import is_quorum
+from samyama._engine.admin.cluster import Cluster, DatabaseNode, now_ms
 from samyama._engine.admin.command import (
     Mode,
     Operation,
@@ -22,6 +23,7 @@ ALIAS_EXISTS = (codes.EXISTING_ALIAS_FOUND, "42N11")
 #: The key prefix under which an alias node stores its PROPERTIES.
 ALIAS_PROPERTY = "property."
 
+_NOT_SEEDED = "is stopped, or still being copied to its primaries. Run START DATABASE ... WAIT on it, or drop it."
 _DROP_ALIASES = "MATCH (alias:Alias) WHERE alias.name IN $names DELETE alias RETURN 1"
 _COPY_DENIALS = """
     MATCH (denial:Privilege {denied: true})-[:OF_ROLE]->(role:Role) WHERE denial.graph IN $graphs
@@ -102,11 +104,33 @@ def _copy(
     return str(context.call("engine.seedFrom", source, as_of)[0]["seed"])
 
 
-def _drop(context: Context, cluster: Cluster, name: str, aliases: list[str]) -> None:
+def _is_seeded(context: Context, database: DatabaseNode) -> bool:
+    """A seed begins in the memory of one node, which then is the only voter until others have caught up."""
+    if not database.seeding:
+        return True
+    voters = {
+        replica["id"]
+        for replica in context.call("engine.replicas")
+        if replica["database"] == database.name
+        and replica["voter"]
+        and replica["state"] not in ("absent", "starting", "stopped", "quarantined")
+    }
+    return is_quorum(voters, database.primaries)
+
+
+def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: list[str]) -> None:
     """Drops a database with its privileges, its constituents and these aliases.
 
     The syntax does not reveal whether a composite database or alias is affected, so those privileges are checked here.
     """
+    name = operation.name
+    for copy in cluster.databases.values():
+        if (
+            copy.source_group
+            and copy.source_group == cluster.databases[name].group
+            and not _is_seeded(context, copy)
+        ):
+            raise operation.failed(f"Its copy '{copy.name}' {_NOT_SEEDED}")
     if cluster.is_composite(name):
         context.call("engine.require", "drop_composite_database")
     if names := aliases + cluster.constituents(name):
@@ -137,6 +161,8 @@ def define_database(
     name, cluster = name.lower(), Cluster(context)
     operation = Operation(verb_of(mode), "composite " * is_composite + "database", name)
     exists = name in (*cluster.databases, SYSTEM_DATABASE)
+    if operation.verb == "alter" and name in cluster.aliases:
+        raise operation.failed(f"It is an alias of '{cluster.resolve(name)}'.", NOT_FOUND)
     if is_skipped(mode, exists=exists):
         return 0
     if mode == "create" and exists:
@@ -154,7 +180,7 @@ def define_database(
         if copy_of is not None:
             seed = _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
         if exists:
-            _drop(context, cluster, name, [])
+            _drop(context, operation, cluster, [])
         cluster.create(name, is_composite=is_composite, seed=seed)
     database = cluster.databases[name]
     if primaries is not None:
@@ -178,8 +204,12 @@ def define_database(
     if seed is not None:
         # No write may be acknowledged while there is only one replica.
         database.read_only = database.seeding = True
+        if copy_of is not None:
+            database.source_group = cluster.databases[cluster.resolve(copy_of.lower())].group
     elif is_read_only is not None:
-        database.read_only, database.seeding = is_read_only, None
+        if not _is_seeded(context, database):
+            raise operation.failed(f"It {_NOT_SEEDED}")
+        database.read_only, database.seeding, database.source_group = is_read_only, None, None
     cluster.save()
     return 1
 
@@ -196,7 +226,7 @@ def drop_database(
     if (aliases := cluster.aliases_for(name)) and not drops_aliases:
         advice = "Drop the alias first, or write CASCADE ALIASES."
         raise operation.failed(f"The alias '{aliases[0]}' refers to it. {advice}")
-    _drop(context, cluster, name, aliases)
+    _drop(context, operation, cluster, aliases)
     cluster.save()
     return 1
 

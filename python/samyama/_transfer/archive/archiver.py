@@ -343,6 +343,9 @@ class Archiver:
                 del self.problems[task]
         if self._catalog is not None and self._catalog[1].done():
             if listed := self._attempt("the databases", self._catalog[1].result):
+                if not self._listed:
+                    # Only now is it known which databases were dropped.
+                    self._done_at.pop("expiry", None)
                 self._listed_at, self._listed = self._catalog[0], listed
             self._catalog = None
         if self._snapshot is not None and self._snapshot[2].done():

@@ -5,6 +5,7 @@
 use samyama_api::codes;
 
 use super::*;
+use crate::state::WriteOptions;
 use crate::writer::failures::from_rejection;
 
 /// The entry's eventual outcome.
@@ -303,4 +304,14 @@ fn retryable_rejections_never_commit() {
         assert_eq!(is_retried(&code), retried, "{rejection:?} becomes {code}");
         assert!(!(may_be_committed && retried));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn nothing_commits_once_the_database_may_be_closed() {
+    let fixture = Fixture::new(1).await;
+    let transaction = fixture.exec(None, increment(0)).await.expect("the database is open");
+    fixture.replica.set_write_options_source(|| WriteOptions { may_be_closed: true, ..Default::default() });
+    assert_eq!(fixture.commit(transaction).await, Err(Rejection::NotLeader));
+    assert!(matches!(fixture.write(increment(0)).await, Reply::Rejected(Rejection::NotLeader)));
+    assert_eq!(fixture.counter(0), 0);
 }

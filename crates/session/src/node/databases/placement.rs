@@ -32,7 +32,12 @@ pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<Stri
     let group = record.group;
     let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
-    if let Some(node) = primaries.iter().find(|node| !members.contains(&(**node, true))) {
+    let is_voter = |node: &&MemberId| members.contains(&(**node, true));
+    // Like any new database, a copy is complete without a minority that is down.
+    let is_replicated_copy =
+        record.is_seeding && 2 * primaries.iter().filter(is_voter).count() > primaries.len();
+    let is_needed = |node: &&MemberId| !is_replicated_copy || reports.0.contains_key(node);
+    if let Some(node) = primaries.iter().filter(is_needed).find(|node| !is_voter(node)) {
         return Some(format!("node {node} is not a primary yet"));
     }
     if let Some((node, _)) = members.iter().find(|(node, is_voter)| *is_voter && !primaries.contains(node)) {

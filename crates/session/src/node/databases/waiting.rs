@@ -65,7 +65,7 @@ enum WaitState {
 }
 
 /// Waits until a database has a leader and its desired placement, or until it is closed if it was stopped or
-/// dropped.
+/// dropped. A read-only database must also have finished the commits that were in progress.
 ///
 /// # Errors
 /// Describes what is still pending at the timeout.
@@ -107,6 +107,11 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
             return WaitState::Pending("this node has not opened it yet".into());
         }
         (Some(replicas), _) => replicas.fetch_reports().await,
+        (None, DatabaseLookup::Open(database))
+            if database.replica.write_options().is_read_only && !database.replica.is_frozen() =>
+        {
+            return WaitState::Pending("a write is still committing".into());
+        }
         (None, _) => return WaitState::Done,
     };
     let is_running = |group: &GroupId| {
@@ -154,6 +159,9 @@ fn may_still_commit(
 
 fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     let Some(pending) = placement::pending_reason(record, reports) else {
+        if let Some(node) = reports.writing_leader(record.group).filter(|_| record.is_read_only) {
+            return WaitState::Pending(format!("node {node} may still commit a write"));
+        }
         let is_due = reports.is_transfer_due(record.group, record.desired.leader);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
     };

@@ -79,6 +79,10 @@ impl CompositeTransaction {
         subtxs.reading.is_empty() && subtxs.writing.is_none()
     }
 
+    pub fn has_writes(&self) -> bool {
+        self.subtxs.lock().writing.is_some()
+    }
+
     /// Returns the update counters since the last call.
     pub(super) fn take_counters(&self) -> Counters {
         std::mem::take(&mut *self.counters.lock())

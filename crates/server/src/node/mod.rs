@@ -8,6 +8,8 @@
 //!   the pool of the same runtime.
 //! - The `samyama-planner` threads compile queries.
 
+mod embedded;
+
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
@@ -66,6 +68,8 @@ pub struct Node {
     node_context: Arc<NodeContext>,
     backend: Arc<SessionFactory>,
     addresses: Addresses,
+    bolt_listener: Arc<listen::BoltListener>,
+    http_state: Arc<HttpState>,
     threads: Mutex<Option<NodeThreads>>,
     /// Held while the node stops, so that a second call of [`Node::stop`] waits for the first.
     stopping: Mutex<()>,
@@ -120,7 +124,7 @@ impl Node {
     ) -> io::Result<Node> {
         reserve_standard_streams();
         let memory = MemoryManager::new(config.limits.memory_bytes_max);
-        let is_server = !config.listen.bolt.is_empty();
+        let is_server = !config.is_embedded();
         // An embedded database must not change process-wide settings.
         if is_server {
             memory.limit_huge_pages();
@@ -176,7 +180,7 @@ impl Node {
             }
             served
         });
-        let (node_context, backend, bolt) = match started {
+        let (node_context, backend, bolt_listener, bolt) = match started {
             Ok(started) => started,
             Err(error) => {
                 if let Some(thread) = thread {
@@ -210,7 +214,15 @@ impl Node {
             _tickers: tickers,
             _watchdog: watchdog,
         }));
-        Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
+        Ok(Node {
+            node_context,
+            backend,
+            addresses,
+            threads,
+            bolt_listener,
+            http_state,
+            stopping: Mutex::new(()),
+        })
     }
 
     pub fn addresses(&self) -> Addresses {
@@ -261,6 +273,11 @@ impl Node {
         threads.serving.block_on(async {
             if drain {
                 self.drain().await;
+            }
+            // A server must stop quickly, and runs long enough to finish its snapshots.
+            let is_healthy = self.node_context.lifecycle.failure().is_none();
+            if self.addresses.bolt.is_none() && is_healthy && !self.node_context.settings.is_read_only {
+                self.compact().await;
             }
             self.node_context.shutdown().await;
         });
@@ -321,7 +338,7 @@ impl Drop for Node {
     }
 }
 
-type Started = (Arc<NodeContext>, Arc<SessionFactory>, Option<SocketAddr>);
+type Started = (Arc<NodeContext>, Arc<SessionFactory>, Arc<listen::BoltListener>, Option<SocketAddr>);
 
 /// Opens the HTTP listener and serves startup progress. Returns the address, or None if HTTP is disabled.
 async fn open_http(config: &Config, http_state: &Arc<HttpState>) -> io::Result<Option<SocketAddr>> {
@@ -341,7 +358,7 @@ async fn serve(
     http_state: &HttpState,
 ) -> io::Result<Started> {
     // An embedding application keeps its own signal handlers and file limit.
-    let files_max = if config.listen.bolt.is_empty() {
+    let files_max = if config.is_embedded() {
         u64::MAX
     } else {
         logging::report_fatal_signals(&node_context)?;
@@ -390,7 +407,7 @@ async fn serve(
     let bolt = bind("listen.bolt", &config.listen.bolt).await?;
     let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = bolt {
-        tokio::spawn(listen::clients(listener, bolt_listener));
+        tokio::spawn(listen::clients(listener, Arc::clone(&bolt_listener)));
     }
     let console = config.console.clone();
     let downloads = Arc::new(tokio::sync::Semaphore::new(crate::http::DOWNLOADS_MAX));
@@ -414,7 +431,7 @@ async fn serve(
         tokio::spawn(ensure_initial_user(Arc::clone(&node_context), file));
     }
 
-    Ok((node_context, backend, address))
+    Ok((node_context, backend, bolt_listener, address))
 }
 
 /// Opens a listener, or returns None if the address is empty.
