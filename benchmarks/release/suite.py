@@ -243,7 +243,7 @@ def _measure_embedded() -> Iterator[Measurement]:
         baselines_us = {"sqlite": sqlite_read_us(READ_NODES, "x" * PAYLOAD_BYTES)}
         read_us = median_us(lambda id: db.execute(POINT_READ, id=id).consume())
         yield _evaluate("embedded_read", read_us, baselines_us)
-        rounds = [db._node.plan_hit_ns(POINT_READ, {"id": 1}, 10_000) for _ in range(25)]
+        rounds = [db._engine.node.plan_hit_ns(POINT_READ, {"id": 1}, 10_000) for _ in range(25)]
         hit_ns = statistics.median(ns for ns in rounds if ns is not None)
         yield _evaluate("plan_hit", hit_ns / 1000, baselines_us)
         miss_us = median_us(

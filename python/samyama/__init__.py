@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from samyama._client.base import BaseDatabase
 from samyama._client.client import Client, connect
 from samyama._client.database import Database, open
+from samyama._client.embedded.engine import Endpoints
 from samyama._client.record import Record
 from samyama._client.results import EagerResult, Result
 from samyama._client.session import Query, Session, Transaction
@@ -54,6 +55,7 @@ __all__ = [
     "Database",
     "Duration",
     "EagerResult",
+    "Endpoints",
     "GraphArrays",
     "Node",
     "Path",

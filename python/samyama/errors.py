@@ -94,7 +94,8 @@ class SamyamaError(Exception):
         gql_status: str = "",
         diagnostics: Mapping[str, Any] | None = None,
     ) -> None:
-        super().__init__(message)
+        # Neo4j's tools parse this part of a message, but it means nothing in a Python traceback.
+        super().__init__(message.replace("Caused by: java.lang.RuntimeException: ", ""))
         self.message = message
         self.code = code or self.code
         self.gql_status = gql_status or self.gql_status

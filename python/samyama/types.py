@@ -1,7 +1,7 @@
 """Cypher values with no Python equivalent: nodes, relationships, paths, durations, points, vectors, exact times.
 
-Dates and times are returned as ``datetime`` objects if these can hold them exactly, else as
-:class:`Temporal` (nanoseconds, years beyond 9999, time zones that this machine does not know). No
+Dates and times are returned as ``datetime`` objects; one with nanoseconds has a ``nanosecond`` attribute, as in
+pandas. Only years outside 1 to 9999 and time zones that this machine does not know need :class:`Temporal`. No
 value is rounded silently. The engine calls the ``make_*`` functions for results, and
 :func:`to_parts` for parameters.
 """
@@ -15,6 +15,9 @@ from types import MappingProxyType
 from typing import Any, Literal
 from uuid import UUID
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
+
+from samyama._base.nanoseconds import nanosecond_of, with_nanosecond
+from samyama._base.optional import require
 
 __all__ = ["Duration", "Node", "Path", "Point", "Relationship", "Temporal", "Vector"]
 
@@ -208,11 +211,19 @@ class Point:
 
 
 CoordinateType = Literal["INTEGER8", "INTEGER16", "INTEGER32", "INTEGER64", "FLOAT32", "FLOAT64"]
+COORDINATE_DTYPES: Mapping[CoordinateType, str] = {
+    "INTEGER8": "i1",
+    "INTEGER16": "i2",
+    "INTEGER32": "i4",
+    "INTEGER64": "i8",
+    "FLOAT32": "f4",
+    "FLOAT64": "f8",
+}
 
 
 @dataclass(frozen=True, slots=True)
 class Vector:
-    """A value of the type VECTOR.
+    """A value of the type VECTOR. ``numpy.asarray`` converts it to an array of its coordinate type.
 
     Attributes:
         coordinate_type: ``INTEGER8``, ``INTEGER16``, ``INTEGER32``, ``INTEGER64``, ``FLOAT32`` or ``FLOAT64``.
@@ -226,27 +237,30 @@ class Vector:
     coordinate_type: CoordinateType
     coordinates: tuple[float, ...]
 
+    def __array__(self, dtype: object = None, copy: bool | None = None) -> Any:
+        dtype = COORDINATE_DTYPES[self.coordinate_type] if dtype is None else dtype
+        return require("numpy", "scipy").array(self.coordinates, dtype, copy=copy is not False)
+
 
 @dataclass(frozen=True, slots=True)
 class Temporal:
-    """A date or time that ``datetime`` cannot hold exactly.
+    """A date or date-time that ``datetime`` cannot hold: its year is outside 1 to 9999, or its time zone is unknown.
 
     Attributes:
         kind: The Cypher type.
         days: For a date, the days since 1970-01-01.
-        seconds: For a time, the seconds since midnight. For a date and time, the seconds since
-            1970-01-01T00:00, in UTC unless it is local.
+        seconds: For a date and time, the seconds since 1970-01-01T00:00, in UTC unless it is local.
         nanoseconds: The fraction of a second.
         offset_seconds: The offset east of UTC, or None for dates and local values.
         zone: The IANA name of the time zone, if the value has one.
 
     Examples:
-        >>> (time,) = db.execute("RETURN localtime('00:01:00.000000007')").value()
-        >>> time.kind, time.seconds, time.nanoseconds
-        ('local_time', 60, 7)
+        >>> (date,) = db.execute("RETURN date('+10000-01-01')").value()
+        >>> date.kind, date.days
+        ('date', 2932897)
     """
 
-    kind: Literal["date", "local_time", "time", "local_datetime", "datetime"]
+    kind: Literal["date", "local_datetime", "datetime"]
     days: int = 0
     seconds: int = 0
     nanoseconds: int = 0
@@ -254,19 +268,17 @@ class Temporal:
     zone: str | None = None
 
 
-def _clock(nanoseconds: int, tz: dt.tzinfo | None = None) -> dt.time | None:
+def _clock(nanoseconds: int, tz: dt.tzinfo | None = None) -> dt.time:
     seconds, rest = divmod(nanoseconds, _SECOND_NS)
-    if rest % 1000 or seconds >= _DAY_S:
-        return None
-    return dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60, rest // 1000, tzinfo=tz)
+    clock = dt.time(seconds // 3600, seconds // 60 % 60, seconds % 60, rest // 1000, tzinfo=tz)
+    return with_nanosecond(clock, rest % 1000) if rest % 1000 else clock
 
 
 def _naive_datetime(seconds: int, nanoseconds: int) -> dt.datetime | None:
-    days, rest = divmod(seconds, _DAY_S)
-    clock = _clock(rest * _SECOND_NS + nanoseconds)
-    if clock is None or not 1 <= days + _EPOCH_DAY <= dt.date.max.toordinal():
+    if not 1 <= seconds // _DAY_S + _EPOCH_DAY <= dt.date.max.toordinal():
         return None
-    return dt.datetime.combine(dt.date.fromordinal(days + _EPOCH_DAY), clock)
+    value = dt.datetime(1970, 1, 1) + dt.timedelta(0, seconds, nanoseconds // 1000)
+    return with_nanosecond(value, nanoseconds % 1000) if nanoseconds % 1000 else value
 
 
 def _offset(seconds: int) -> dt.timezone:
@@ -279,15 +291,12 @@ def make_date(days: int) -> dt.date | Temporal:
     return Temporal("date", days=days)
 
 
-def make_local_time(nanoseconds: int) -> dt.time | Temporal:
-    seconds, rest = divmod(nanoseconds, _SECOND_NS)
-    return _clock(nanoseconds) or Temporal("local_time", seconds=seconds, nanoseconds=rest)
+def make_local_time(nanoseconds: int) -> dt.time:
+    return _clock(nanoseconds)
 
 
-def make_time(nanoseconds: int, offset_seconds: int) -> dt.time | Temporal:
-    seconds, rest = divmod(nanoseconds, _SECOND_NS)
-    exact = Temporal("time", seconds=seconds, nanoseconds=rest, offset_seconds=offset_seconds)
-    return _clock(nanoseconds, _offset(offset_seconds)) or exact
+def make_time(nanoseconds: int, offset_seconds: int) -> dt.time:
+    return _clock(nanoseconds, _offset(offset_seconds))
 
 
 def make_local_datetime(seconds: int, nanoseconds: int) -> dt.datetime | Temporal:
@@ -324,13 +333,9 @@ def make_uuid(bits: int) -> UUID:
     return UUID(int=bits)
 
 
-def _nanoseconds(clock: dt.time) -> int:
+def _nanoseconds(clock: dt.time | dt.datetime) -> int:
     seconds = clock.hour * 3600 + clock.minute * 60 + clock.second
-    return seconds * _SECOND_NS + clock.microsecond * 1000
-
-
-def _seconds_of(delta: dt.timedelta | None) -> int:
-    return 0 if delta is None else delta.days * _DAY_S + delta.seconds
+    return seconds * _SECOND_NS + clock.microsecond * 1000 + nanosecond_of(clock)
 
 
 def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
@@ -343,9 +348,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             carried, rest = divmod(value.nanoseconds, _SECOND_NS)
             return "duration", (value.months, value.days, value.seconds + carried, rest)
         case dt.timedelta():
-            # The pandas subclasses carry nanoseconds.
-            rest = value.microseconds * 1000 + getattr(value, "nanoseconds", 0)
-            return "duration", (0, value.days, value.seconds, rest)
+            return "duration", (0, value.days, value.seconds, value.microseconds * 1000)
         case Point():
             return "point", (
                 value.srid,
@@ -361,12 +364,13 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             return _temporal_parts(value)
         case dt.datetime():
             days = value.toordinal() - _EPOCH_DAY
-            seconds, rest = divmod(_nanoseconds(value.time()), _SECOND_NS)
-            local, rest = days * _DAY_S + seconds, rest + getattr(value, "nanosecond", 0)
+            seconds, rest = divmod(_nanoseconds(value), _SECOND_NS)
+            local = days * _DAY_S + seconds
             if value.tzinfo is None:
                 return "local_datetime", (local, rest)
             offset = _offset_of(value)
-            zone = value.tzinfo.key if isinstance(value.tzinfo, ZoneInfo) else None
+            # The name of a zone is `key` in zoneinfo, and `zone` in pytz.
+            zone = getattr(value.tzinfo, "key", None) or getattr(value.tzinfo, "zone", None)
             return "datetime", (local - offset, rest, offset, zone)
         case dt.date():
             return "date", (value.toordinal() - _EPOCH_DAY,)
@@ -374,21 +378,17 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             return "local_time", (_nanoseconds(value),)
         case dt.time():
             return "time", (_nanoseconds(value), _offset_of(value))
-        case _ if hasattr(value, "__arrow_c_stream__"):
-            from samyama._base.arrow_parameters import encode_table
-
-            return "table", (encode_table(value),)
         case _:
             hint = (
                 "; pass its properties or element_id" if isinstance(value, _Entity | Path) else ""
             )
-            if type(value).__module__.startswith("neo4j.vector"):
-                hint = " if it comes from Neo4j's driver; use samyama.Vector"
             raise TypeError(f"a {type(value).__name__} cannot be a parameter{hint}")
 
 
 def _offset_of(value: dt.datetime | dt.time) -> int:
-    if abs(seconds := _seconds_of(value.utcoffset())) > _OFFSET_S_MAX:
+    if (offset := value.utcoffset()) is None or offset.microseconds:
+        raise ValueError(f"{value!r} needs a fixed UTC offset of whole seconds")
+    if abs(seconds := offset.days * _DAY_S + offset.seconds) > _OFFSET_S_MAX:
         raise ValueError(f"the offset of {value} is more than 18 hours")
     return seconds
 
@@ -408,11 +408,10 @@ def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:
 
 
 def _temporal_parts(value: Temporal) -> tuple[str, tuple[Any, ...]]:
-    of_day = value.seconds * _SECOND_NS + value.nanoseconds
-    seconds = range(_DAY_S) if value.kind in ("local_time", "time") else _ALL_SECONDS
     if not (
-        value.days * _DAY_S in _ALL_SECONDS
-        and value.seconds in seconds
+        value.kind in ("date", "local_datetime", "datetime")
+        and value.days * _DAY_S in _ALL_SECONDS
+        and value.seconds in _ALL_SECONDS
         and value.nanoseconds in range(_SECOND_NS)
         and abs(value.offset_seconds or 0) <= _OFFSET_S_MAX
     ):
@@ -420,10 +419,6 @@ def _temporal_parts(value: Temporal) -> tuple[str, tuple[Any, ...]]:
     match value.kind:
         case "date":
             return "date", (value.days,)
-        case "local_time":
-            return "local_time", (of_day,)
-        case "time":
-            return "time", (of_day, value.offset_seconds or 0)
         case "local_datetime":
             return "local_datetime", (value.seconds, value.nanoseconds)
         case "datetime":

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use arrow_array::cast::AsArray;
 use arrow_array::types::{
-    Date32Type, Float64Type, Int64Type, IntervalMonthDayNanoType, Time64NanosecondType,
-    TimestampMicrosecondType, TimestampNanosecondType,
+    Date32Type, DurationMicrosecondType, DurationNanosecondType, Float32Type, Float64Type, Int64Type,
+    IntervalMonthDayNanoType, Time64NanosecondType, TimestampMicrosecondType, TimestampNanosecondType,
 };
 use arrow_array::{
     Array, ArrayRef, ArrowPrimitiveType, BinaryArray, BooleanArray, ListArray, NullArray, PrimitiveArray,
@@ -66,13 +66,8 @@ impl<'m> ArrayBuilder<'m> {
             ColumnType::Integer => cells.numbers::<Int64Type>(|value| {
                 if let Value::Integer(integer) = value { Some(*integer) } else { None }
             }),
-            ColumnType::Float => cells.numbers::<Float64Type>(|value| match *value {
-                Value::Float(float) => Some(float),
-                Value::Integer(integer) => {
-                    Some(integer as f64).filter(|float| *float as i128 == integer.into())
-                }
-                _ => None,
-            }),
+            ColumnType::Float => cells.numbers::<Float64Type>(float),
+            ColumnType::Float32 => cells.numbers::<Float32Type>(float32),
             ColumnType::String => {
                 let (offsets, bytes) = cells.concat(|value| match value {
                     Value::String(text) => Some(Cow::Borrowed(text.as_bytes())),
@@ -98,6 +93,12 @@ impl<'m> ArrayBuilder<'m> {
             }
             ColumnType::Timestamp { is_zoned, has_nanoseconds: false } => {
                 cells.numbers::<TimestampMicrosecondType>(|value| ticks(value, *is_zoned, 1_000))
+            }
+            ColumnType::Elapsed { has_nanoseconds: true } => {
+                cells.numbers::<DurationNanosecondType>(|value| elapsed(value, 1))
+            }
+            ColumnType::Elapsed { has_nanoseconds: false } => {
+                cells.numbers::<DurationMicrosecondType>(|value| elapsed(value, 1_000))
             }
             ColumnType::Duration => cells.numbers::<IntervalMonthDayNanoType>(interval),
             ColumnType::List(item_type) => self.lists(cells, item_type),
@@ -226,6 +227,19 @@ fn offsets<T: Clone>(parts: &[Cow<'_, [T]>]) -> Result<OffsetBuffer<i32>, Conver
     Ok(OffsetBuffer::from_lengths(lengths))
 }
 
+fn float(value: &Value) -> Option<f64> {
+    match *value {
+        Value::Float(float) => Some(float),
+        Value::Integer(integer) => Some(integer as f64).filter(|float| *float as i128 == integer.into()),
+        _ => None,
+    }
+}
+
+fn float32(value: &Value) -> Option<f32> {
+    let wide = float(value)?;
+    Some(wide as f32).filter(|narrow| wide.is_nan() || f64::from(*narrow).to_bits() == wide.to_bits())
+}
+
 /// Returns the number of ticks since 1970, if that is exact.
 fn ticks(value: &Value, is_zoned: bool, tick_ns: i128) -> Option<i64> {
     let (seconds, nanoseconds) = match value {
@@ -233,8 +247,22 @@ fn ticks(value: &Value, is_zoned: bool, tick_ns: i128) -> Option<i64> {
         Value::DateTime(at) if is_zoned => (at.seconds, at.nanoseconds),
         _ => return None,
     };
-    let total_ns = i128::from(seconds) * SECOND_NS + i128::from(nanoseconds);
-    i64::try_from(total_ns / tick_ns).ok().filter(|_| total_ns % tick_ns == 0)
+    exact_ticks(seconds, nanoseconds.into(), tick_ns)
+}
+
+fn elapsed(value: &Value, tick_ns: i128) -> Option<i64> {
+    match value {
+        Value::Duration(duration) if duration.months == 0 && duration.days == 0 => {
+            exact_ticks(duration.seconds, duration.nanoseconds.into(), tick_ns)
+        }
+        _ => None,
+    }
+}
+
+/// NumPy reads the minimum integer as a missing value.
+fn exact_ticks(seconds: i64, nanoseconds: i128, tick_ns: i128) -> Option<i64> {
+    let total_ns = i128::from(seconds) * SECOND_NS + nanoseconds;
+    i64::try_from(total_ns / tick_ns).ok().filter(|ticks| total_ns % tick_ns == 0 && *ticks != i64::MIN)
 }
 
 fn interval(value: &Value) -> Option<IntervalMonthDayNano> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow_schema::{DataType, Field, Fields, IntervalUnit, TimeUnit};
-use samyama_graph::Value;
+use samyama_graph::{CoordinateType, Value};
 
 use crate::ConversionError;
 
@@ -19,6 +19,7 @@ pub enum ColumnType {
     Boolean,
     Integer,
     Float,
+    Float32,
     String,
     Bytes,
     Date,
@@ -29,15 +30,20 @@ pub enum ColumnType {
         has_nanoseconds: bool,
     },
     Duration,
+    /// A duration without months and days.
+    Elapsed {
+        has_nanoseconds: bool,
+    },
     Point,
     List(Box<ColumnType>),
     Map(BTreeMap<Arc<str>, ColumnType>),
 }
 
-const NAMES: [(&str, ColumnType); 13] = [
+const NAMES: [(&str, ColumnType); 14] = [
     ("BOOLEAN", ColumnType::Boolean),
     ("INTEGER", ColumnType::Integer),
     ("FLOAT", ColumnType::Float),
+    ("FLOAT32", ColumnType::Float32),
     ("STRING", ColumnType::String),
     ("BYTES", ColumnType::Bytes),
     ("DATE", ColumnType::Date),
@@ -89,7 +95,8 @@ impl ColumnType {
         match (&mut *self, value) {
             (_, Value::Null) | (Self::Integer | Self::Float, Value::Integer(_)) => {}
             (Self::String, Value::String(_)) => {}
-            (Self::Integer | Self::Float, Value::Float(_)) => *self = Self::Float,
+            (Self::Integer | Self::Float, Value::Float(_))
+            | (Self::Float32, Value::Integer(_) | Value::Float(_)) => *self = Self::Float,
             (Self::Null, _) => {
                 *self = Self::outermost(value)?;
                 self.widen(value, depth, keys)?;
@@ -102,6 +109,12 @@ impl ColumnType {
             }
             (Self::List(inner), Value::List(items)) => {
                 items.iter().try_for_each(|item| inner.widen(item, depth + 1, keys))?;
+            }
+            (Self::List(inner), Value::Vector(vector))
+                if vector.coordinate_type() == CoordinateType::Float32
+                    && matches!(**inner, Self::Null | Self::Float32) =>
+            {
+                **inner = Self::Float32;
             }
             (Self::List(inner), Value::Vector(vector)) => {
                 vector.coordinates().take(1).try_for_each(|item| inner.widen(&item, depth + 1, keys))?;
@@ -160,19 +173,22 @@ impl ColumnType {
     }
 
     pub fn data_type(&self) -> DataType {
+        let unit =
+            |has_nanoseconds| if has_nanoseconds { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
         match self {
             Self::Null => DataType::Null,
             Self::Boolean => DataType::Boolean,
             Self::Integer => DataType::Int64,
             Self::Float => DataType::Float64,
+            Self::Float32 => DataType::Float32,
             Self::String => DataType::Utf8,
             Self::Bytes => DataType::Binary,
             Self::Date => DataType::Date32,
             Self::LocalTime => DataType::Time64(TimeUnit::Nanosecond),
             Self::Timestamp { is_zoned, has_nanoseconds } => {
-                let unit = if *has_nanoseconds { TimeUnit::Nanosecond } else { TimeUnit::Microsecond };
-                DataType::Timestamp(unit, is_zoned.then(|| "UTC".into()))
+                DataType::Timestamp(unit(*has_nanoseconds), is_zoned.then(|| "UTC".into()))
             }
+            Self::Elapsed { has_nanoseconds } => DataType::Duration(unit(*has_nanoseconds)),
             Self::Duration => DataType::Interval(IntervalUnit::MonthDayNano),
             Self::List(item) => DataType::List(item.item_field()),
             Self::Point => DataType::Struct(fields_of(&point_fields())),

@@ -1,13 +1,14 @@
-//! Decodes a table parameter. `samyama._base.arrow_parameters.encode_table` has cast its columns to the few
+//! Decodes a table parameter. `samyama._values.tables.encode_table` has cast its columns to the few
 //! types supported here.
 
 use std::sync::Arc;
 
 use arrow_array::cast::AsArray;
-use arrow_array::types::{Date32Type, Float64Type, Int64Type, IntervalMonthDayNanoType};
+use arrow_array::types::{Date32Type, Float32Type, Float64Type, Int64Type, IntervalMonthDayNanoType};
 use arrow_array::{Array, StructArray};
 use arrow_ipc::reader::StreamReader;
 use arrow_schema::{DataType, IntervalUnit, TimeUnit};
+use samyama_exec::expression::functions::zone_offset_at_instant;
 use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Value, Zone};
 
 use crate::ConversionError;
@@ -17,25 +18,29 @@ const SECOND_NS: i64 = 1_000_000_000;
 type Decoded = Result<Vec<Value>, ConversionError>;
 
 /// Returns a map for each row of a stream. The stream must come from this process, because the reader trusts its sizes.
+/// `others` has the columns that are not in the stream.
 ///
 /// # Errors
 /// A column has an unsupported type or a duplicate name.
-pub fn decode_table(stream: &[u8]) -> Decoded {
+pub fn decode_table(stream: &[u8], others: Vec<(Arc<str>, Vec<Value>)>) -> Decoded {
+    let mut others: Vec<_> = others.into_iter().map(|(key, values)| (key, values.into_iter())).collect();
     let mut rows = Vec::new();
     for batch in StreamReader::try_new(stream, None)? {
-        rows.append(&mut maps(&batch?.into())?);
+        rows.append(&mut maps(&batch?.into(), &mut others)?);
     }
     Ok(rows)
 }
 
-fn maps(array: &StructArray) -> Decoded {
+fn maps(array: &StructArray, others: &mut [(Arc<str>, std::vec::IntoIter<Value>)]) -> Decoded {
     let mut columns = Vec::new();
     for (field, column) in array.fields().iter().zip(array.columns()) {
         columns.push((Arc::<str>::from(field.name().as_str()), values(column)?.into_iter()));
     }
     let mut next_map = || {
-        let pairs =
-            columns.iter_mut().map(|(key, values)| (Arc::clone(key), values.next().unwrap_or_default()));
+        let pairs = columns
+            .iter_mut()
+            .chain(&mut *others)
+            .map(|(key, values)| (Arc::clone(key), values.next().unwrap_or_default()));
         let duplicate = |key| ConversionError(format!("a table has two columns named `{key}`"));
         Map::from_distinct(pairs.collect()).map(Value::from).map_err(duplicate)
     };
@@ -48,6 +53,9 @@ pub fn values(array: &dyn Array) -> Decoded {
         DataType::Null => map_rows(&|_| Value::Null),
         DataType::Boolean => array.as_boolean().values().iter().map(Value::Boolean).collect(),
         DataType::Int64 => map_rows(&|at| Value::Integer(array.as_primitive::<Int64Type>().value(at))),
+        DataType::Float32 => {
+            map_rows(&|at| Value::Float(array.as_primitive::<Float32Type>().value(at).into()))
+        }
         DataType::Float64 => map_rows(&|at| Value::Float(array.as_primitive::<Float64Type>().value(at))),
         DataType::LargeUtf8 => map_rows(&|at| array.as_string::<i64>().value(at).into()),
         DataType::LargeBinary => map_rows(&|at| Value::Bytes(array.as_binary::<i64>().value(at).into())),
@@ -61,9 +69,21 @@ pub fn values(array: &dyn Array) -> Decoded {
         DataType::Timestamp(unit, None) => from_ticks(array, *unit, |seconds, nanoseconds| {
             Value::LocalDateTime(LocalDateTime { seconds, nanoseconds })
         }),
-        DataType::Timestamp(unit, Some(_)) => from_ticks(array, *unit, |seconds, nanoseconds| {
-            Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }))
-        }),
+        DataType::Timestamp(unit, Some(name)) => {
+            let offset = fixed_offset_seconds(name);
+            let zoned = from_ticks(array, *unit, |seconds, nanoseconds| {
+                let zone = match offset {
+                    Some(offset) => Zone::Offset(offset),
+                    None => Zone::Named {
+                        name: Arc::clone(name),
+                        offset_seconds: zone_offset_at_instant(name, seconds)?,
+                    },
+                };
+                Some(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
+            });
+            let unknown = || ConversionError(format!("the time zone `{name}` is unknown"));
+            zoned.into_iter().collect::<Option<_>>().ok_or_else(unknown)?
+        }
         DataType::Duration(unit) => from_ticks(array, *unit, |seconds, rest| duration(0, 0, seconds, rest)),
         DataType::Interval(IntervalUnit::MonthDayNano) => map_rows(&|at| {
             let interval = array.as_primitive::<IntervalMonthDayNanoType>().value(at);
@@ -75,7 +95,7 @@ pub fn values(array: &dyn Array) -> Decoded {
             let (items, offsets) = (values(lists.values())?, lists.value_offsets());
             map_rows(&|at| items[offsets[at] as usize..offsets[at + 1] as usize].to_vec().into())
         }
-        DataType::Struct(_) => maps(array.as_struct())?,
+        DataType::Struct(_) => maps(array.as_struct(), &mut [])?,
         other => return Err(ConversionError(format!("Cypher has no type for a column of {other}"))),
     };
     if let Some(nulls) = array.nulls() {
@@ -88,8 +108,18 @@ pub fn values(array: &dyn Array) -> Decoded {
     Ok(values)
 }
 
+/// Parses `UTC` or an offset such as `+05:30`, up to Cypher's limit of 18 hours.
+fn fixed_offset_seconds(zone: &str) -> Option<i32> {
+    if zone == "UTC" {
+        return Some(0);
+    }
+    let (hours, minutes) = zone.strip_prefix(['+', '-'])?.split_once(':')?;
+    let seconds = 3_600 * i32::from(hours.parse::<u8>().ok()?) + 60 * i32::from(minutes.parse::<u8>().ok()?);
+    (seconds <= 18 * 3_600).then(|| if zone.starts_with('-') { -seconds } else { seconds })
+}
+
 /// Converts an array of 64-bit timestamps. `make` receives seconds and subsecond nanoseconds.
-fn from_ticks(array: &dyn Array, unit: TimeUnit, make: fn(i64, u32) -> Value) -> Vec<Value> {
+fn from_ticks<T>(array: &dyn Array, unit: TimeUnit, make: impl Fn(i64, u32) -> T) -> Vec<T> {
     let ticks_per_second = match unit {
         TimeUnit::Second => 1,
         TimeUnit::Millisecond => 1_000,

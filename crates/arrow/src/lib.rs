@@ -6,6 +6,7 @@
 mod arrays;
 mod column_type;
 mod decode;
+mod frame;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,6 +22,7 @@ use samyama_graph::Value;
 use self::arrays::ArrayBuilder;
 use self::column_type::ColumnType;
 pub use self::decode::decode_table;
+pub use self::frame::encode_column;
 
 /// A batch ends when its values take this much memory.
 pub const BATCH_BYTES: usize = 2 << 20;
@@ -186,7 +188,7 @@ mod tests {
             encoder.close_batch(memory);
         }
         let cell = |row| if let Value::Map(row) = row { row.get("x").cloned() } else { None };
-        Ok(decode_table(&encoder.encode(true, memory)?)?.into_iter().filter_map(cell).collect())
+        Ok(decode_table(&encoder.encode(true, memory)?, Vec::new())?.into_iter().filter_map(cell).collect())
     }
 
     #[test]
@@ -207,7 +209,7 @@ mod tests {
     fn a_failed_stream_cannot_be_read_as_a_complete_one() {
         let mut encoder = ArrowEncoder::new(&["x".into()], &[]).unwrap();
         let start = encoder.encode(false, &mut OutputMemory::default()).unwrap();
-        assert!(decode_table(&start).is_ok());
-        assert!(decode_table(&[start, failure_trailer(b"failed")].concat()).is_err());
+        assert!(decode_table(&start, Vec::new()).is_ok());
+        assert!(decode_table(&[start, failure_trailer(b"failed")].concat(), Vec::new()).is_err());
     }
 }

@@ -11,6 +11,7 @@ use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 
 use crate::convert::from_procedure;
+use crate::frame::FrameBuilder;
 use crate::panics::detached;
 
 /// See [`samyama_arrow::ArrowEncoder`]. `pull` of a session or a client adds rows to it.
@@ -18,7 +19,7 @@ use crate::panics::detached;
 pub struct ArrowEncoder(Mutex<samyama_arrow::ArrowEncoder>);
 
 impl ArrowEncoder {
-    pub fn push(&self, row: &[Value]) {
+    fn push(&self, row: &[Value]) {
         self.0.lock().push(row, &mut OutputMemory::default());
     }
 }
@@ -50,9 +51,26 @@ impl ArrowEncoder {
     }
 }
 
-impl RecordSink for &ArrowEncoder {
-    fn record(&mut self, values: &[Value], _: &dyn Entities) {
-        self.push(values);
+/// Receives the rows of a pull instead of Python.
+#[derive(FromPyObject)]
+pub enum RowSink {
+    Arrow(Py<ArrowEncoder>),
+    Frame(Py<FrameBuilder>),
+}
+
+impl RowSink {
+    /// Rows from a server carry their own entities.
+    pub fn push(&self, row: &[Value], entities: Option<&dyn Entities>) {
+        match self {
+            Self::Arrow(encoder) => encoder.get().push(row),
+            Self::Frame(builder) => builder.get().push(row, entities),
+        }
+    }
+}
+
+impl RecordSink for &RowSink {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+        self.push(values, Some(entities));
     }
 
     fn raw(&mut self, _record: &[u8]) {

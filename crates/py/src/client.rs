@@ -28,7 +28,7 @@ use tokio::sync::Notify;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::arrow::ArrowEncoder;
+use crate::arrow::RowSink;
 use crate::convert::{self, Collected, PullResult, to_exception};
 use crate::panics::detached;
 use crate::session::read_options;
@@ -341,14 +341,15 @@ impl Client {
         qid: i64,
         n: Option<u64>,
         discard: bool,
-        into: Option<&ArrowEncoder>,
+        into: Option<RowSink>,
     ) -> PyResult<PullResult<'py>> {
+        let into = into.as_ref();
         let (collected, success) = self.with_connection(py, async move |connection| {
             let mut collected = Collected::default();
             connection.client.send_pull((qid >= 0).then_some(qid), n, discard);
             connection.send().await?;
             let mut on_record = |row: Vec<Value>| match into {
-                Some(encoder) => encoder.push(&row),
+                Some(sink) => sink.push(&row, None),
                 None => collected.rows.push(row),
             };
             let success = connection.read_response(Some(&mut on_record)).await?;

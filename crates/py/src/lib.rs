@@ -11,6 +11,7 @@ mod certificates;
 mod client;
 mod convert;
 mod footprint;
+mod frame;
 mod frontend;
 mod import;
 mod interpreter;
@@ -136,13 +137,15 @@ mod _core {
     #[pymodule_export]
     use super::convert::Opaque;
     #[pymodule_export]
+    use super::frame::FrameBuilder;
+    #[pymodule_export]
     use super::import::GraphEncoder;
     #[pymodule_export]
     use super::interpreter::close_interpreter;
     #[pymodule_export]
     use super::load::load;
     #[pymodule_export]
-    use super::node::Node;
+    use super::node::{Node, memory_limit_bytes};
     #[pymodule_export]
     use super::salvage::{copy_snapshot, encode_catalog_repair, encode_sole_voter, write_data_directory};
     #[pymodule_export]

@@ -54,25 +54,24 @@ impl Node {
     /// directory of console assets. Given a `samyama._engine.workers.compiler.CompilerPool`, the node
     /// compiles long and slow queries in worker processes.
     #[staticmethod]
-    #[pyo3(signature = (config, procedures, console=None, compilers=None))]
+    #[pyo3(signature = (config, procedures, console=None, compilers=None, *, read_only=false))]
     fn start(
         py: Python<'_>,
         config: &str,
         procedures: &Bound<'_, PyAny>,
         console: Option<PathBuf>,
         compilers: Option<Py<PyAny>>,
+        read_only: bool,
     ) -> PyResult<Self> {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
-        config.console = console;
+        (config.console, config.is_read_only) = (console, read_only);
         let (registry, frontend) = catch_panic(py, || {
             let registry = built_in(py)?;
             registry.define(user_defined(procedures)?).map_err(PyValueError::new_err)?;
             config.procedures_hash = procedures.getattr("hash")?.extract()?;
-            if !config.listen.http.is_empty() {
-                config.metric_help =
-                    Arc::new(py.import("samyama._engine.observability.metrics")?.getattr("HELP")?.extract()?);
-            }
+            config.metric_help =
+                Arc::new(py.import("samyama._engine.observability.metrics")?.getattr("HELP")?.extract()?);
             Ok((registry, Arc::new(PythonFrontend::new(py, compilers)?)))
         })?;
         let started = detached(py, || ServerNode::start(&config, frontend, Arc::new(registry)))?;
@@ -103,6 +102,15 @@ impl Node {
     fn stop(&self, py: Python<'_>, drain: bool) -> PyResult<()> {
         self.check_process()?;
         detached(py, || self.inner.stop(drain))
+    }
+
+    /// Serves an embedded database on loopback. Returns the Bolt and HTTP ports.
+    fn listen(&self, py: Python<'_>, bolt_port: u16, http_port: u16) -> PyResult<[u16; 2]> {
+        self.check_process()?;
+        let listen = || self.inner.block_on(self.inner.listen(bolt_port, http_port), Duration::MAX, || ());
+        let addresses =
+            detached(py, listen)?.ok_or_else(|| PyRuntimeError::new_err("the database is closed"))?;
+        Ok(addresses?.map(|address| address.port()))
     }
 
     /// Returns the host:port to which Bolt clients can connect, or None if the node does not listen.
@@ -158,8 +166,8 @@ impl Node {
         Ok(LoadedGraph(database.published().view.clone()))
     }
 
-    /// Opens a session without a socket.
-    fn session(&self) -> PyResult<Session> {
+    /// Opens a session without a socket, which keeps `owner` alive.
+    fn session(&self, owner: Py<PyAny>) -> PyResult<Session> {
         self.check_process()?;
         let info = ConnectionInfo {
             peer: None,
@@ -170,6 +178,12 @@ impl Node {
             forwarded_by: None,
         };
         let session = ContainedSession::new(self.inner.backend().connect_embedded(info));
-        Ok(Session::new(Arc::clone(&self.inner), session, self.process))
+        Ok(Session::new(Arc::clone(&self.inner), session, self.process, owner))
     }
+}
+
+/// Returns the effective value of `limits.memory_bytes_max`.
+#[pyfunction]
+pub fn memory_limit_bytes(configured: u64) -> u64 {
+    samyama_session::memory::limit_bytes(configured)
 }

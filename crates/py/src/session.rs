@@ -12,7 +12,7 @@ use samyama_graph::Value;
 use samyama_server::Node as ServerNode;
 use samyama_session::run::ContainedSession;
 
-use crate::arrow::ArrowEncoder;
+use crate::arrow::RowSink;
 use crate::convert::{self, Collected, PullResult, to_exception};
 use crate::panics::detached;
 use crate::signals::run_interruptible;
@@ -29,6 +29,7 @@ pub struct Session {
     interrupt: Arc<dyn Fn() + Send + Sync>,
     /// The process that opened the database.
     process: u32,
+    _owner: Py<PyAny>,
 }
 
 impl Drop for Session {
@@ -43,9 +44,9 @@ impl Drop for Session {
 }
 
 impl Session {
-    pub fn new(node: Arc<ServerNode>, session: ContainedSession, process: u32) -> Self {
+    pub fn new(node: Arc<ServerNode>, session: ContainedSession, process: u32, owner: Py<PyAny>) -> Self {
         let interrupt = session.interrupter();
-        Self { node, session: Mutex::new(Some(session)), interrupt, process }
+        Self { node, session: Mutex::new(Some(session)), interrupt, process, _owner: owner }
     }
 
     fn check_process(&self) -> PyResult<()> {
@@ -157,8 +158,9 @@ impl Session {
         qid: i64,
         n: Option<u64>,
         discard: bool,
-        into: Option<&ArrowEncoder>,
+        into: Option<RowSink>,
     ) -> PyResult<PullResult<'py>> {
+        let into = into.as_ref();
         let failed = |error| self.conversion_error(py, error);
         convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to fetch rows")
             .map_err(failed)?;
@@ -166,7 +168,7 @@ impl Session {
             let mut collected = Collected::default();
             let qid = (qid >= 0).then_some(qid);
             let reply = match into {
-                Some(mut encoder) => session.pull(qid, n, discard, &mut encoder).await?,
+                Some(mut sink) => session.pull(qid, n, discard, &mut sink).await?,
                 None => session.pull(qid, n, discard, &mut collected).await?,
             };
             Ok((collected, reply))

@@ -85,6 +85,17 @@ def scratch_file() -> Iterator[BinaryIO]:
 
 
 @contextmanager
+def _temporary_directory(parent: Path | None) -> Iterator[str]:
+    """Unlike ``TemporaryDirectory``, it survives the exit of a forked child."""
+    root, owner = tempfile.mkdtemp(".part", "samyama-staging-", parent), os.getpid()
+    try:
+        yield root
+    finally:
+        if os.getpid() == owner:
+            shutil.rmtree(root, ignore_errors=True)
+
+
+@contextmanager
 def scratch_directory(parent: Path | None = None) -> Iterator[Path]:
     """Yield a private temporary directory, after deleting any that killed processes left in ``parent`` or TMPDIR."""
     # The lock is on a file, because NFS does not show directory locks to other hosts.
@@ -95,7 +106,7 @@ def scratch_directory(parent: Path | None = None) -> Iterator[Path]:
             shutil.rmtree(orphan.parent)
     with (
         _naming_full_disk(parent),
-        tempfile.TemporaryDirectory(".part", "samyama-staging-", parent) as root,
+        _temporary_directory(parent) as root,
         create_private(Path(root, "lock")) as own_lock,
     ):
         # A file system without locks also fails the loop above.

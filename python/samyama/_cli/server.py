@@ -23,6 +23,7 @@ from samyama._base.exit_codes import Exit
 from samyama._cli.config_command import config_option
 from samyama._cli.failures import DiskFailed, NodeFailed, report
 from samyama._cli.output import echo
+from samyama._engine import CONSOLE
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
@@ -138,8 +139,6 @@ def command(
     os._exit(code)
 
 
-#: The console's assets, written by `make build`.
-CONSOLE = Path(__file__).parents[1] / "_engine/console"
 #: How long a thread may hold a contended GIL.
 SWITCH_INTERVAL_S = 0.001
 #: Allocations of this size are returned to the operating system when they are freed. By default glibc would keep

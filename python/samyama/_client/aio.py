@@ -14,13 +14,13 @@ from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
 
 from samyama._client.aio_results import AsyncResult, Worker
-from samyama._client.database import Database, LogLevel
+from samyama._client.database import Database
+from samyama._client.embedded.engine import Endpoints
+from samyama._client.embedded.settings import LogLevel, Options, Overrides
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, EagerResult
 from samyama._client.retry import DEFAULT_RETRY, Backoff
 from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of
-from samyama._engine.config.paths import with_absolute_paths
-from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.user_code import UserCode
 from samyama.errors import TransientError
 
@@ -38,6 +38,7 @@ class AsyncDatabase:
 
     Args:
         path: The data directory, or None for an in-memory database.
+        read_only: As in :func:`samyama.open`.
         settings: Overrides of the default settings, as in :func:`samyama.open`.
         log_level: The level of the engine's log on stderr.
 
@@ -60,13 +61,13 @@ class AsyncDatabase:
         self,
         path: str | Path | None = None,
         *,
-        settings: Settings | None = None,
+        read_only: bool = False,
+        settings: Overrides = None,
         log_level: LogLevel = "off",
     ) -> None:
         # The database opens later, perhaps in another working directory.
-        path = path and Path(path).expanduser().absolute()
-        settings = settings and with_absolute_paths(settings)
-        self._make = lambda: Database(path, settings=settings, log_level=log_level)
+        options = Options(path, settings, read_only, log_level)
+        self._make = lambda: Database.__new__(Database)._open(options)
         #: None after closing, which selects the event loop's default executor.
         self._threads: ThreadPoolExecutor | None = ThreadPoolExecutor(
             _CALLS_MAX, thread_name_prefix="samyama-async"
@@ -106,7 +107,7 @@ class AsyncDatabase:
         await self.close()
 
     async def close(self) -> None:
-        """Stop the engine. Open sessions fail afterwards. Closing is idempotent.
+        """Close this handle; see :meth:`Database.close`.
 
         A statement that another task is running raises RuntimeError. If it is a write, it may have been committed.
 
@@ -123,6 +124,32 @@ class AsyncDatabase:
             if (threads := self._threads) is not None:
                 self._threads = None
                 threads.shutdown(wait=False)
+
+    async def serve(self, *, bolt_port: int = 0, http_port: int = 0) -> Endpoints:
+        """Accept Bolt and HTTP connections on loopback; see :meth:`Database.serve`.
+
+        Args:
+            bolt_port: The port for drivers. 0 selects a free one.
+            http_port: The port for the console. 0 selects a free one.
+
+        Returns:
+            The addresses.
+
+        Raises:
+            OSError: A port is in use.
+            ValueError: The database is already served on other ports.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     async with samyama.AsyncDatabase() as db:
+            ...         return (await db.serve()).uri.startswith("bolt://")
+            >>> asyncio.run(main())
+            True
+        """
+        return await asyncio.to_thread(
+            self._require_open().serve, bolt_port=bolt_port, http_port=http_port
+        )
 
     async def define_procedure(
         self,
@@ -215,7 +242,7 @@ class AsyncDatabase:
         return AsyncSession(Worker(lambda: self._threads, session), session)
 
     async def execute(
-        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str | Query, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> AsyncResult:
         """Run one auto-commit statement; its rows are fetched as they are read.
 
@@ -349,7 +376,7 @@ class AsyncSession:
         await self._worker.do(self._session.close)
 
     async def run(
-        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str | Query, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> AsyncResult:
         """Run an auto-commit statement. A write is committed when this returns.
 
@@ -489,7 +516,7 @@ class AsyncTransaction:
         await self._worker.do(lambda: self._transaction.__exit__(kind, error, trace))
 
     async def run(
-        self, query: str, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> AsyncResult:
         """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back.
 

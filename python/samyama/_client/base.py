@@ -85,7 +85,7 @@ class BaseDatabase(ABC):
         )
 
     def execute(
-        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str | Query, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> Result:
         """Run one auto-commit statement in the home database, without retries.
 

@@ -85,7 +85,11 @@ class BoltBackend:
         return self._send(request)
 
     def pull(
-        self, qid: int, n: int | None, discard: bool, into: _core.ArrowEncoder | None
+        self,
+        qid: int,
+        n: int | None,
+        discard: bool,
+        into: _core.ArrowEncoder | _core.FrameBuilder | None,
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]:
         rows, summary = self._send(
             lambda bolt: bolt.pull(qid, n, discard, into), commits=self._auto_commit

@@ -14,36 +14,37 @@ from __future__ import annotations
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Literal
-from weakref import WeakSet
-
-import msgspec
 
 from samyama import _core
-from samyama._base.directory import check_not_foreign, node_id_of
+from samyama._base.directory import node_id_of
 from samyama._client.base import BaseDatabase
-from samyama._engine.config.paths import with_absolute_paths
-from samyama._engine.config.schema import Cluster, Listen, Log, Reads, Settings
-from samyama._engine.procedures import defined, host
-from samyama._engine.procedures.user_code import InProcess, ThreadState, UserCode, check_declaration
-from samyama._engine.procedures.user_procedures import UserProcedures
+from samyama._client.embedded.engine import Endpoints, acquire
+from samyama._client.embedded.settings import ISOLATED, LogLevel, Options, Overrides
+from samyama._engine.config.schema import Reads, Settings
+from samyama._engine.procedures import defined
+from samyama._engine.procedures.user_code import InProcess, UserCode, check_declaration
 
 __all__ = ["Database", "open"]
-
-
-LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 
 
 def open(
     path: str | Path | None = None,
     *,
-    settings: Settings | None = None,
+    read_only: bool = False,
+    settings: Overrides = None,
     log_level: LogLevel = "off",
 ) -> Database:
     """Open a database in this process.
 
+    Opening a directory again in the same process returns another handle of the same database.
+
     Args:
-        path: The data directory, created if missing. None opens an in-memory database.
-        settings: Overrides of the default settings. ``node``, ``listen`` and ``log.level`` are ignored.
+        path: The data directory, created if missing. None or ``":memory:"`` opens an in-memory database.
+        read_only: Read the directory's current state, without changing it. Any number of processes can do so,
+            unless one has it open for writing.
+        settings: Overrides of the defaults, such as ``{"load.csv_directory": "."}``, also nested by section.
+            A :class:`Settings` object is a complete configuration with a server's defaults, whose node id, data
+            directory, listeners and log level are replaced.
         log_level: The level of the engine's log on stderr. It is process-wide: the first level other than
             ``off`` wins.
 
@@ -52,13 +53,14 @@ def open(
 
     Raises:
         OSError: The directory is in use or corrupt.
+        ValueError: A setting is invalid, or the directory is already open with other settings.
 
     Examples:
         >>> with samyama.open() as db:
         ...     db.execute("RETURN 1 + 1 AS sum").value()
         [2]
     """
-    return Database(path, settings=settings, log_level=log_level)
+    return Database(path, read_only=read_only, settings=settings, log_level=log_level)
 
 
 class Database(BaseDatabase):
@@ -66,6 +68,7 @@ class Database(BaseDatabase):
 
     Args:
         path: The data directory, or None for an in-memory database.
+        read_only: As in :func:`samyama.open`.
         settings: Overrides of the default settings, as in :func:`samyama.open`.
         log_level: The level of the engine's log on stderr.
 
@@ -83,53 +86,57 @@ class Database(BaseDatabase):
         self,
         path: str | Path | None = None,
         *,
-        settings: Settings | None = None,
+        read_only: bool = False,
+        settings: Overrides = None,
         log_level: LogLevel = "off",
     ) -> None:
-        if path:
-            check_not_foreign(path := Path(path).expanduser())
-        self._start(path, Settings() if settings is None else settings, log_level)
-        members = self._node.members()
-        if len(members) > 1:
+        self._open(Options(path, settings, read_only, log_level))
+
+    def _open(self, options: Options) -> Database:
+        self._engine = acquire(options, self)
+        if options.path and len(members := self._engine.node.members()) > 1:
             self.close()
             raise OSError(
-                f"{path} belongs to node {node_id_of(Path(str(path)))} of a cluster of {len(members)}:"
+                f"{options.path} belongs to node {node_id_of(options.path)} of a cluster of {len(members)}:"
                 " run `samyama server` on it, or connect to the cluster"
             )
-
-    def _start(self, path: str | Path | None, base: Settings, log_level: LogLevel) -> None:
-        id = 1 if path is None else node_id_of(Path(path)) or 1
-        settings = msgspec.structs.replace(
-            base,
-            node=msgspec.structs.replace(
-                base.node, id=id, data_directory="" if path is None else str(path)
-            ),
-            listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
-            log=Log(level=log_level, format=base.log.format),
-        )
-        settings = with_absolute_paths(settings)
-        # Import eagerly: the interpreter cannot exit while the engine is importing Python modules.
-        host.library()
-        self._thread_state = ThreadState()
-        self._registered: WeakSet[InProcess] = WeakSet()
-        _core.reserve_standard_streams()
-        self._procedures = UserProcedures(settings)
-        try:
-            document = msgspec.json.encode(settings).decode()
-            self._node = _core.Node.start(document, self._procedures.definitions)
-        except BaseException:
-            self._procedures.close()
-            raise
+        return self
 
     def close(self) -> None:
-        """Stop the engine. Open sessions fail afterwards. Closing is idempotent.
+        """Close this handle. Closing is idempotent.
 
+        The last handle of a database compacts its files and stops the engine, after which open sessions fail.
         A statement that another thread is running raises RuntimeError. If it is a write, it may have been committed.
         """
-        self._node.stop(False)
-        self._procedures.close()
-        for registered in list(self._registered):
-            registered.close()
+        self._engine.release(self)
+
+    def serve(self, *, bolt_port: int = 0, http_port: int = 0) -> Endpoints:
+        """Accept Bolt and HTTP connections on loopback, in the background, until the database is closed.
+
+        Every user of this machine has full access, unless the database has an administrator with a password.
+
+        Args:
+            bolt_port: The port for drivers. 0 selects a free one.
+            http_port: The port for the console, metrics and HTTP queries. 0 selects a free one.
+
+        Returns:
+            The addresses. Another call returns the same ones.
+
+        Raises:
+            OSError: A port is in use.
+            ValueError: The database is already served on other ports.
+
+        Examples:
+            >>> with samyama.connect(db.serve().uri) as client:
+            ...     client.execute("RETURN 1").value()
+            [1]
+        """
+        self._require_open()
+        return self._engine.serve(bolt_port, http_port)
+
+    def _require_open(self) -> None:
+        if self not in self._engine.handles:
+            raise RuntimeError("the database is closed")
 
     def define_procedure(
         self,
@@ -166,7 +173,7 @@ class Database(BaseDatabase):
             definition = defined.table(signature, rows, description)
         else:
             definition = defined.Definition(signature, str(body), description, mode)
-        self._procedures.replace(definition, self._node.define_procedures)
+        self._engine.procedures.replace(definition, self._engine.node.define_procedures)
 
     def register(self, code: UserCode) -> None:
         """Let queries of this database call Python code. It replaces a procedure or function with the same name.
@@ -189,23 +196,19 @@ class Database(BaseDatabase):
             [2, 4]
         """
         check_declaration(code)
-        registered = InProcess(code, self._thread_state)
-        self._procedures.replace(registered, self._node.define_procedures)
-        self._registered.add(registered)
+        registered = InProcess(code, self._engine.thread_state)
+        self._engine.procedures.replace(registered, self._engine.node.define_procedures)
+        self._engine.registered.add(registered)
 
     def _backend(self) -> _core.Session:
-        if self._thread_state.is_in_call:
+        if self._engine.thread_state.is_in_call:
             # The caller holds one of a limited number of threads, and the new statement would wait for another.
             raise RuntimeError(
                 "a procedure or function cannot open a session of the database that calls it, because the two"
                 " statements could deadlock: make it a procedure, and use context.run"
             )
-        return self._node.session()
-
-
-#: Nothing listens here, so `open_lost_member` never contacts a running member.
-_UNREACHABLE_ADDRESS = "127.0.0.1:1"
-_MEMBERS_MAX = 100
+        self._require_open()
+        return self._engine.node.session(self._engine)
 
 
 def open_lost_member(path: str | Path) -> Database:
@@ -213,8 +216,7 @@ def open_lost_member(path: str | Path) -> Database:
 
     Reads are ``stale`` and may miss the latest acknowledged writes. Other members are never contacted.
     """
-    dial = {str(id): _UNREACHABLE_ADDRESS for id in range(1, _MEMBERS_MAX)}
-    settings = Settings(reads=Reads(level="stale"), cluster=Cluster(dial=dial))
+    settings = Settings(reads=Reads(level="stale"), cluster=ISOLATED)
     database = Database.__new__(Database)
-    database._start(path, settings, "off")
+    database._engine = acquire(Options(path, settings, False, "off"), database)
     return database

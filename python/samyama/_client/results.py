@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, overload
 
 from samyama._base.optional import require
 from samyama._client.record import Record
 from samyama._client.summary import Summary
-from samyama._core import ArrowEncoder
+from samyama._core import ArrowEncoder, FrameBuilder
 from samyama.errors import ResultError
 
 if TYPE_CHECKING:
@@ -295,9 +296,20 @@ class Result:
             >>> db.execute("UNWIND [1, 2, 3] AS x RETURN x, -x AS y").to_df().shape
             (3, 2)
         """
-        from samyama._client.convert.frames import to_pandas
+        from samyama._client.convert import frames
 
-        return self._convert_all(lambda records: to_pandas(self.keys(), records, expand=expand))
+        frames.require_libraries()
+        if expand:
+            return self._convert_all(lambda records: frames.expanded(self.keys(), records))
+        self._require_unconsumed()
+        self._require_open()
+        builder = FrameBuilder(len(self._keys))
+        heads = {key: [row[i] for row in self._rows] for key, i in self._keys.items()}
+        with self._consumed_on_error():
+            self._rows.clear()
+            while self._summary is None:
+                self._fetch(None, into=builder)
+            return frames.build(heads, builder)
 
     def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
         """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
@@ -363,7 +375,7 @@ class Result:
         """Return the nodes and relationships that remain as a graph; needs ``pip install 'samyama-db[networkx]'``.
 
         The graph's keys are element ids. Its attributes are the properties, and also ``labels`` on
-        nodes and ``type`` on edges.
+        nodes and ``type`` on edges. A property with that name becomes ``labels_`` or ``type_``.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -418,13 +430,18 @@ class Result:
         """Yield the remaining rows as the parts of an Arrow stream: one if ``is_whole``."""
         require("pyarrow", "arrow")
         encoder = ArrowEncoder(self.keys(), list((column_types or {}).items()))
-        try:
+        with self._consumed_on_error():
             while self._move_rows(encoder, None if is_whole else ARROW_FETCH_ROWS):
                 if not is_whole and encoder.has_full_batch():
                     yield encoder.encode(False)
             yield encoder.encode(True)
+
+    @contextmanager
+    def _consumed_on_error(self) -> Iterator[None]:
+        """A failed conversion loses its rows, so the remainder must not look like a complete result."""
+        try:
+            yield
         except BaseException:
-            # The encoder's rows are lost, so the remainder must not look like a complete result.
             self._mark_consumed()
             raise
 
@@ -466,7 +483,7 @@ class Result:
             raise ResultError(f"{self._closed}: {self._query}")
 
     def _fetch(
-        self, n: int | None, discard: bool = False, into: ArrowEncoder | None = None
+        self, n: int | None, discard: bool = False, into: ArrowEncoder | FrameBuilder | None = None
     ) -> None:
         try:
             rows, summary = self._session_state.pull(self._qid, n, discard, into)

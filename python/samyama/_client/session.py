@@ -87,7 +87,7 @@ class Session:
         self._session_state.close()
 
     def run(
-        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str | Query, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> Result:
         """Run an auto-commit statement. A write is committed when this returns.
 
@@ -269,7 +269,7 @@ class Transaction:
             self.rollback()
 
     def run(
-        self, query: str, parameters: Mapping[str, Any] | None = None, /, **named: Any
+        self, query: str, /, parameters: Mapping[str, Any] | None = None, **named: Any
     ) -> Result:
         """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back.
 

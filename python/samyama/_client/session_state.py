@@ -10,11 +10,10 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING, Any, Protocol
 
-from samyama._client.parameters import reject_driver_values
 from samyama._client.results import Result
 
 if TYPE_CHECKING:
-    from samyama._core import ArrowEncoder
+    from samyama._core import ArrowEncoder, FrameBuilder
 
 __all__ = ["SessionState", "Backend"]
 
@@ -30,7 +29,7 @@ class Backend(Protocol):
         self, query: str, parameters: dict[str, Any], options: dict[str, Any] | None
     ) -> tuple[list[str], int]: ...
     def pull(
-        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | None
+        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | FrameBuilder | None
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]: ...
     def commit(self) -> str: ...
     def rollback(self) -> None: ...
@@ -76,7 +75,6 @@ class SessionState:
         if options is not None:
             self._buffer_open_results()
         try:
-            reject_driver_values(parameters)
             keys, qid = self._backend.run(query, parameters, options)
         except BaseException:
             self.reset(_FAILED)
@@ -89,7 +87,7 @@ class SessionState:
         return result
 
     def pull(
-        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | None
+        self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | FrameBuilder | None
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]:
         try:
             return self._backend.pull(qid, n, discard, into)

@@ -197,7 +197,7 @@ def _build(
 
 
 def _save(database: Database, path: Path) -> Seed:
-    graph = database._node.graph()
+    graph = database._engine.node.graph()
     path.touch()
     graph.write(path)
     return GraphSeed(path, f"{graph.fingerprint:032x}", path.stat().st_size)

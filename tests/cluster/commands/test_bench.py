@@ -75,14 +75,16 @@ def test_a_load_runs_as_specified() -> None:
 def test_a_plan_is_found_only_after_its_query_was_run() -> None:
     with samyama.open() as db:
         query = "RETURN $a + 1 AS b"
-        assert db._node.plan_hit_ns(query, {"a": 1}, 10) is None
+        assert db._engine.node.plan_hit_ns(query, {"a": 1}, 10) is None
         db.execute(query, a=1).consume()
-        actual = db._node.plan_hit_ns(query, {"a": 1}, 10)
+        actual = db._engine.node.plan_hit_ns(query, {"a": 1}, 10)
         assert actual is not None
         assert actual > 0
-        assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "each type has its own plan"
+        assert db._engine.node.plan_hit_ns(query, {"a": "x"}, 10) is None, (
+            "each type has its own plan"
+        )
         with samyama.open() as other:
-            assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a separate cache"
+            assert other._engine.node.plan_hit_ns(query, {"a": 1}, 10) is None, "a separate cache"
 
 
 @pytest.mark.cluster

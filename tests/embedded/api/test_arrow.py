@@ -120,6 +120,15 @@ def test_a_stream_is_computed_as_it_is_read_and_never_ends_early(db: samyama.Dat
     assert reader.read_all()["i"].to_pylist() == list(range(1, MANY_ROWS + 1))
 
 
+def test_float32_is_kept_for_vectors_and_on_request(db: samyama.Database) -> None:
+    query = "RETURN vector($x, 1, FLOAT32) AS v, $x AS x"
+    table = db.execute(query, x=numpy.float32([0.1])).to_arrow({"x": "LIST<FLOAT32>"})
+    assert table.schema.types == [pa.list_(pa.float32())] * 2
+    assert numpy.stack(db.execute(query, x=[0.1]).value()).dtype == numpy.float32
+    with pytest.raises(TypeError, match="cannot represent exactly"):
+        db.execute(query, x=[0.1]).to_arrow({"x": "LIST<FLOAT32>"})
+
+
 def test_tables_of_other_types_are_parameters(db: samyama.Database) -> None:
     table = pa.table(
         {
@@ -182,11 +191,13 @@ def test_a_second_reader_gets_all_rows_or_an_error(db: samyama.Database) -> None
         [{"k": "a"}, {"k": b"b"}],
     ],
 )
-def test_objects_that_pyarrow_would_change_are_rejected(
+def test_objects_that_pyarrow_would_change_are_kept(
     db: samyama.Database, values: list[object]
 ) -> None:
-    with pytest.raises(TypeError, match="column `x`"):
-        db.execute("RETURN $t", t=pandas.DataFrame({"x": pandas.Series(values, dtype=object)}))
+    frame = pandas.DataFrame({"x": pandas.Series(values, dtype=object)})
+    assert db.execute("RETURN [row IN $t | row.x] = $values", t=frame, values=values).value() == [
+        True
+    ]
 
 
 def test_objects_of_one_kind_are_kept(db: samyama.Database) -> None:

@@ -24,7 +24,7 @@ def test_frames_keep_columns_and_values(db: samyama.Database) -> None:
     assert frame["y"].tolist() == [1.5, 3.0]
     for expand in (False, True):
         large = db.execute("UNWIND $xs AS x RETURN x", xs=[2**53 + 1, None]).to_df(expand)
-        assert large["x"].tolist() == [2**53 + 1, None]
+        assert large["x"].fillna(0).tolist() == [2**53 + 1, 0]
     empty = db.execute("MATCH (n:None) RETURN n.a AS a, n.b AS b").to_df()
     assert list(empty.columns) == ["a", "b"]
     assert len(empty) == 0
@@ -68,6 +68,13 @@ def test_graphs_hold_each_entity_once_with_its_properties(db: samyama.Database) 
     assert names["Ada"] == {"name": "Ada", "born": 1815, "labels": {"Person"}}
     assert {data["type"] for _, _, data in graph.edges(data=True)} == {"KNOWS"}
     assert networkx.number_of_selfloops(graph) == 1
+
+
+def test_graphs_keep_properties_with_reserved_names(db: samyama.Database) -> None:
+    query = "CREATE p = (n {labels: 1, node_for_adding: 2})-[:R {key: 3, type: 4, type_: 5}]->(n) RETURN p"
+    graph = db.execute(query).to_networkx()
+    assert [*graph.nodes.values()] == [{"labels": set(), "labels_": 1, "node_for_adding": 2}]
+    assert [*graph.edges.values()] == [{"type": "R", "key": 3, "type__": 4, "type_": 5}]
 
 
 def test_importing_samyama_imports_no_optional_library() -> None:

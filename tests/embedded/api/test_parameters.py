@@ -1,4 +1,4 @@
-"""The embedded API rejects options and values of Neo4j's driver that it would otherwise misread."""
+"""The embedded API rejects options and values that it would otherwise misread."""
 
 from __future__ import annotations
 
@@ -10,18 +10,9 @@ from zoneinfo import ZoneInfo
 import neo4j
 import pandas
 import pytest
-from neo4j.spatial import CartesianPoint, WGS84Point
-from neo4j.time import Duration
 
 import samyama
 from samyama.errors import ClientError
-
-
-@pytest.mark.parametrize("value", [Duration(days=1), CartesianPoint((1, 2)), WGS84Point((1, 2, 3))])
-def test_a_driver_value_is_not_mistaken_for_a_list(db: samyama.Database, value: object) -> None:
-    for parameter in (value, [1, {"inner": (value,)}]):
-        with pytest.raises(TypeError, match=r"use samyama\.(Duration|Point)"):
-            db.execute("RETURN $x", x=parameter)
 
 
 def test_other_tuples_are_lists(db: samyama.Database) -> None:
@@ -68,7 +59,7 @@ def test_an_out_of_range_parameter_is_rejected(db: samyama.Database) -> None:
         f"RETURN $x = {extremes}", x=db.execute(f"RETURN {extremes}").value()[0]
     ).value() == [True]
     for invalid in (
-        samyama.Temporal("local_time", seconds=10**6),
+        samyama.Temporal("local_datetime", seconds=10**18),
         samyama.Temporal("date", days=10**12),
         samyama.Point(999, 1, 2),
         samyama.Point(4326, 1, 2000),
@@ -76,7 +67,7 @@ def test_an_out_of_range_parameter_is_rejected(db: samyama.Database) -> None:
         samyama.Duration(months=2**62),
         dt.time(tzinfo=dt.timezone(dt.timedelta(hours=23))),
         samyama.Temporal("local_datetime", nanoseconds=10**9),
-        samyama.Temporal("time", offset_seconds=10**5),
+        samyama.Temporal("datetime", offset_seconds=10**5),
     ):
         with pytest.raises(
             ValueError, match=r"out of range|srid|latitude|dimensions|too long|18 hours"

@@ -30,8 +30,8 @@ def test_an_embedded_database_is_quiet_by_default(tmp_path: Path) -> None:
 def test_a_second_owner_is_rejected_and_the_first_is_not_disturbed(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "graph") as db:
         db.execute("CREATE (:A)")
-        with pytest.raises(OSError, match=str(tmp_path)):
-            samyama.open(tmp_path / "graph")
+        second = python("import samyama, sys; samyama.open(sys.argv[1])", str(tmp_path / "graph"))
+        assert f"OSError: {tmp_path}/graph/LOCK is locked" in second.stderr
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
     with samyama.open(tmp_path / "graph") as db:
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]

@@ -1,6 +1,7 @@
 """Python values round-trip through the engine without loss."""
 
 import datetime as dt
+import pickle
 from typing import Any
 from zoneinfo import ZoneInfo
 
@@ -65,8 +66,21 @@ def test_a_zone_keeps_its_name_on_both_sides_of_a_clock_change() -> None:
 @given(st.integers(0, 86_399), st.integers(0, 999_999_999))
 def test_nanoseconds_are_kept(seconds: int, nanoseconds: int) -> None:
     value = types.make_local_time(seconds * 1_000_000_000 + nanoseconds)
-    assert isinstance(value, types.Temporal) == (nanoseconds % 1000 != 0)
+    assert isinstance(value, dt.time)
     assert types.to_parts(value) == ("local_time", (seconds * 1_000_000_000 + nanoseconds,))
+
+
+def test_a_datetime_with_nanoseconds_behaves_like_any_other() -> None:
+    whole, value, later = (
+        types.make_datetime(0, ns, 3600, "Europe/Berlin") for ns in (0, 7, 1_000)
+    )
+    assert sorted({later, value, whole}) == [whole, value, later]
+    assert str(value) == "1970-01-01 01:00:00.000000007+01:00"
+    day = dt.timedelta(1)
+    assert (
+        pickle.loads(pickle.dumps(value)) == value.astimezone(dt.UTC) == day + value - day == value
+    )
+    assert value.replace(microsecond=0) == whole != value
 
 
 @pytest.mark.parametrize("days", [-719_163, 2_932_897, 10**9])

@@ -2,54 +2,58 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from samyama._base.optional import require
+from samyama._client.convert.arrow import read_table
 from samyama._client.record import Record
+from samyama._core import FrameBuilder
 from samyama.types import Node, Relationship
 
 if TYPE_CHECKING:
     import pandas
 
-__all__ = ["to_pandas"]
-
-#: A float represents every integer up to this exactly.
-_EXACT_INTEGER_MAX = 2**53
+__all__ = ["build", "expanded", "require_libraries"]
 
 
-def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -> pandas.DataFrame:
-    """Return a data frame of all rows, with one column per key.
+def require_libraries() -> tuple[Any, Any]:
+    return require("pandas", "pandas"), require("pyarrow", "pandas")
 
-    Args:
-        keys: The names of the columns, in order. They are kept even if there are no rows.
-        records: The rows.
-        expand: Spread nodes, relationships, lists and maps over several columns, named with dots.
-    """
-    library = require("pandas", "pandas")
-    rows: Sequence[Record | dict[str, Any]] = records
-    if not expand:
-        frame = library.DataFrame.from_records(
-            [tuple(record) for record in records], columns=list(keys)
-        )
-    else:
-        rows = [
-            {
-                name: plain
-                for key, value in record.items()
-                for name, plain in _expand_value(key, value)
-            }
-            for record in records
-        ]
-        frame = library.DataFrame(rows) if rows else library.DataFrame(columns=list(keys))
-    for name, floats in frame.select_dtypes("float").items():
-        # pandas converts integers to floats in a column with a null or a float, which would round large ones.
-        if (floats.abs() >= _EXACT_INTEGER_MAX).any():
-            values = [row.get(name) for row in rows]
-            if any(isinstance(value, int) and float(value) != value for value in values):
-                frame[name] = library.Series(values, dtype=object)
-    result: pandas.DataFrame = frame
-    return result
+
+def build(heads: Mapping[str, list[Any]], builder: FrameBuilder) -> pandas.DataFrame:
+    """Return a frame whose columns have the values in ``heads``, followed by those in ``builder``."""
+    library, _ = require_libraries()
+    columns = (
+        library.Series(values, dtype=object) if stream is None else _native_column(stream, values)
+        for stream, values in builder.finish(list(heads.values()))
+    )
+    frame: pandas.DataFrame = library.DataFrame(dict(zip(heads, columns, strict=True)), copy=False)
+    return frame
+
+
+def expanded(keys: Sequence[str], records: Sequence[Record]) -> pandas.DataFrame:
+    """Return a frame that spreads nodes, relationships, lists and maps over several columns."""
+    rows = [
+        dict(pair for item in record.items() for pair in _expand_value(*item)) for record in records
+    ]
+    names = dict.fromkeys(name for row in rows for name in row) if rows else keys
+    heads = {name: [row.get(name) for row in rows] for name in names}
+    return build(heads, FrameBuilder(len(heads))).reindex(range(len(rows)))
+
+
+def _native_column(stream: bytes, sample: Any) -> Any:
+    library, arrow = require_libraries()
+    column = read_table(stream).column(0)
+    dtypes = {arrow.date32(): library.ArrowDtype(arrow.date32())}
+    if column.null_count:
+        dtypes |= {arrow.int64(): library.Int64Dtype(), arrow.bool_(): library.BooleanDtype()}
+    # Arrow's memory is read-only, and users expect to modify a frame.
+    series = column.to_pandas(types_mapper=dtypes.get).copy()
+    if arrow.types.is_list(column.type):
+        return series.map(lambda array: array.copy(), na_action="ignore")
+    zone = getattr(sample, "tzinfo", None)
+    return series if zone is None else series.dt.tz_convert(zone)
 
 
 def _expand_value(name: str, value: Any) -> list[tuple[str, Any]]:

@@ -167,10 +167,7 @@ def iso(value: dt.date | dt.time | dt.datetime | Temporal | Duration) -> str:
 
 def _compact_iso(value: dt.time | dt.datetime) -> str:
     """Return the text that Cypher's toString() gives: half a second is ``.5``, UTC is ``Z``."""
-    text = value.isoformat()
-    if value.microsecond:
-        digits = f".{value.microsecond:06}"
-        text = text.replace(digits, digits.rstrip("0"), 1)
+    text = re.sub(r"\.\d+", lambda digits: digits[0].rstrip("0"), value.isoformat())
     return text.removesuffix("+00:00") + "Z" if text.endswith("+00:00") else text
 
 
@@ -228,10 +225,6 @@ def _temporal(value: Temporal) -> str:
     match value.kind:
         case "date":
             return _civil_date(value.days)
-        case "local_time":
-            return _clock(value.seconds, value.nanoseconds)
-        case "time":
-            return _clock(value.seconds, value.nanoseconds) + _offset(offset)
         case kind:
             local = value.seconds + (offset if kind == "datetime" else 0)
             text = f"{_civil_date(local // 86_400)}T{_clock(local % 86_400, value.nanoseconds)}"

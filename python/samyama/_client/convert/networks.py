@@ -19,13 +19,14 @@ def to_networkx(records: Iterable[Record]) -> networkx.MultiDiGraph[str]:
     """Return a graph of all nodes and relationships in the records, including those inside lists, maps and paths.
 
     The keys of nodes and edges are element ids. The attributes ``labels`` and ``type`` always hold the labels and the
-    type; a property of the same name is omitted.
+    type; a property of the same name gets a trailing underscore.
     """
     graph: networkx.MultiDiGraph[str] = require("networkx", "networkx").MultiDiGraph()
     for record in records:
         for entity in entities(list(record)):
             if isinstance(entity, Node):
-                graph.add_node(entity.element_id, **{**entity, "labels": set(entity.labels)})
+                attributes = _attributes(entity, "labels", set(entity.labels))
+                graph.add_nodes_from([(entity.element_id, attributes)])
     # Edges come after all nodes: adding an edge first would create its end nodes without
     # properties.
     for record in records:
@@ -39,8 +40,18 @@ def _add_edge(graph: Any, relationship: Relationship) -> None:
     start, end = relationship.start_node, relationship.end_node
     if start is None or end is None:
         return  # Its statement deleted it, so its endpoints are unknown.
-    attributes = {**relationship, "type": relationship.type}
-    graph.add_edge(start.element_id, end.element_id, relationship.element_id, **attributes)
+    attributes = _attributes(relationship, "type", relationship.type)
+    graph.add_edges_from([(start.element_id, end.element_id, relationship.element_id, attributes)])
+
+
+def _attributes(entity: Node | Relationship, reserved: str, value: object) -> dict[str, Any]:
+    """Callers pass these as a dictionary, because keywords such as ``key`` would clash with networkx's own."""
+    attributes, name = dict(entity), reserved
+    while name in attributes:
+        name += "_"
+    if reserved in attributes:
+        attributes[name] = attributes[reserved]
+    return attributes | {reserved: value}
 
 
 def entities(value: Any) -> Iterator[Node | Relationship]:

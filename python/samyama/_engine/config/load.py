@@ -12,6 +12,7 @@ import os
 import re
 import tomllib
 from collections.abc import Mapping
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +21,7 @@ import msgspec
 from samyama._engine.config.schema import Settings, choices
 from samyama._engine.config.validation import find_violations
 
-__all__ = ["ENVIRONMENT_PREFIX", "ConfigError", "LoadedConfig", "load"]
+__all__ = ["ENVIRONMENT_PREFIX", "ConfigError", "LoadedConfig", "from_mapping", "load"]
 
 ENVIRONMENT_PREFIX = "SAMYAMA_"
 
@@ -58,10 +59,21 @@ def load(
         >>> load(environment={}, flags={"listen.bolt": "127.0.0.1:17687"}).settings.listen.bolt
         '127.0.0.1:17687'
     """
+    environment = os.environ if environment is None else environment
+    given = {name: value for name, value in (flags or {}).items() if value is not None}
+    return _merge(
+        _file_layer(file), _environment_layer(environment), _mapping_layer(given, "command line")
+    )
+
+
+def from_mapping(values: Mapping[str, Any]) -> Settings:
+    """Return the defaults with these values, by ``section.key``. Raises: ConfigError."""
+    return _merge(_mapping_layer(values, "settings")).settings
+
+
+def _merge(*layers: tuple[Layer, Any]) -> LoadedConfig:
     merged: Layer = {}
     origins = {f"{section}.{key}": "default" for section, keys in _known().items() for key in keys}
-    environment = os.environ if environment is None else environment
-    layers = _file_layer(file), _environment_layer(environment), _flag_layer(flags or {})
     for layer, origin in layers:
         for section, values in layer.items():
             for key, value in values.items():
@@ -106,16 +118,15 @@ def _environment_layer(environment: Mapping[str, str]) -> tuple[Layer, Any]:
     return layer, lambda section, key: f"{ENVIRONMENT_PREFIX}{section.upper()}__{key.upper()}"
 
 
-def _flag_layer(flags: Mapping[str, Any]) -> tuple[Layer, Any]:
+def _mapping_layer(values: Mapping[str, Any], origin: str) -> tuple[Layer, Any]:
     layer: Layer = {}
-    for name, value in flags.items():
-        if value is None:
-            continue
+    for name, value in values.items():
         section, key = name.split(".", 1)
         layer.setdefault(section, {})[key] = value
-    return layer, lambda *_: "command line"
+    return layer, lambda *_: origin
 
 
+@cache
 def _known() -> dict[str, dict[str, msgspec.inspect.Field]]:
     known: dict[str, dict[str, msgspec.inspect.Field]] = {}
     for section in msgspec.structs.fields(Settings):

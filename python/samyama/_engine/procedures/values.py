@@ -7,7 +7,9 @@ from collections.abc import Mapping
 from typing import Any
 from uuid import UUID
 
+from samyama._base.nanoseconds import NanosecondDateTime, NanosecondTime
 from samyama._engine.procedures.context import ProcedureError
+from samyama._values.foreign import normalize
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 __all__ = ["CLASSES", "ValueChecker"]
@@ -29,6 +31,7 @@ CLASSES: Mapping[type, str] = {
     UUID: "ANY",
 }
 _EXACT = {bool: "BOOLEAN", int: "INTEGER", float: "FLOAT", str: "STRING", bytes: "ANY", **CLASSES}
+_EXACT |= {NanosecondDateTime: DATETIME, NanosecondTime: "ANY"}
 _TEMPORALS = {"date": "DATE", "datetime": DATETIME, "local_datetime": DATETIME}
 #: The size limit for one row or one query's parameters, which the node converts before it can account for them.
 ROW_BYTES_MAX = 32 << 20
@@ -46,7 +49,7 @@ class ValueChecker:
     def convert(self, value: Any, expected_type: str = "ANY") -> object:
         """Returns the value as a Cypher value, using only the exact classes that the engine reads.
 
-        NumPy and PyTorch scalars and arrays become Python values. An integer becomes a float where one is expected.
+        Values of other libraries are converted like parameters. An integer becomes a float where one is expected.
 
         Raises: ProcedureError: the value has another type, is too large, or has an entity of another database.
         """
@@ -66,13 +69,10 @@ class ValueChecker:
             return value
         if actual == "INTEGER" and expected_type == "FLOAT":
             return float(value)
-        # NumPy converts times that Python cannot represent to integers, even in record fields.
-        may_have_times = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M", "V")
-        if actual is None and not may_have_times:
-            # A `longdouble` is not converted, because Python has no float of that precision.
-            if hasattr(value, "tolist") and type(plain := value.tolist()) is not kind:
+        if actual is None:
+            if (plain := normalize(value)) is not value:
                 return self.convert(plain, expected_type)
-            if isinstance(value, list | tuple) and (
+            if isinstance(value, list) and (
                 expected_type == "ANY" or expected_type.startswith("LIST<")
             ):
                 item_type = expected_type.removeprefix("LIST<").removesuffix(">")

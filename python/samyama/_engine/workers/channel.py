@@ -22,7 +22,14 @@ RETURNED = b"the code has returned"
 POLL_INTERVAL_S = 0.02
 _SIZE = struct.Struct("<Q")
 #: The modules whose classes a message may contain. Unpickling any other would import it into the node.
-_MODULES = ("datetime", "uuid", "samyama.types", "samyama._engine.procedures.requests", "zoneinfo")
+_MODULES = (
+    "datetime",
+    "uuid",
+    "samyama.types",
+    "samyama._base.nanoseconds",
+    "samyama._engine.procedures.requests",
+    "zoneinfo",
+)
 
 
 class _Unpickler(pickle.Unpickler):

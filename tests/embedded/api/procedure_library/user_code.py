@@ -75,10 +75,8 @@ def misbehave(how: str, marker: str = "") -> Any:
             raise ProcedureError("not today")
         case "object":
             return {"inside": [object()]}
-        case "long float":
-            return importlib.import_module("numpy").longdouble(1)
-        case "record":
-            return importlib.import_module("numpy").zeros(1, [("at", "datetime64[ns]")])
+        case "complex":
+            return importlib.import_module("numpy").clongdouble(1)
         case "native loop":
             return re.fullmatch("(a+)+b", "a" * 100)
         case "crash":

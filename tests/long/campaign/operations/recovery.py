@@ -161,8 +161,13 @@ def _check_archive(run: Run, database: Database) -> None:
             *["--trust-commit-times"] * trusts,
             may_reject=may_reject,
         ):
-            with samyama.open(directory) as restored:
-                if {*map(tuple, restored.execute(CONTENT))} != {*map(tuple, rows)}:
+            with (
+                samyama.open(directory, read_only=run.pick([False, True])) as restored,
+                samyama.connect(restored.serve().uri) as client,
+            ):
+                if {*map(tuple, run.pick([restored, client]).execute(CONTENT))} != {
+                    *map(tuple, rows)
+                }:
                     raise Finding("wrong content", f"{database.name}, restored until {until}")
 
 

@@ -82,7 +82,8 @@ pub(super) fn from_clock(kind: TemporalKind, ns: i128, arguments: &[Value]) -> R
 /// Converts an instant to a value of type `kind` in the given time zone.
 fn at(kind: TemporalKind, ns: i128, zone: &ZoneName) -> Result<Value, ExecError> {
     let seconds = ns.div_euclid(i128::from(NS_PER_SECOND)) as i64;
-    let fraction = ns.rem_euclid(i128::from(NS_PER_SECOND)) as u32;
+    // Clocks have microsecond precision, which every client language can represent.
+    let fraction = ns.rem_euclid(i128::from(NS_PER_SECOND)) as u32 / 1_000 * 1_000;
     if kind == TemporalKind::DateTime {
         return at_instant(seconds, fraction, zone);
     }

@@ -3,26 +3,21 @@
 //! Nodes, relationships, paths, temporal values, durations and points become objects of the classes in
 //! `samyama.types`. That module creates the objects, and this file only passes their parts.
 
-use std::cell::RefCell;
+mod from_python;
+
 use std::collections::HashMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use pyo3::exceptions::{PyOverflowError, PyRecursionError, PyTypeError, PyValueError};
+use pyo3::exceptions::PyRecursionError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
+use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyList, PyString, PyTuple};
 use samyama_api::{Failure, RecordSink};
-use samyama_bolt::packstream::Interner;
-use samyama_exec::expression::functions::zone_offset_at_instant;
-use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::{Entities, EntityRecords};
-use samyama_graph::{
-    CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
-    LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value, Zone,
-};
+use samyama_graph::{Copied, CopiedNode, CopiedRelationship, NodeId, Path, RelationshipId, Value, Zone};
 
+pub use self::from_python::{Opaque, from_procedure, map_to_rust, values_to_rust};
 use crate::panics::catch_panic;
 
 /// The maximum nesting depth of Python lists and maps.
@@ -31,201 +26,29 @@ pub const DEPTH_MAX: usize = 256;
 /// The rows that a pull returns, and the summary if they were the last ones.
 pub type PullResult<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);
 
-thread_local! {
-    /// The rows of a bulk write have the same keys, so they are interned.
-    static KEYS: RefCell<Interner> = RefCell::default();
-}
-
-/// Returns the `samyama.types` module. It is cached because imports fail in a `__del__` at interpreter exit.
-fn types_module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
-    static MODULE: PyOnceLock<Py<PyModule>> = PyOnceLock::new();
-    Ok(MODULE.get_or_try_init(py, || py.import("samyama.types").map(Bound::unbind))?.bind(py).clone())
-}
-
-pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
-    catch_panic(dict.py(), || map_at(dict, 0, other_to_rust))
-}
-
-/// Converts each object as a query parameter is converted.
-pub fn values_to_rust(py: Python<'_>, objects: &[Py<PyAny>]) -> PyResult<Vec<Value>> {
-    catch_panic(py, || objects.iter().map(|object| to_rust(object.bind(py), 0, other_to_rust)).collect())
-}
-
-/// An opaque value that a Python procedure passes through losslessly, without conversion.
-#[pyclass(frozen, module = "samyama._core")]
-pub struct Opaque {
-    value: Value,
-    bytes: usize,
-    /// A sum that includes `bytes` as long as this object lives.
-    held_bytes: Arc<AtomicUsize>,
-}
-
-impl Opaque {
-    pub fn new(value: &Value, held_bytes: &Arc<AtomicUsize>) -> Self {
-        let bytes = value_bytes(value) + size_of::<Self>();
-        held_bytes.fetch_add(bytes, Ordering::Relaxed);
-        // The procedure's thread frees the value.
-        Self {
-            value: samyama_exec::expression::transfer::export(value),
-            bytes,
-            held_bytes: Arc::clone(held_bytes),
-        }
-    }
-}
-
-impl Drop for Opaque {
-    fn drop(&mut self) {
-        self.held_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
-    }
-}
-
-/// Converts a value whose type is not built into Python.
-type OtherToRust = fn(&Bound<'_, PyAny>) -> PyResult<Value>;
-
-/// Converts a value from a Python procedure. Unlike a client parameter, it may contain nodes, relationships
-/// and paths.
-pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
-    to_rust(value, 0, |value| {
-        if let Ok(opaque) = value.cast::<Opaque>() {
-            return Ok(opaque.get().value.clone());
-        }
-        let types = types_module(value.py())?;
-        if value.is_instance(&types.getattr("Node")?)? {
-            Ok(Value::Node(NodeId(value.getattr("id")?.extract()?)))
-        } else if value.is_instance(&types.getattr("Relationship")?)? {
-            Ok(Value::Relationship(RelationshipId(value.getattr("id")?.extract()?)))
-        } else if value.is_instance(&types.getattr("Path")?)? {
-            let (start, steps): (u64, Vec<(u64, bool, u64)>) =
-                types.call_method1("path_parts", (value,))?.extract()?;
-            let step = |(id, forward, node)| PathStep {
-                relationship: RelationshipId(id),
-                forward,
-                node: NodeId(node),
-            };
-            Ok(Value::Path(Arc::new(Path {
-                start: NodeId(start),
-                steps: steps.into_iter().map(step).collect(),
-            })))
-        } else {
-            other_to_rust(value)
-        }
+/// Returns `samyama.types` and `samyama._values.parameters`. They are cached together, because imports fail in a
+/// `__del__` at interpreter exit.
+fn modules(py: Python<'_>) -> PyResult<&'static [Py<PyModule>; 2]> {
+    static MODULES: PyOnceLock<[Py<PyModule>; 2]> = PyOnceLock::new();
+    MODULES.get_or_try_init(py, || {
+        Ok([py.import("samyama.types")?.unbind(), py.import("samyama._values.parameters")?.unbind()])
     })
 }
 
-fn map_at(dict: &Bound<'_, PyDict>, depth: usize, other: OtherToRust) -> PyResult<Map> {
-    let mut pairs = Vec::with_capacity(dict.len());
-    for (key, value) in dict {
-        let key = key.cast::<PyString>().map_err(|_| PyTypeError::new_err("map keys must be strings"))?;
-        let key = key.to_str()?;
-        pairs.push((KEYS.with_borrow_mut(|keys| keys.key(key)), to_rust(&value, depth + 1, other)?));
-    }
-    Map::from_distinct(pairs).map_err(|key| PyValueError::new_err(format!("duplicate map key `{key}`")))
-}
-
-fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResult<Value> {
-    if depth > DEPTH_MAX {
-        return Err(PyValueError::new_err(format!("a parameter nests deeper than {DEPTH_MAX} levels")));
-    }
-    if value.is_none() {
-        Ok(Value::Null)
-    } else if let Ok(boolean) = value.cast::<PyBool>() {
-        Ok(Value::Boolean(boolean.is_true()))
-    } else if value.is_instance_of::<PyInt>() {
-        let integer = value.extract::<i64>();
-        integer
-            .map(Value::Integer)
-            .map_err(|_| PyOverflowError::new_err("an integer does not fit in 64 bits"))
-    } else if let Ok(float) = value.cast::<PyFloat>() {
-        Ok(Value::Float(float.value()))
-    } else if let Ok(text) = value.cast::<PyString>() {
-        Ok(Value::from(text.to_str()?))
-    } else if let Ok(dict) = value.cast::<PyDict>() {
-        Ok(map_at(dict, depth, other)?.into())
-    } else if let Ok(bytes) = value.cast::<PyBytes>() {
-        Ok(Value::Bytes(Arc::from(bytes.as_bytes())))
-    } else if let Ok(bytes) = value.cast::<PyByteArray>() {
-        Ok(Value::Bytes(Arc::from(bytes.to_vec())))
-    } else if value.is_instance_of::<PyList>() || value.is_instance_of::<PyTuple>() {
-        let items: PyResult<Vec<Value>> =
-            value.try_iter()?.map(|item| to_rust(&item?, depth + 1, other)).collect();
-        Ok(items?.into())
-    } else {
-        other(value)
-    }
-}
-
-/// Converts a value of any other type. `samyama.types.to_parts` turns it into a tag and parts, which are
-/// integers, floats or the name of a time zone.
-fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
-    let py = value.py();
-    let parts = types_module(py)?.call_method1("to_parts", (value,))?;
-    let (tag, parts): (String, Bound<'_, PyTuple>) = parts.extract()?;
-    match tag.as_str() {
-        "date" => Ok(Value::Date(Date { days: parts.get_item(0)?.extract()? })),
-        "local_time" => Ok(Value::LocalTime(LocalTime { nanoseconds: parts.get_item(0)?.extract()? })),
-        "time" => {
-            let (nanoseconds, offset_seconds) = parts.extract()?;
-            Ok(Value::Time(Time { nanoseconds, offset_seconds }))
-        }
-        "local_datetime" => {
-            let (seconds, nanoseconds) = parts.extract()?;
-            Ok(Value::LocalDateTime(LocalDateTime { seconds, nanoseconds }))
-        }
-        "datetime" => {
-            let (seconds, nanoseconds, offset, zone): (i64, u32, i32, Option<String>) = parts.extract()?;
-            let zone = match zone {
-                None => Zone::Offset(offset),
-                // Preserve the instant, as Bolt does. Python's zone rules may differ, or the local time may
-                // fall in a gap.
-                Some(name) => match zone_offset_at_instant(&name, seconds) {
-                    Some(offset_seconds) => Zone::Named { name: name.into(), offset_seconds },
-                    None => return Err(PyValueError::new_err(format!("the time zone `{name}` is unknown"))),
-                },
-            };
-            Ok(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
-        }
-        "duration" => {
-            let (months, days, seconds, nanoseconds) = parts.extract()?;
-            let duration =
-                Some(Duration { months, days, seconds, nanoseconds }).filter(Duration::is_in_range);
-            let too_long =
-                || PyValueError::new_err("a duration is too long: its seconds do not fit in 64 bits");
-            Ok(Value::Duration(Arc::new(duration.ok_or_else(too_long)?)))
-        }
-        "point" => {
-            let (srid, x, y, z) = parts.extract()?;
-            let point =
-                Point::new(srid, x, y, z).map_err(|reason| PyValueError::new_err(reason.to_string()))?;
-            Ok(Value::Point(Arc::new(point)))
-        }
-        "vector" => {
-            let (name, numbers): (String, Bound<'_, PyAny>) = parts.extract()?;
-            let (Some(coordinate_type), Value::List(numbers)) =
-                (CoordinateType::from_name(&name), to_rust(&numbers, 0, other_to_rust)?)
-            else {
-                return Err(PyValueError::new_err(format!("unknown coordinate type `{name}`")));
-            };
-            let vector = TypedVector::from_numbers(coordinate_type, &numbers);
-            vector.map(Value::from).map_err(|reason| PyValueError::new_err(reason.to_string()))
-        }
-        "table" => {
-            let rows = samyama_arrow::decode_table(parts.get_item(0)?.cast::<PyBytes>()?.as_bytes());
-            rows.map(Value::from).map_err(|reason| PyTypeError::new_err(reason.to_string()))
-        }
-        "uuid" => Ok(Value::Uuid(parts.get_item(0)?.extract::<u128>()?.to_be_bytes())),
-        other => Err(PyTypeError::new_err(format!("samyama.types.to_parts returned unknown tag `{other}`"))),
-    }
+fn types_module(py: Python<'_>) -> PyResult<Bound<'_, PyModule>> {
+    let [types, _] = modules(py)?;
+    Ok(types.bind(py).clone())
 }
 
 /// Converts a value that has no nodes or relationships in it.
 pub fn plain_to_python<'py>(py: Python<'py>, value: &Value) -> PyResult<Bound<'py, PyAny>> {
-    catch_panic(py, || Converter::new(py, &Collected::default())?.value(value))
+    catch_panic(py, || Converter::new(py, &[], &Collected::default())?.value(value))
 }
 
 /// Converts rows to a list of tuples.
 pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<Bound<'py, PyList>> {
     catch_panic(py, || {
-        let converter = Converter::new(py, collected)?;
+        let converter = Converter::new(py, &collected.rows, collected)?;
         let rows = PyList::empty(py);
         for row in &collected.rows {
             let values: PyResult<Vec<_>> = row.iter().map(|value| converter.value(value)).collect();
@@ -235,7 +58,19 @@ pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<B
     })
 }
 
-/// The stack that converting one level of a result may take.
+/// Converts each column to a list.
+pub fn columns_to_python<'py>(
+    py: Python<'py>,
+    columns: &[Vec<Value>],
+    collected: &Collected,
+) -> PyResult<Vec<Bound<'py, PyList>>> {
+    catch_panic(py, || {
+        let converter = Converter::new(py, columns, collected)?;
+        columns.iter().map(|column| converter.list(column)).collect()
+    })
+}
+
+/// The stack that converting one level of a value may take.
 const LEVEL_STACK_BYTES: usize = 16 << 10;
 
 /// Fails before the stack of a host thread overflows. Switching stacks would defeat Python's own check.
@@ -255,9 +90,9 @@ struct Converter<'a, 'py> {
 }
 
 impl<'a, 'py> Converter<'a, 'py> {
-    fn new(py: Python<'py>, collected: &'a Collected) -> PyResult<Self> {
+    fn new(py: Python<'py>, values: &'a [Vec<Value>], collected: &'a Collected) -> PyResult<Self> {
         let mut copies = HashMap::new();
-        collected.rows.iter().flatten().for_each(|value| collect_copied_nodes(value, &mut copies));
+        values.iter().flatten().for_each(|value| collect_copied_nodes(value, &mut copies));
         Ok(Self { py, types: types_module(py)?, collected, copies })
     }
 
@@ -280,10 +115,7 @@ impl<'a, 'py> Converter<'a, 'py> {
             Value::Float(float) => Ok(PyFloat::new(py, *float).into_any()),
             Value::String(text) => Ok(PyString::new(py, text).into_any()),
             Value::Bytes(bytes) => Ok(PyBytes::new(py, bytes).into_any()),
-            Value::List(items) => {
-                let items: PyResult<Vec<_>> = items.iter().map(|item| self.value(item)).collect();
-                Ok(PyList::new(py, items?)?.into_any())
-            }
+            Value::List(items) => Ok(self.list(items)?.into_any()),
             Value::Map(map) => Ok(self.dict(map.iter())?.into_any()),
             Value::Node(id) => self.node(*id),
             Value::Relationship(id) => self.relationship(*id),
@@ -317,6 +149,10 @@ impl<'a, 'py> Converter<'a, 'py> {
             }
             Value::Uuid(bytes) => self.make("make_uuid", (u128::from_be_bytes(*bytes),)),
         }
+    }
+
+    fn list(&self, items: &[Value]) -> PyResult<Bound<'py, PyList>> {
+        PyList::new(self.py, items.iter().map(|item| self.value(item)).collect::<PyResult<Vec<_>>>()?)
     }
 
     fn dict<'v>(
@@ -434,12 +270,19 @@ pub struct Collected {
     pub uuid: String,
 }
 
-impl RecordSink for Collected {
-    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+impl Collected {
+    /// Keeps the entities to which a row refers.
+    pub fn capture(&mut self, values: &[Value], entities: &dyn Entities) {
         if self.uuid.is_empty() {
             self.uuid = entities.database_uuid().to_owned();
         }
         values.iter().for_each(|value| self.entities.capture(value, entities));
+    }
+}
+
+impl RecordSink for Collected {
+    fn record(&mut self, values: &[Value], entities: &dyn Entities) {
+        self.capture(values, entities);
         self.rows.push(values.to_vec());
     }
 

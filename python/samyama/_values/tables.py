@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime as dt
 import sys
 from collections.abc import Sized
 from functools import partial
@@ -13,8 +12,17 @@ from samyama._base.optional import require
 __all__ = ["encode_table"]
 
 
-def encode_table(source: object) -> bytes:
+#: The columns of Python objects, by name.
+Objects = list[tuple[str, list[Any]]]
+
+#: The engine decodes one batch at a time, which bounds its temporary memory.
+_BATCH_ROWS = 4_096
+
+
+def encode_table(source: object) -> tuple[bytes, Objects]:
     """Return an object with ``__arrow_c_stream__`` as a stream that has only types which the engine reads.
+
+    Columns of objects are returned separately, because pyarrow would coerce them to one type.
 
     Raises: TypeError: it is not a table, or Cypher has no type for one of its columns.
     """
@@ -26,7 +34,7 @@ def encode_table(source: object) -> bytes:
         )
     arrow = require("pyarrow", "arrow")
     try:
-        table = _as_table(arrow, source)
+        table, objects = _as_table(arrow, source)
         columns = []
         for key, column in zip(table.column_names, table.columns, strict=True):
             # pyarrow cannot expand a dictionary of string views, so its values are cast first.
@@ -40,8 +48,8 @@ def encode_table(source: object) -> bytes:
         raise TypeError(f"this {name} cannot be a parameter: {error}") from error
     sink = arrow.BufferOutputStream()
     with arrow.ipc.new_stream(sink, table.schema) as writer:
-        writer.write_table(table)
-    return bytes(sink.getvalue())
+        writer.write_table(table, _BATCH_ROWS)
+    return bytes(sink.getvalue()), objects
 
 
 def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: bool) -> Any:
@@ -64,7 +72,7 @@ def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: 
         return arrow.timestamp("ms", data_type.tz)
     kinds = {
         arrow.int64(): [types.is_integer],
-        arrow.float64(): [types.is_floating],
+        arrow.float32(): [types.is_float16],
         arrow.large_string(): [types.is_string, types.is_large_string, types.is_string_view],
         arrow.large_binary(): [
             types.is_binary,
@@ -80,6 +88,8 @@ def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: 
             return plain
     passthrough_tests = (
         types.is_null,
+        types.is_float32,
+        types.is_float64,
         types.is_boolean,
         types.is_timestamp,
         types.is_duration,
@@ -92,20 +102,11 @@ def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: 
     )
 
 
-def _as_table(arrow: Any, source: Any) -> Any:
+def _as_table(arrow: Any, source: Any) -> tuple[Any, Objects]:
     """Return any object with ``__arrow_c_stream__`` as a table. Raises: ValueError: that would change a value."""
     pandas, polars = sys.modules.get("pandas"), sys.modules.get("polars")
     if pandas is not None and isinstance(source, pandas.DataFrame):
-        frame = _with_index(source)
-        for name, column in frame.items():
-            if column.dtype.name == "object":
-                kinds: dict[tuple[object, ...], str] = {}
-                for value in column.dropna():
-                    _record_kind(value, (name,), kinds)
-        if frame.columns.empty:
-            # pyarrow would drop the rows.
-            return arrow.table({"": arrow.nulls(len(frame))}).select([])
-        return arrow.Table.from_pandas(frame, preserve_index=False)
+        return _from_pandas(arrow, _with_index(source))
     if (
         polars is not None
         and isinstance(source, polars.DataFrame)
@@ -113,7 +114,18 @@ def _as_table(arrow: Any, source: Any) -> Any:
     ):
         raise ValueError("Arrow gets only the addresses of a column with the type Object")
     # Arrow's C interface truncates names at the first NUL.
-    return source if isinstance(source, arrow.Table) else arrow.table(source)
+    return source if isinstance(source, arrow.Table) else arrow.table(source), []
+
+
+def _from_pandas(arrow: Any, frame: Any) -> tuple[Any, Objects]:
+    # A table that is created without columns would have no rows.
+    table, objects = arrow.table({"": arrow.nulls(len(frame))}).select([]), []
+    for name, column in frame.items():
+        if getattr(column.dtype, "categories", column).dtype.name == "object":
+            objects.append((str(name), column.to_numpy(object, na_value=None).tolist()))
+        else:
+            table = table.append_column(str(name), arrow.array(column, from_pandas=True))
+    return table, objects
 
 
 def _with_index(frame: Any) -> Any:
@@ -124,36 +136,3 @@ def _with_index(frame: Any) -> Any:
             raise ValueError(f"`{name}` is a column, and an index with other values")
     missing = [name for name in levels if name not in frame.columns]
     return frame.reset_index(missing) if missing else frame
-
-
-def _record_kind(
-    value: Any, path: tuple[object, ...], kinds: dict[tuple[object, ...], str]
-) -> None:
-    """pyarrow converts each object to the type of the first one at its path, so all must be of one kind."""
-    if hasattr(value, "dtype") and value.dtype.kind != "O":
-        # All elements of a NumPy array have the same type.
-        value = (value[:1] if value.ndim else value).tolist()
-    if value is None:
-        return
-    kind = type(value).__name__
-    if isinstance(value, dict):
-        for key, item in value.items():
-            _record_kind(item, (*path, key), kinds)
-    elif isinstance(value, list | tuple) or kind == "ndarray":
-        kind = "list"
-        for item in value:
-            _record_kind(item, (*path, None), kinds)
-    elif kind in ("int", "float"):
-        kind = "number"
-    elif isinstance(value, dt.time) and value.tzinfo is not None:
-        raise ValueError(f"column `{path[0]}` has a time with an offset, which Arrow lacks")
-    elif getattr(value, "nanosecond", 0) or getattr(value, "nanoseconds", 0):
-        raise ValueError(
-            f"column `{path[0]}` has nanoseconds, so it needs a dtype other than object"
-        )
-    elif isinstance(value, dt.datetime):
-        kind = "datetime" if value.tzinfo is None else "datetime with a zone"
-    if kinds.setdefault(path, kind) != kind:
-        raise ValueError(
-            f"column `{path[0]}` has a {kinds[path]} and a {kind}; pass its rows as a list of dictionaries"
-        )

@@ -1,0 +1,50 @@
+"""Copies a data directory for a reader.
+
+Recovery writes: it repairs a torn log and holds an election. On a private copy, a reader needs no second
+recovery path and no write permission, and it does not keep a writer waiting.
+"""
+
+from __future__ import annotations
+
+import fcntl
+import shutil
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+from samyama._base.directory import is_data_directory
+
+__all__ = ["copy_database"]
+
+_DIRECTORIES = ("log", "snapshots", "history", "groups")
+
+
+def copy_database(source: Path, target: Path) -> None:
+    """Raises: OSError: ``source`` is not a database, or a writer has it open."""
+    if not is_data_directory(source):
+        raise FileNotFoundError(f"{source} is not a database")
+    with ExitStack() as stack:
+        try:
+            # A directory that no process has opened yet has no lock file.
+            with suppress(FileNotFoundError):
+                lock = stack.enter_context((source / "LOCK").open("rb"))
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                # A forked child would share the lock after the file is closed.
+                stack.callback(fcntl.flock, lock, fcntl.LOCK_UN)
+        except BlockingIOError:
+            raise OSError(
+                f"{source} is open for writing: close it there, or call serve() there and connect to it"
+            ) from None
+        for entry in source.iterdir():
+            # Users keep their own files in such directories. Those of the engine have names in capitals.
+            if entry.name in _DIRECTORIES or entry.name.isupper():
+                _copy(entry, target / entry.name)
+
+
+def _copy(source: Path, target: Path) -> None:
+    """``shutil.copytree`` would also copy read-only permissions."""
+    if source.is_dir():
+        target.mkdir(0o700)
+        for entry in source.iterdir():
+            _copy(entry, target / entry.name)
+    else:
+        shutil.copyfile(source, target)

@@ -1,0 +1,97 @@
+"""The settings of an embedded database, whose defaults suit a single user's machine."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from os import PathLike, fspath
+from pathlib import Path
+from typing import Any, Literal
+
+from msgspec.structs import replace
+
+from samyama import _core
+from samyama._base.directory import node_id_of
+from samyama._engine.config.load import ConfigError, from_mapping
+from samyama._engine.config.paths import with_absolute_paths
+from samyama._engine.config.schema import Cluster, Listen, Settings
+
+__all__ = ["ISOLATED", "LogLevel", "Options", "Overrides"]
+
+LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
+Overrides = Settings | Mapping[str, Any] | None
+
+_HISTORY_BYTES = 32 << 20
+#: Nothing listens on this port, so a node with these settings never contacts a running member.
+ISOLATED = Cluster(dial={str(id): "127.0.0.1:1" for id in range(1, 100)})
+#: The prefixes of the settings that do not apply, and what to use instead.
+_SERVER_SETTINGS = {
+    ("node.id", "node.data_directory"): "the path",
+    ("listen.", "advertise."): "Database.serve()",
+    ("log.level",): "log_level",
+    ("cluster.",): "`samyama server`",
+}
+
+
+class Options:
+    """The validated arguments of :func:`samyama.open`, with absolute paths. Raises: ValueError."""
+
+    def __init__(
+        self, path: str | Path | None, settings: Overrides, read_only: bool, log_level: LogLevel
+    ) -> None:
+        self.path = Path(path).expanduser().absolute() if path and path != ":memory:" else None
+        if read_only and self.path is None:
+            raise ValueError("read_only needs the path of a database")
+        self.read_only, self._log_level = read_only, log_level
+        self._has_history_limit = True
+        if not isinstance(settings, Settings):
+            overrides = dict(_flatten(settings or {}))
+            self._has_history_limit = "history.bytes_max" in overrides
+            settings = _with_defaults(overrides)
+        self.settings = with_absolute_paths(settings)
+
+    def settings_for(self, directory: Path | None) -> Settings:
+        """Return the complete settings of a node in ``directory``, or in memory."""
+        # A copy of a member must not take part in its elections.
+        settings = replace(self.settings, cluster=ISOLATED) if self.read_only else self.settings
+        node, history = replace(settings.node, id=1, data_directory=""), settings.history
+        if directory:
+            node = replace(
+                node, id=node_id_of(directory) or 1, data_directory=str(directory.resolve())
+            )
+        if directory and not self._has_history_limit:
+            # Opening a server's directory must not evict the history that the server has kept.
+            history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
+        listen = Listen(bolt="", peer="127.0.0.1:0", http="")
+        log = replace(settings.log, level=self._log_level)
+        return replace(settings, node=node, history=history, listen=listen, log=log)
+
+
+def _flatten(settings: Mapping[str, Any]) -> Iterator[tuple[str, Any]]:
+    for name, value in settings.items():
+        if "." in name:
+            yield name, fspath(value) if isinstance(value, PathLike) else value
+        elif isinstance(value, Mapping):
+            yield from _flatten({f"{name}.{key}": item for key, item in value.items()})
+        else:
+            raise ValueError(
+                f"settings: `{name}` needs its section, as in `limits.query_timeout_ms`"
+            )
+
+
+def _with_defaults(overrides: dict[str, Any]) -> Settings:
+    for name in overrides:
+        for prefixes, alternative in _SERVER_SETTINGS.items():
+            if name.startswith(prefixes):
+                raise ValueError(
+                    f"{name} does not apply to an embedded database; use {alternative}"
+                )
+    try:
+        memory_bytes = _core.memory_limit_bytes(from_mapping(overrides).limits.memory_bytes_max)
+        return from_mapping({"limits.query_memory_bytes_max": memory_bytes // 2} | overrides)
+    except ConfigError as error:
+        raise ValueError(str(error)) from None
+
+
+def _history_sizes(directory: Path) -> Iterator[int]:
+    for history in directory.glob("groups/*/history"):
+        yield sum(file.stat().st_size for file in history.iterdir())

@@ -1,0 +1,1 @@
+"""Converts the values of other libraries to Cypher values."""
