@@ -34,8 +34,10 @@ SEARCH = f"CALL db.index.vector.queryNodes('near', {NEIGHBOURS}, $query, $option
 CASES: dict[str, dict[str, Any]] = {
     "default": {},
     "candidates: 20": {"candidates": 20},
-    "candidates: 100": {"candidates": 100},
-    **{f"filter keeps {n}%": {"filter": {"part": {"lt": n}}} for n in (50, 10, 1)},
+    "candidates: 32": {"candidates": 32},
+    **{
+        f"filter keeps {n}%": {"candidates": 32, "filter": {"part": {"lt": n}}} for n in (50, 10, 1)
+    },
 }
 
 

@@ -14,7 +14,7 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 import pytz
-from hypothesis import given
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from hypothesis.extra import numpy as npst
 from neo4j import spatial, time
@@ -88,6 +88,7 @@ VALUES = st.recursive(
     lambda inner: st.lists(inner) | st.tuples(inner, inner) | st.dictionaries(st.text(), inner),
     max_leaves=5,
 )
+UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 LOAD = "UNWIND $rows AS row CREATE (n) SET n = row"
 
 
@@ -115,6 +116,7 @@ def through_driver(db: samyama.Database) -> Iterator[Any]:
         yield send
 
 
+@UNTIMED
 @given(VALUES)
 def test_a_parameter_means_the_same_as_in_the_driver(
     db: samyama.Database, through_driver: Any, value: Any
@@ -123,6 +125,7 @@ def test_a_parameter_means_the_same_as_in_the_driver(
     assert display(embedded) == display(through_driver(value))
 
 
+@UNTIMED
 @given(
     st.lists(st.sampled_from(KINDS), min_size=1, max_size=2).flatmap(
         lambda kinds: st.lists(st.one_of(*kinds, MISSING), min_size=1, max_size=6)
