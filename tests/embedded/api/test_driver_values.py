@@ -6,7 +6,6 @@ import datetime as dt
 import io
 from collections.abc import Iterator
 from typing import Any
-from zoneinfo import ZoneInfo
 
 import neo4j
 import numpy as np
@@ -25,7 +24,8 @@ from samyama._client.convert.literals import display
 
 ZONES = ("Europe/Berlin", "Asia/Kathmandu", "America/St_Johns")
 OFFSETS = st.integers(-1_080, 1_080).map(lambda minutes: dt.timezone(dt.timedelta(minutes=minutes)))
-TZINFOS = OFFSETS | st.sampled_from([*map(ZoneInfo, ZONES), *map(pytz.timezone, ZONES)])
+#: The driver computes wrong offsets for a ``ZoneInfo``.
+TZINFOS = OFFSETS | st.sampled_from(ZONES).map(pytz.timezone)
 #: Noon in UTC is never near a clock change in these zones. The driver ignores ``fold``.
 INSTANTS_NS = st.builds(
     lambda day, ns: (day * 24 + 12) * 3_600 * 10**9 + ns,
@@ -45,7 +45,8 @@ KINDS = [
     st.text(),
     st.binary() | st.binary().map(bytearray),
     st.dates() | st.dates().map(time.Date.from_native),
-    st.times(timezones=st.none() | OFFSETS),
+    # The driver cannot send a time with a `datetime.timezone`.
+    st.times(timezones=st.none() | st.integers(-1_080, 1_080).map(pytz.FixedOffset)),
     st.builds(time.Time.from_ticks, st.integers(0, 86_400 * 10**9 - 1)),
     st.datetimes(),
     # The driver computes wrong nanoseconds outside the range of datetime64[ns].
@@ -88,7 +89,7 @@ VALUES = st.recursive(
     lambda inner: st.lists(inner) | st.tuples(inner, inner) | st.dictionaries(st.text(), inner),
     max_leaves=5,
 )
-UNTIMED = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
+REPEATABLE = settings(derandomize=True, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 LOAD = "UNWIND $rows AS row CREATE (n) SET n = row"
 
 
@@ -116,7 +117,7 @@ def through_driver(db: samyama.Database) -> Iterator[Any]:
         yield send
 
 
-@UNTIMED
+@REPEATABLE
 @given(VALUES)
 def test_a_parameter_means_the_same_as_in_the_driver(
     db: samyama.Database, through_driver: Any, value: Any
@@ -125,7 +126,7 @@ def test_a_parameter_means_the_same_as_in_the_driver(
     assert display(embedded) == display(through_driver(value))
 
 
-@UNTIMED
+@REPEATABLE
 @given(
     st.lists(st.sampled_from(KINDS), min_size=1, max_size=2).flatmap(
         lambda kinds: st.lists(st.one_of(*kinds, MISSING), min_size=1, max_size=6)

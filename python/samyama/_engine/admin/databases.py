@@ -108,13 +108,10 @@ def _is_seeded(context: Context, database: DatabaseNode) -> bool:
     """A seed begins in the memory of one node, which then is the only voter until others have caught up."""
     if not database.seeding:
         return True
-    voters = {
-        replica["id"]
-        for replica in context.call("engine.replicas")
-        if replica["database"] == database.name
-        and replica["voter"]
-        and replica["state"] not in ("absent", "starting", "stopped", "quarantined")
-    }
+    replicas = [row for row in context.call("engine.replicas") if row["database"] == database.name]
+    # Only a leader knows whether an unreachable node has become a voter.
+    states = ["online", "in memory"] + ["unknown"] * any(row["leader"] for row in replicas)
+    voters = {row["id"] for row in replicas if row["voter"] and row["state"] in states}
     return is_quorum(voters, database.primaries)
 
 
