@@ -9,6 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -95,7 +96,7 @@ def test_consecutive_seeds_cover_every_kind_of_fault() -> None:
 
 @pytest.mark.parametrize("fault", [Halves(), Bridge(), Ring()], ids=lambda fault: fault.name)
 def test_partitions_of_five_nodes_preserve_a_quorum(fault: Halves | Bridge | Ring) -> None:
-    with Cluster(5, spares=1, links=True) as cluster:
+    with Cluster(5, spares=1, links=True, settings=STEADY) as cluster:
         cut = set(fault._choose(cluster, random.Random(3)))
         ids = {node.id for node in cluster}
         seen = {id: {other for other in ids if (id, other) not in cut} for id in ids}
