@@ -168,8 +168,7 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
 }
 
 pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
-    let mut start = [0; 10];
-    input.read_exact(&mut start)?;
+    let start = read_bytes(input, 10)?;
     if &start[..8] != MAGIC {
         return Err(corrupt("bad magic number for a graph snapshot"));
     }
@@ -230,19 +229,20 @@ fn corrupt(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", reason.into()))
 }
 
+fn read_bytes(input: &mut dyn Read, len: usize) -> io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(len as u64).read_to_end(&mut bytes)?;
+    if bytes.len() == len { Ok(bytes) } else { Err(corrupt("it is truncated")) }
+}
+
 fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
-    let mut header = [0; SECTION_HEADER_BYTES];
-    input.read_exact(&mut header)?;
+    let header = read_bytes(input, SECTION_HEADER_BYTES)?;
     let mut header = &header[..];
     let (kind, len, crc) = (header.take_u8()?, header.take_u32()? as usize, header.take_u32()?);
     if len > SECTION_BYTES_MAX {
         return Err(corrupt(format!("invalid section length: {len} bytes")));
     }
-    let mut bytes = Vec::new();
-    input.take(len as u64).read_to_end(&mut bytes)?;
-    if bytes.len() != len {
-        return Err(corrupt("it is truncated"));
-    }
+    let bytes = read_bytes(input, len)?;
     if section_crc(kind, &bytes) != crc {
         return Err(corrupt(format!("a section of kind {kind} has the wrong checksum")));
     }

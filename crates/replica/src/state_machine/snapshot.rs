@@ -81,8 +81,10 @@ pub fn check(input: &mut dyn Read) -> io::Result<SnapshotState> {
 }
 
 fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
-    let mut prefix = [0; 5];
-    input.read_exact(&mut prefix)?;
+    let mut prefix = Vec::new();
+    if input.take(5).read_to_end(&mut prefix)? < 5 {
+        return Err(invalid_data("it is truncated"));
+    }
     if &prefix[..4] != MAGIC {
         return Err(invalid_data("it does not begin with SMYC"));
     }
