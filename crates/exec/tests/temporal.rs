@@ -226,9 +226,9 @@ fn components_are_accessible_by_name() {
 
 #[test]
 fn clocks_come_from_the_statement() {
-    assert_eq!(text_of(&call("datetime", [])), "2026-11-24T02:30:00.123456789Z");
-    assert_eq!(text_of(&call("datetime.transaction", [])), "2026-11-24T02:29:59.123456789Z");
+    assert_eq!(text_of(&call("datetime", [])), "2026-11-24T02:30:00.123456Z");
+    assert_eq!(text_of(&call("datetime.transaction", [])), "2026-11-24T02:29:59.123456Z");
     assert_eq!(text_of(&call("date", [])), "2026-11-24");
-    assert_eq!(text_of(&call("localtime.statement", [literal("Asia/Tokyo")])), "11:30:00.123456789");
+    assert_eq!(text_of(&call("localtime.statement", [literal("Asia/Tokyo")])), "11:30:00.123456");
     assert_eq!(text(&call("timestamp", [])), "1795487400123");
 }
