@@ -212,6 +212,20 @@ def test_an_isolated_primary_rejects_writes_once_a_command_has_returned(
     assert all("Nothing was done" in str(write.exception()) for write in writes)
 
 
+def test_an_outdated_access_mode_is_a_retryable_error(cluster: Cluster) -> None:
+    isolated = create_solo(cluster)
+    with BoltConnection(isolated.bolt, timeout_s=TIMEOUT_S) as client:
+        client.run("ALTER DATABASE solo SET ACCESS READ ONLY WAIT", db="system")
+        cluster.isolate(isolated.id)
+        leader = cluster.wait_for_leader(isolated.id, database="system")
+        with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin:
+            admin.run("ALTER DATABASE solo SET ACCESS READ WRITE", db="system")
+        with pytest.raises(BoltFailure) as caught:
+            client.run("CREATE ()", db="solo")
+    cluster.heal()
+    assert "TransientError" in caught.value.code
+
+
 def test_use_reaches_a_database_on_another_node(cluster: Cluster) -> None:
     host = create_solo(cluster)
     other = next(node for node in cluster if node is not host)

@@ -104,8 +104,12 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
     if history.position(from.number, io_of(context))?.is_some_and(|position| !from.matches(position)) {
         return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
-    let servers =
-        database.raft.status().members.into_iter().map(|member| (member.id, member.address.bolt.into()));
+    let servers = session
+        .node_context
+        .status_of(database)
+        .members
+        .into_iter()
+        .map(|member| (member.id, member.address.bolt.into()));
     let (servers, seen) = (servers.collect(), if from.next_number() == from.number { from.seen } else { 0 });
     Ok(Box::new(Feed {
         database: Arc::clone(database),

@@ -15,7 +15,7 @@ use samyama_replica::engine::require_loaded;
 use super::number;
 use super::privileges::CallerPrivileges;
 use crate::node::NodeContext;
-use crate::node::databases::{DatabaseLookup, placement};
+use crate::node::databases::{DatabaseLookup, placement, waiting};
 use crate::node::procedures::SessionNative;
 use crate::node::resources::SessionState;
 use crate::security::may_access;
@@ -53,6 +53,10 @@ pub const PROCEDURES: &[SessionNative] = &[
                     http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING, \
                     lastTransaction :: INTEGER)",
         ..SessionNative::internal(replicas)
+    },
+    SessionNative {
+        signature: "engine.isReplicated(group :: INTEGER) :: (value :: BOOLEAN)",
+        ..SessionNative::internal(is_replicated)
     },
 ];
 
@@ -164,7 +168,7 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
         (&record.desired.name, &record.uuid, record.group, locate(node_context, record, reports.as_deref()))
     });
     for (name, uuid, group, status) in
-        others.chain([(&system.name, &system.uuid, system.group, system.raft.status())])
+        others.chain([(&system.name, &system.uuid, system.group, node_context.cluster_status())])
     {
         let local = node_context.databases().into_iter().find(|open| open.group == group);
         let last = local.map(|open| open.published().view.transaction_number());
@@ -192,6 +196,22 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
     rows(found)
 }
 
+/// A database that the calling transaction has created is not in the catalog, and not replicated.
+fn is_replicated(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    _: &mut dyn ProcedureContext,
+) -> OpenResult {
+    let (node_context, catalog) = (&session.node_context, session.node_context.catalog());
+    let [Value::Integer(group)] = arguments else { return rows(Vec::new()) };
+    let is_replicated = match catalog.standard_databases().find(|record| i64::from(record.group.0) == *group)
+    {
+        Some(record) => node_context.block_on(waiting::is_replicated(node_context, record))?,
+        None => false,
+    };
+    rows(vec![vec![is_replicated.into()]])
+}
+
 /// Returns the members and the leader of a database. There are no reports on an in-memory node.
 fn locate(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&Reports>) -> RaftStatus {
     let cluster = node_context.cluster_status();
@@ -200,7 +220,7 @@ fn locate(node_context: &NodeContext, record: &DatabaseRecord, reports: Option<&
         // The leader knows the followers' lag. Without a leader, a replica is more informative than the
         // desired placement.
         DatabaseLookup::Open(database) if leader.is_none_or(|leader| leader == cluster.id) => {
-            RaftStatus { leader, ..database.raft.status() }
+            RaftStatus { leader, ..node_context.status_of(&database) }
         }
         _ => placement::locate(record, &cluster, reports.unwrap_or(&Reports::default())),
     }

@@ -5,7 +5,6 @@ from uuid import UUID
 
 from samyama._base import codes
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE, name_error
-from samyama._base.quorum import is_quorum
 from samyama._engine.admin.cluster import Cluster, DatabaseNode, now_ms
 from samyama._engine.admin.command import (
     Mode,
@@ -106,13 +105,7 @@ def _copy(
 
 def _is_seeded(context: Context, database: DatabaseNode) -> bool:
     """A seed begins in the memory of one node, which then is the only voter until others have caught up."""
-    if not database.seeding:
-        return True
-    replicas = [row for row in context.call("engine.replicas") if row["database"] == database.name]
-    # Only a leader knows whether an unreachable node has become a voter.
-    states = ["online", "in memory"] + ["unknown"] * any(row["leader"] for row in replicas)
-    voters = {row["id"] for row in replicas if row["voter"] and row["state"] in states}
-    return is_quorum(voters, database.primaries)
+    return not database.seeding or context.call("engine.isReplicated", database.group)[0]["value"]
 
 
 def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: list[str]) -> None:

@@ -189,4 +189,5 @@ def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:
     lacks_vote = (
         placement is not None and status.id in placement.primaries and replica.role == "learner"
     )
-    return replica.fingerprint == fingerprint and replica.leader is not None and not lacks_vote
+    is_stable = replica.leader is not None and replica.change is None
+    return replica.fingerprint == fingerprint and is_stable and not lacks_vote

@@ -61,7 +61,8 @@ pub(crate) trait QuiescentMember: Send + Sync {
     /// Starts the timers again.
     fn wake(&self);
 
-    /// Returns all members, with their voting status, if this node leads.
+    /// Returns all members, with their voting status, if this node leads. A change of that status counts once it is
+    /// complete and committed.
     fn led_members(&self) -> Option<Vec<(MemberId, bool)>>;
 
     /// Campaigns if the node `silent` leads the group.
@@ -105,7 +106,12 @@ impl<T: Runtime> QuiescentMember for MemberState<T> {
         if *self.watched.leader.borrow() != Some(self.id) {
             return None;
         }
-        Some(members(&metrics(self)))
+        let now = metrics(self);
+        let mut members = members(&now);
+        if let Some(voters) = now.committed_membership_config.membership().get_joint_config().first() {
+            members.iter_mut().for_each(|(id, is_voter)| *is_voter = voters.contains(id));
+        }
+        Some(members)
     }
 
     fn resign(self: Arc<Self>, timeout: Duration) {

@@ -26,6 +26,12 @@ pub fn locate(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) 
     RaftStatus { leader: leader_report.map(|(leader, _)| leader), ..status }
 }
 
+/// Returns whether a majority of the desired primaries are voters among the `members` that the leader reports.
+pub fn has_voting_quorum(record: &DatabaseRecord, members: &[(MemberId, bool)]) -> bool {
+    let primaries = &record.desired.primaries;
+    2 * primaries.iter().filter(|node| members.contains(&(**node, true))).count() > primaries.len()
+}
+
 /// Describes how a running database falls short of its desired placement, if it does. An unreachable or
 /// quarantined node only counts if it is needed as a new voter.
 pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
@@ -34,8 +40,7 @@ pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<Stri
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
     let is_voter = |node: &&MemberId| members.contains(&(**node, true));
     // Like any new database, a copy is complete without a minority that is down.
-    let is_replicated_copy =
-        record.is_seeding && 2 * primaries.iter().filter(is_voter).count() > primaries.len();
+    let is_replicated_copy = record.is_seeding && has_voting_quorum(record, members);
     let is_needed = |node: &&MemberId| !is_replicated_copy || reports.0.contains_key(node);
     if let Some(node) = primaries.iter().filter(is_needed).find(|node| !is_voter(node)) {
         return Some(format!("node {node} is not a primary yet"));

@@ -18,6 +18,8 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A preferred leader that lags under load may not receive leadership, so the wait for it is bounded.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Long enough for an election, or to commit a membership change.
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The target of a WAIT clause.
 pub struct WaitTarget {
@@ -51,6 +53,21 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
     members
         .retain(|member| member.voter && reports.state(member.id, group) != Some(&ReplicaStatus::Starting));
     Some((group, members.iter().map(|member| member.id).collect()))
+}
+
+/// Returns whether a quorum of a database's primaries has its content. Only its leader can confirm that.
+pub async fn is_replicated(node_context: &NodeContext, record: &DatabaseRecord) -> bool {
+    let Some(replicas) = node_context.replicas() else { return true };
+    let started = Instant::now();
+    while !record.desired.is_stopped && started.elapsed() < QUORUM_TIMEOUT {
+        if let Some((_, members)) = replicas.fetch_reports().await.leader(record.group)
+            && placement::has_voting_quorum(record, members)
+        {
+            return true;
+        }
+        tokio::time::sleep(POLL_INTERVAL_MAX).await;
+    }
+    false
 }
 
 enum WaitState {
