@@ -39,12 +39,11 @@ impl Tuning {
     pub fn from_settings<'a>(setting: impl Fn(&'static str) -> Option<&'a Value>) -> Self {
         let (default, number) = (Self::default(), |name| setting(name).and_then(Value::as_f64));
         Self {
-            m: number("vector.hnsw.m").map_or(default.m, |m| m as u16),
-            ef_construction: number("vector.hnsw.ef_construction")
-                .map_or(default.ef_construction, |ef| ef as u16),
-            expansion_percent: number("vector.default_search_expansion_factor")
+            m: number("m").map_or(default.m, |m| m as u16),
+            ef_construction: number("efConstruction").map_or(default.ef_construction, |ef| ef as u16),
+            expansion_percent: number("expansionFactor")
                 .map_or(default.expansion_percent, |factor| (factor * 100.0).round() as u32),
-            is_quantized: !matches!(setting("vector.quantization.enabled"), Some(Value::Boolean(false))),
+            is_quantized: !matches!(setting("isQuantized"), Some(Value::Boolean(false))),
         }
     }
 
@@ -53,18 +52,14 @@ impl Tuning {
         let default = Self::default();
         let factor = Value::Float(f64::from(self.expansion_percent) / 100.0);
         let settings = [
-            (self.m != default.m, "vector.hnsw.m", Value::Integer(self.m.into())),
+            (self.m != default.m, "m", Value::Integer(self.m.into())),
             (
                 self.ef_construction != default.ef_construction,
-                "vector.hnsw.ef_construction",
+                "efConstruction",
                 Value::Integer(self.ef_construction.into()),
             ),
-            (
-                self.expansion_percent != default.expansion_percent,
-                "vector.default_search_expansion_factor",
-                factor,
-            ),
-            (!self.is_quantized, "vector.quantization.enabled", false.into()),
+            (self.expansion_percent != default.expansion_percent, "expansionFactor", factor),
+            (!self.is_quantized, "isQuantized", false.into()),
         ];
         Map::from_pairs(
             settings.into_iter().filter(|(is_set, ..)| *is_set).map(|(_, name, value)| (name.into(), value)),

@@ -13,11 +13,11 @@ from samyama._engine.procedures.defined import constant
 VECTOR_DIMENSIONS_MAX = 4_096
 #: These settings only tune Neo4j's own indexes, and do not affect results here.
 _IGNORED_SETTINGS = ("spatial.", "fulltext.eventually_consistent")
-#: The types and the maximum of each numeric setting. The minimum is 1.
+#: The name in the engine, the types and the maximum of each numeric setting. The minimum is 1.
 _VECTOR_TUNING = {
-    "vector.hnsw.m": ((int,), 512),
-    "vector.hnsw.ef_construction": ((int,), 3_200),
-    "vector.default_search_expansion_factor": ((int, float), 10_000),
+    "vector.hnsw.m": ("m", (int,), 512),
+    "vector.hnsw.ef_construction": ("efConstruction", (int,), 3_200),
+    "vector.default_search_expansion_factor": ("expansionFactor", (int, float), 10_000),
 }
 _IS_QUANTIZED = "vector.quantization.enabled"
 #: The token lookup indexes are part of the store. They have the names that Neo4j gives them.
@@ -61,10 +61,10 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
                 _require(value.lower() in ("cosine", "euclidean"), problem)
                 settings["isEuclidean"] = value.lower() == "euclidean"
             case "vector", _, _ if name in _VECTOR_TUNING:
-                kinds, highest = _VECTOR_TUNING[name]
+                key, kinds, highest = _VECTOR_TUNING[name]
                 problem = f"{name} must be from 1 to {highest}, got {reprlib.repr(value)}"
                 _require(type(value) in kinds and 1 <= value <= highest, problem)
-                settings[name] = value
+                settings[key] = value
             case "vector", "vector.quantization.enabled", bool():
                 _set_quantized(settings, value)
             case "vector", "vector.quantization.type", str():
@@ -79,11 +79,14 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
 
 def _set_quantized(settings: dict[str, object], is_quantized: bool) -> None:
     problem = f"{_IS_QUANTIZED} contradicts vector.quantization.type"
-    _require(settings.setdefault(_IS_QUANTIZED, is_quantized) == is_quantized, problem)
+    _require(settings.setdefault("isQuantized", is_quantized) == is_quantized, problem)
 
 
 def _options(index: Map) -> Map:
-    config = dict(index.get("tuning") or {})
+    names = {key: name for name, (key, _, _) in _VECTOR_TUNING.items()} | {
+        "isQuantized": _IS_QUANTIZED
+    }
+    config = {names[key]: value for key, value in (index.get("tuning") or {}).items()}
     if index.get("analyzer"):
         config = {"fulltext.analyzer": index["analyzer"], "fulltext.eventually_consistent": False}
     if index.get("isEuclidean") is not None:

@@ -64,7 +64,7 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
         .filter_map(|id| Some((id, components(&graph.node_property(NodeId(id), KeyId(0)))?)))
         .filter(|(_, numbers)| numbers.len() == 18)
         .collect();
-    let (visits, mut hits) = (Cell::new(0), 0);
+    let (visits, mut hits, mut default_hits) = (Cell::new(0), 0, 0);
     let filter = &|id| {
         visits.set(visits.get() + 1);
         accepts(id)
@@ -83,11 +83,14 @@ fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
             found.into_iter().map(|hit| rank(hit).expect("the entity exists with this score")).collect()
         };
         assert_eq!(ranks(VectorSearch { is_exact: true, filter: &accepts, ..search }), Vec::from_iter(0..10));
+        let by_default = ranks(VectorSearch { candidates: None, filter: &accepts, ..search });
+        default_hits += by_default.iter().filter(|rank| **rank < 10).count() as u64;
         let found = ranks(search);
         assert!(found.len() == 10 && found.is_sorted_by(|a, b| a < b), "{found:?}");
         hits += found.iter().filter(|rank| **rank < 10).count() as u64;
     }
     assert!(hits * 100 >= QUERIES * 10 * 95, "only {hits} of the nearest were found");
+    assert!(default_hits * 100 >= QUERIES * 10 * 99, "the default search found only {default_hits}");
     visits.get() / QUERIES
 }
 
