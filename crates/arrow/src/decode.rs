@@ -8,7 +8,7 @@ use arrow_array::types::{Date32Type, Float32Type, Float64Type, Int64Type, Interv
 use arrow_array::{Array, StructArray};
 use arrow_ipc::reader::StreamReader;
 use arrow_schema::{DataType, IntervalUnit, TimeUnit};
-use samyama_exec::expression::functions::zone_offset_at_instant;
+use samyama_exec::expression::functions::{parse_offset, zone_offset_at_instant};
 use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Value, Zone};
 
 use crate::ConversionError;
@@ -70,7 +70,7 @@ pub fn values(array: &dyn Array) -> Decoded {
             Value::LocalDateTime(LocalDateTime { seconds, nanoseconds })
         }),
         DataType::Timestamp(unit, Some(name)) => {
-            let offset = fixed_offset_seconds(name);
+            let offset = if &**name == "UTC" { Some(0) } else { parse_offset(name) };
             let zoned = from_ticks(array, *unit, |seconds, nanoseconds| {
                 let zone = match offset {
                     Some(offset) => Zone::Offset(offset),
@@ -106,16 +106,6 @@ pub fn values(array: &dyn Array) -> Decoded {
             .for_each(|(value, _)| *value = Value::Null);
     }
     Ok(values)
-}
-
-/// Parses `UTC` or an offset such as `+05:30`, up to Cypher's limit of 18 hours.
-fn fixed_offset_seconds(zone: &str) -> Option<i32> {
-    if zone == "UTC" {
-        return Some(0);
-    }
-    let (hours, minutes) = zone.strip_prefix(['+', '-'])?.split_once(':')?;
-    let seconds = 3_600 * i32::from(hours.parse::<u8>().ok()?) + 60 * i32::from(minutes.parse::<u8>().ok()?);
-    (seconds <= 18 * 3_600).then(|| if zone.starts_with('-') { -seconds } else { seconds })
 }
 
 /// Converts an array of 64-bit timestamps. `make` receives seconds and subsecond nanoseconds.

@@ -67,10 +67,19 @@ fn encode<'py>(head: &Bound<'py, PyList>, tail: &mut Vec<Value>) -> PyResult<Opt
         converted => converted?,
     };
     tail.splice(..0, converted);
-    let stream = detached(py, || samyama_arrow::encode_column(tail))?;
+    let sample = tail.iter().find(|value| !value.is_null()).cloned();
+    let stream = match &sample {
+        Some(value @ Value::DateTime(_)) if !is_python_datetime(py, value)? => None,
+        _ => detached(py, || samyama_arrow::encode_column(tail))?,
+    };
     match stream {
-        Some(_) => *tail = Vec::from_iter(tail.iter().find(|value| !value.is_null()).cloned()),
+        Some(_) => *tail = Vec::from_iter(sample),
         None => drop(tail.drain(..head.len())),
     }
     Ok(stream.map(|stream| PyBytes::new(py, &stream)))
+}
+
+/// A column gets its time zone from the first value, which has none if Python does not know that zone.
+fn is_python_datetime(py: Python<'_>, value: &Value) -> PyResult<bool> {
+    columns_to_python(py, &[vec![value.clone()]], &Collected::default())?[0].get_item(0)?.hasattr("tzinfo")
 }

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import datetime as dt
 import sys
+from collections.abc import Callable
+from functools import lru_cache
 from typing import Any
 
 from samyama._base.nanoseconds import with_nanosecond
@@ -40,14 +42,27 @@ def normalize(value: Any) -> Any:
 
     Raises: ValueError: the conversion would lose precision.
     """
-    for name, convert in _LIBRARIES:
-        if (library := sys.modules.get(name)) and (plain := convert(library, value)) is not value:
+    kind: type = type(value)
+    for library, convert in _converters(kind):
+        if (plain := convert(sys.modules[library], value)) is not value:
             return plain
+    # Arrow's interval is a tuple whose class names no module.
+    if type(value).__name__ == "MonthDayNano":
+        return Duration(value.months, value.days, *divmod(value.nanoseconds, _SECOND_NS))
     if isinstance(value, tuple):
         return list(value)
     # This covers numeric arrays and scalars, also those of PyTorch and `array`.
     plain = value.tolist() if hasattr(value, "tolist") else value
     return value if type(plain) is type(value) else plain
+
+
+@lru_cache(maxsize=256)
+def _converters(kind: type) -> list[tuple[str, Callable[[Any, Any], Any]]]:
+    """Selects by the classes' modules, because another thread may still be importing an unrelated library."""
+    modules = [f"{base.__module__}." for base in kind.__mro__]
+    return [
+        entry for entry in _LIBRARIES if any(name.startswith(f"{entry[0]}.") for name in modules)
+    ]
 
 
 def _from_numpy(numpy: Any, value: Any) -> Any:
@@ -125,8 +140,6 @@ def _from_driver_vector(vector: Any, value: Any) -> Any:
 
 
 def _from_arrow(arrow: Any, value: Any) -> Any:
-    if isinstance(value, arrow.MonthDayNano):
-        return Duration(value.months, value.days, *divmod(value.nanoseconds, _SECOND_NS))
     if isinstance(value, arrow.Array | arrow.ChunkedArray):
         return list(value)
     if not isinstance(value, arrow.Scalar):

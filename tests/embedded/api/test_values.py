@@ -9,6 +9,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+import samyama
 from samyama import types
 from samyama.errors import (
     ConstraintError,
@@ -92,6 +93,14 @@ def test_an_unknown_zone_is_preserved() -> None:
     value = types.make_datetime(0, 0, 3600, "Mars/Olympus")
     assert isinstance(value, types.Temporal)
     assert types.to_parts(value) == ("datetime", (0, 0, 3600, "Mars/Olympus"))
+
+
+def test_a_frame_keeps_a_zone_that_python_lacks(
+    db: samyama.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(types, "ZoneInfo", lambda _: ZoneInfo("Mars/Olympus"))
+    frame = db.execute("RETURN datetime('2020-01-01T00:00[Asia/Tokyo]') AS at").to_df()
+    assert types.to_parts(frame["at"][0])[1][2:] == (9 * 3600, "Asia/Tokyo")
 
 
 @given(st.timedeltas())

@@ -46,10 +46,11 @@ pub(crate) fn parse(text: &str) -> Result<ZoneName, ExecError> {
 }
 
 /// Parses an offset, which begins with a sign, and returns it in seconds.
-pub(super) fn parse_offset(text: &str) -> Option<i32> {
+pub fn parse_offset(text: &str) -> Option<i32> {
+    let unsigned = text.strip_prefix(['+', '-'])?;
     let sign = if text.starts_with('-') { -1 } else { 1 };
-    let digits: String = text[1..].chars().filter(|c| *c != ':').collect();
-    let separators_fit = match text[1..].matches(':').count() {
+    let digits: String = unsigned.chars().filter(|c| *c != ':').collect();
+    let separators_fit = match unsigned.matches(':').count() {
         0 => true,
         colons => text.len() == 3 + colons * 3,
     };
