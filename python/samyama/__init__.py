@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, Any
 from samyama._client.base import BaseDatabase
 from samyama._client.client import Client, connect
 from samyama._client.database import Database, open
+from samyama._client.eager_result import EagerResult
 from samyama._client.embedded.engine import Endpoints
 from samyama._client.record import Record
-from samyama._client.results import EagerResult, Result
+from samyama._client.results import Result
 from samyama._client.session import Query, Session, Transaction
 from samyama._client.summary import Counters, Summary
 from samyama._core import version as _version

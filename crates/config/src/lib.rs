@@ -398,6 +398,7 @@ impl Config {
             members,
             joins,
             dial,
+            is_offline: self.is_embedded(),
             secret_file: (!self.cluster.secret_file.is_empty())
                 .then(|| self.cluster.secret_file.clone().into()),
             allow_unauthenticated_peers: self.cluster.allow_unauthenticated_peers,

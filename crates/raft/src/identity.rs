@@ -18,9 +18,11 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
+use rustix::fs::{FlockOperation, flock};
 use samyama_base::directory::Directory;
 use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh, verify_checksum};
 use uuid::Uuid;
@@ -261,7 +263,7 @@ impl Drop for DirectoryLock {
     /// A forked child shares the open file, so closing it would not release the lock. The child itself must not release it.
     fn drop(&mut self) {
         if std::process::id() == self.owner {
-            let _ = rustix::fs::flock(&self.file, rustix::fs::FlockOperation::Unlock);
+            let _ = flock(&self.file, FlockOperation::Unlock);
         }
     }
 }
@@ -284,7 +286,7 @@ impl DirectoryLock {
             io::Error::new(error.kind(), format!("{}: {reason}", directory.display()))
         })?;
         let file = opened.open_or_create("LOCK").map_err(with_path)?;
-        rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(|_| {
+        lock_after_readers(&file).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
                 format!(
@@ -295,6 +297,22 @@ impl DirectoryLock {
             )
         })?;
         Ok(DirectoryLock { directory: opened.into(), file, owner: std::process::id() })
+    }
+}
+
+/// Fails at once beside a writer, but waits for readers, which hold the lock only while they copy the directory.
+fn lock_after_readers(file: &File) -> rustix::io::Result<()> {
+    const TIMEOUT: Duration = Duration::from_secs(60);
+    const POLL_INTERVAL: Duration = Duration::from_millis(10);
+    let started = Instant::now();
+    loop {
+        let locked = flock(file, FlockOperation::NonBlockingLockExclusive);
+        if locked.is_ok() || started.elapsed() >= TIMEOUT {
+            return locked;
+        }
+        flock(file, FlockOperation::NonBlockingLockShared)?;
+        flock(file, FlockOperation::Unlock)?;
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 

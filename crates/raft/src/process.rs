@@ -218,7 +218,8 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let reload_task = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
     let credentials =
         Credentials { cluster_membership: Arc::clone(&cluster_membership), secrets, tls: config.tls.clone() };
-    let transport = TcpTransport::new(credentials.clone(), config.dial.clone(), &config.members, timeout);
+    let dial = (!config.is_offline).then(|| config.dial.clone());
+    let transport = TcpTransport::new(credentials.clone(), dial, &config.members, timeout);
     let transport = Arc::new(transport);
     transport.set_members(GroupId::SYSTEM, &config.members);
     let inner = ProcessState {

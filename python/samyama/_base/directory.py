@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import BinaryIO
 
 __all__ = [
+    "ENGINE_DIRECTORIES",
     "check_not_foreign",
     "create_private",
     "check_new_path",
@@ -29,6 +30,7 @@ __all__ = [
     "sync_directory",
 ]
 
+ENGINE_DIRECTORIES = ("log", "snapshots", "history", "groups")
 _MAGIC = b"SAMYNODE"
 #: Magic, version, cluster, node, incarnation, initial member, checksum (see ``docs/format/identity.md``).
 _LAYOUT = struct.Struct("<8sH16sQQ?I")
@@ -172,7 +174,7 @@ def check_not_foreign(directory: Path) -> None:
     # The engine itself validates a directory that it has used before.
     if is_data_directory(directory):
         return
-    for folder in ("log", "snapshots", "history", "groups"):
+    for folder in ENGINE_DIRECTORIES:
         if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:
             raise OSError(
                 f"{directory} is not a database, but contains {folder}/{min(names)}: specify a new or empty directory"

@@ -8,8 +8,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
+from samyama._client.eager_result import EagerResult
 from samyama._client.record import Record
-from samyama._client.results import EagerResult, Result
+from samyama._client.results import Result
 from samyama._client.session import Session
 from samyama._client.summary import Summary
 

@@ -7,8 +7,9 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any, Literal, Self, TypeVar, overload
 
+from samyama._client.eager_result import EagerResult
 from samyama._client.parameters import merge_parameters
-from samyama._client.results import FETCH_ROWS, EagerResult, Result
+from samyama._client.results import FETCH_ROWS, Result
 from samyama._client.retry import DEFAULT_RETRY, IDEMPOTENCY_KEY
 from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of
 from samyama._client.session_state import Backend

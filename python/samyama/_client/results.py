@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
 
 from samyama._base.optional import require
+from samyama._client.eager_result import EagerResult
 from samyama._client.record import Record
 from samyama._client.summary import Summary
 from samyama._core import ArrowEncoder, FrameBuilder
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from samyama._client.convert.notebook import Plan
     from samyama._client.session_state import SessionState
 
-__all__ = ["EagerResult", "Result"]
+__all__ = ["Result"]
 
 T = TypeVar("T")
 
@@ -29,35 +30,6 @@ T = TypeVar("T")
 FETCH_ROWS = 1_000
 #: The fetch size for Arrow, whose rows need less memory.
 ARROW_FETCH_ROWS = 8_192
-
-
-class EagerResult(NamedTuple):
-    """A result that has been read completely. It unpacks like a tuple.
-
-    Attributes:
-        records: All rows.
-        summary: What the statement did.
-        keys: The names of the columns.
-
-    Examples:
-        >>> records, summary, keys = db.execute_query("RETURN 1 AS x")
-        >>> records, keys
-        ([<Record x=1>], ['x'])
-    """
-
-    records: list[Record]
-    summary: Summary
-    keys: list[str]
-
-    def _repr_html_(self) -> str:
-        from samyama._client.convert.html import render_table
-
-        return render_table(self.keys, [record.values() for record in self.records], more=False)
-
-    def _repr_mimebundle_(self, **_: object) -> dict[str, Any]:
-        from samyama._client.convert.notebook import graph_bundle
-
-        return graph_bundle(record.values() for record in self.records)
 
 
 class Result:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import fcntl
 import gc
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -19,6 +22,7 @@ import pytest
 import samyama
 from samyama._ops.inspect import verify
 from samyama.errors import ClientError
+from samyama.testing import wait_until
 
 COUNT = "MATCH (n) RETURN count(n)"
 MIB = 1 << 20
@@ -73,6 +77,8 @@ def test_opening_a_directory_again_shares_the_database(tmp_path: Path) -> None:
         second.execute(COUNT)
     with pytest.raises(ValueError, match="already open with other settings"):
         samyama.open(tmp_path, settings={"limits.query_timeout_ms": 1})
+    with pytest.raises(ValueError, match="already open with other settings"):
+        samyama.open(tmp_path, log_level="debug")
     # A notebook keeps results after their handle is gone.
     session = first.session()
     del first
@@ -80,6 +86,36 @@ def test_opening_a_directory_again_shares_the_database(tmp_path: Path) -> None:
     with samyama.open(tmp_path) as third:
         assert third.execute(COUNT).value() == session.run(COUNT).value() == [1]
     samyama.open(tmp_path, read_only=True).close()
+
+
+def test_an_emptied_directory_is_a_new_database(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "graph") as old:
+        old.execute("CREATE ()")
+        shutil.rmtree(tmp_path / "graph")
+        with samyama.open(tmp_path / "graph") as new:
+            assert new.execute(COUNT).value() == [0]
+
+
+def test_a_writer_waits_for_a_reader_without_delaying_other_directories(tmp_path: Path) -> None:
+    samyama.open(tmp_path / "a").close()
+    with ThreadPoolExecutor() as threads, (tmp_path / "a/LOCK").open() as reader:
+        fcntl.flock(reader, fcntl.LOCK_SH)
+        writer = threads.submit(samyama.open, tmp_path / "a")
+        wait([writer], 0.2)
+        samyama.open(tmp_path / "b").close()
+        assert not writer.done()
+    writer.result().close()
+
+
+def test_serving_creates_the_initial_user(tmp_path: Path) -> None:
+    (file := tmp_path / "password").write_text("initial password")
+    security = {"authentication": "on", "initial_password_file": file}
+    with samyama.open(settings={"security": security}) as db:
+        uri = db.serve().uri
+        wait_until("the initial user", lambda: db.execute("SHOW USERS").value(), 60)
+        with neo4j.GraphDatabase.driver(uri, auth=("neo4j", "initial password")) as driver:
+            records = driver.execute_query("SHOW DATABASES YIELD address").records
+        assert {f"bolt://{address}" for [address] in records} == {uri}
 
 
 def test_memory_is_not_a_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -131,7 +167,7 @@ def test_serving_announces_its_ports_and_rejects_others(db: samyama.Database) ->
     with pytest.raises(ValueError, match="already served"):
         db.serve(http_port=port)
     with samyama.open() as other:
-        with pytest.raises(OSError, match=f"cannot listen on port {port}"):
+        with pytest.raises(OSError, match=f":{port}: cannot listen"):
             other.serve(http_port=port)
         assert other.serve().uri != uri
 

@@ -76,6 +76,8 @@ pub struct NodeConfig {
     /// Addresses to dial instead of the members' own `peer` addresses, for tunnels and tests. They are never
     /// replicated.
     pub dial: BTreeMap<MemberId, String>,
+    /// Whether the node never contacts a peer, as when it runs on a copy of a member's directory.
+    pub is_offline: bool,
     /// The file of shared secrets that authenticate peers, if any.
     pub secret_file: Option<PathBuf>,
     /// Whether to accept unauthenticated peers even though this node has a secret.

@@ -116,12 +116,16 @@ impl SnapshotStore {
 
     /// Removes the snapshots before an index.
     pub(crate) fn remove_before(&self, index: LogIndex) -> io::Result<()> {
-        let first = format!("snap-{index:016x}");
+        let first = Self::name_at(index, 0);
         self.names()?.iter().filter(|name| **name < first).try_for_each(|old| self.remove_if_exists(old))
     }
 
     fn name(header: &SnapshotHeader) -> String {
         let (index, term) = header.last.map_or((0, 0), |id| (id.index, id.leader.term));
+        Self::name_at(index, term)
+    }
+
+    fn name_at(index: LogIndex, term: u64) -> String {
         format!("snap-{index:016x}-{term:016x}")
     }
 

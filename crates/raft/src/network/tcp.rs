@@ -51,8 +51,8 @@ struct QueuedCall {
 /// The transport over TCP.
 pub(crate) struct TcpTransport {
     credentials: Credentials,
-    /// Addresses to dial instead of the peers' own addresses.
-    dial: BTreeMap<MemberId, String>,
+    /// Addresses to dial instead of the peers' own addresses. None if the node is offline.
+    dial: Option<BTreeMap<MemberId, String>>,
     /// The addresses in the configuration. They are tried when a peer cannot be reached at its recorded
     /// address, because it may have moved. Names in them are resolved at each attempt.
     configured: BTreeMap<MemberId, String>,
@@ -140,7 +140,7 @@ impl TcpTransport {
     /// timeout.
     pub(crate) fn new(
         credentials: Credentials,
-        dial: BTreeMap<MemberId, String>,
+        dial: Option<BTreeMap<MemberId, String>>,
         configured: &BTreeMap<MemberId, NodeAddress>,
         timeout: Duration,
     ) -> Self {
@@ -156,7 +156,8 @@ impl TcpTransport {
     }
 
     fn peer_addresses(&self, id: MemberId, address: &NodeAddress) -> Addresses {
-        if let Some(address) = self.dial.get(&id) {
+        let Some(dial) = &self.dial else { return Addresses(Vec::new()) };
+        if let Some(address) = dial.get(&id) {
             return Addresses(vec![address.clone()]);
         }
         let configured = self.configured.get(&id).filter(|configured| **configured != address.peer);

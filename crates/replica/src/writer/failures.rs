@@ -129,7 +129,7 @@ pub fn unknown() -> Failure {
     Failure::new(
         codes::COMMIT_FAILED,
         gql::OUTCOME_UNKNOWN,
-        "The outcome is unknown: no majority confirmed the transaction in time (limits.commit_timeout_ms), or \
+        "The outcome is unknown: the transaction was not durable in time (limits.commit_timeout_ms), or \
          leadership was lost during the commit. It may still commit. Check before you run it again, unless it has a \
          samyama.idempotency_key.",
     )

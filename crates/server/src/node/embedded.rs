@@ -1,19 +1,20 @@
 //! What only an embedded database does: it listens on request, and compacts its files when it stops.
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use samyama_raft::NodeAddress;
-use tokio::net::TcpListener;
 
-use super::Node;
+use super::{Node, bind};
+use crate::initial_user::ensure_initial_user;
 use crate::{http, listen};
 
 impl Node {
     /// Opens Bolt and HTTP on loopback until the node stops, and returns their addresses. Port 0 selects a free one.
     pub async fn listen(&self, bolt_port: u16, http_port: u16) -> io::Result<[SocketAddr; 2]> {
-        let (bolt, http) = (bind(bolt_port).await?, bind(http_port).await?);
+        let bolt = bind("Bolt address", &format!("127.0.0.1:{bolt_port}")).await?;
+        let http = bind("HTTP address", &format!("127.0.0.1:{http_port}")).await?;
         let addresses = [bolt.local_addr()?, http.local_addr()?];
         let served = NodeAddress {
             bolt: addresses[0].to_string(),
@@ -24,6 +25,12 @@ impl Node {
         recorded.map_err(|_| io::Error::other("the database is already served"))?;
         tokio::spawn(listen::clients(bolt, Arc::clone(&self.bolt_listener)));
         tokio::spawn(http::serve(http, Arc::clone(&self.http_state)));
+        if self.node_context.security.needs_initial_user() && !self.node_context.settings.is_read_only {
+            tokio::spawn(ensure_initial_user(
+                Arc::clone(&self.node_context),
+                self.initial_password_file.clone(),
+            ));
+        }
         Ok(addresses)
     }
 
@@ -36,9 +43,4 @@ impl Node {
             }
         }
     }
-}
-
-async fn bind(port: u16) -> io::Result<TcpListener> {
-    let bound = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-    bound.map_err(|error| io::Error::new(error.kind(), format!("cannot listen on port {port}: {error}")))
 }

@@ -9,13 +9,12 @@
 //! - The `samyama-planner` threads compile queries.
 
 mod embedded;
+mod system_log;
 
 use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::sync::{Arc, OnceLock};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -27,11 +26,8 @@ use samyama_base::polling::Poller;
 use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_graph::View;
-use samyama_raft::network::PeerStream;
-use samyama_raft::{GroupId, Member, NodeConfig, RaftProcess, StreamHandler, Tokio};
+use samyama_raft::{GroupId, RaftProcess};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
-use samyama_replica::consensus::{Consensus, InMemoryLog, random_uuid};
-use samyama_replica::state_machine::Machine;
 use samyama_session::compile::frontend::Frontend;
 use samyama_session::compile::planner::Planner;
 use samyama_session::database::{Database, DatabaseId};
@@ -48,15 +44,13 @@ use samyama_session::run::SessionFactory;
 use samyama_session::shares::Shares;
 use samyama_session::shares::isolation::Isolation;
 use tokio::net::TcpListener;
-use tokio::runtime::{Builder, Handle, Runtime};
-use tokio::sync::{mpsc, oneshot};
+use tokio::runtime::{Builder, Runtime};
 
+use self::system_log::{Inbound, RaftThread, SystemLog, open_log};
 use crate::encryption::Encryption;
 use crate::http::{self, Handlers, HttpState};
 use crate::initial_user::ensure_initial_user;
-use crate::limits::{
-    DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_EXIT_TIMEOUT, TRANSFER_TIMEOUT,
-};
+use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, THREAD_EXIT_TIMEOUT, TRANSFER_TIMEOUT};
 use crate::replicas::load::load_databases;
 use crate::replicas::reconciler;
 use crate::scrub::Scrubber;
@@ -70,6 +64,7 @@ pub struct Node {
     addresses: Addresses,
     bolt_listener: Arc<listen::BoltListener>,
     http_state: Arc<HttpState>,
+    initial_password_file: String,
     threads: Mutex<Option<NodeThreads>>,
     /// Held while the node stops, so that a second call of [`Node::stop`] waits for the first.
     stopping: Mutex<()>,
@@ -80,11 +75,6 @@ pub struct Node {
 pub struct Addresses {
     pub bolt: Option<SocketAddr>,
     pub http: Option<SocketAddr>,
-}
-
-struct RaftThread {
-    thread: JoinHandle<()>,
-    stop: oneshot::Sender<()>,
 }
 
 struct NodeThreads {
@@ -221,6 +211,7 @@ impl Node {
             threads,
             bolt_listener,
             http_state,
+            initial_password_file: config.security.initial_password_file.clone(),
             stopping: Mutex::new(()),
         })
     }
@@ -342,7 +333,10 @@ type Started = (Arc<NodeContext>, Arc<SessionFactory>, Arc<listen::BoltListener>
 
 /// Opens the HTTP listener and serves startup progress. Returns the address, or None if HTTP is disabled.
 async fn open_http(config: &Config, http_state: &Arc<HttpState>) -> io::Result<Option<SocketAddr>> {
-    let Some(listener) = bind("listen.http", &config.listen.http).await? else { return Ok(None) };
+    if config.listen.http.is_empty() {
+        return Ok(None);
+    }
+    let listener = bind("listen.http", &config.listen.http).await?;
     let address = listener.local_addr()?;
     tokio::spawn(http::serve(listener, Arc::clone(http_state)));
     Ok(Some(address))
@@ -404,7 +398,8 @@ async fn serve(
     // This node may become leader of one database while still loading another.
     tokio::spawn(listen::members(inbound.open(), Arc::clone(&bolt_listener)));
     load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.startup).await?;
-    let bolt = bind("listen.bolt", &config.listen.bolt).await?;
+    let bolt =
+        if config.is_embedded() { None } else { Some(bind("listen.bolt", &config.listen.bolt).await?) };
     let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = bolt {
         tokio::spawn(listen::clients(listener, Arc::clone(&bolt_listener)));
@@ -434,121 +429,10 @@ async fn serve(
     Ok((node_context, backend, bolt_listener, address))
 }
 
-/// Opens a listener, or returns None if the address is empty.
-async fn bind(setting: &str, address: &str) -> io::Result<Option<TcpListener>> {
-    if address.is_empty() {
-        return Ok(None);
-    }
-    let bound = TcpListener::bind(address).await;
-    bound.map(Some).map_err(|error| {
+async fn bind(setting: &str, address: &str) -> io::Result<TcpListener> {
+    TcpListener::bind(address).await.map_err(|error| {
         io::Error::new(error.kind(), format!("{setting} = {address}: cannot listen: {error}"))
     })
-}
-
-struct SystemLog {
-    consensus: Consensus,
-    /// State shared by all Raft groups. None for an in-memory node.
-    process: Option<RaftProcess>,
-    thread: Option<RaftThread>,
-}
-
-/// Opens the log of `system`. Calls `locked` as soon as the data directory is known to belong to this
-/// node, before the log is read.
-fn open_log(
-    config: &Config,
-    machine: Machine,
-    inbound: &Arc<Inbound>,
-    http_state: &HttpState,
-    serving: &Handle,
-    locked: impl FnOnce() -> io::Result<()>,
-) -> io::Result<SystemLog> {
-    let startup = &http_state.startup;
-    let mut raft_config =
-        config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    raft_config.tls = http_state.encryption.peer_tls(&config.tls, serving);
-    if raft_config.directory.is_none() {
-        locked()?;
-        let in_memory =
-            InMemoryLog::new(config.node.id, config.advertised(), random_uuid(), machine, || true);
-        return Ok(SystemLog { consensus: Consensus::InMemory(in_memory), process: None, thread: None });
-    }
-    let in_directory = |error| with_directory_context(&config.node.data_directory, error);
-    let OpeningLog { thread, process, member } =
-        start_opening(raft_config, config.node.poll_time(), machine, Arc::clone(inbound))?;
-    let process = process.recv().map_err(|_| raft_thread_ended())?.map_err(in_directory)?;
-    startup.watch(process.startup_progress());
-    locked()?;
-    let member = wait_for_member(&member, startup).map_err(in_directory)?;
-    Ok(SystemLog { consensus: Consensus::Raft(member), process: Some(process), thread: Some(thread) })
-}
-
-/// The Raft thread during startup, and the channels that deliver its results.
-struct OpeningLog {
-    thread: RaftThread,
-    process: Receiver<io::Result<RaftProcess>>,
-    member: Receiver<io::Result<Member<Tokio>>>,
-}
-
-fn start_opening(
-    config: NodeConfig,
-    poll_time: Duration,
-    machine: Machine,
-    inbound: Arc<Inbound>,
-) -> io::Result<OpeningLog> {
-    let mut builder = Builder::new_current_thread();
-    let poller = Poller::for_runtime(&mut builder, poll_time)?;
-    let runtime = builder.enable_all().build()?;
-    let (stop, stopped) = oneshot::channel();
-    let (process_sender, process) = sync_channel(1);
-    let (member_sender, member) = sync_channel(1);
-    let thread = panics::spawn_thread("samyama-raft", move || {
-        poller.enter();
-        runtime.block_on(async move {
-            let process = match RaftProcess::start(config, inbound).await {
-                Ok(process) => process,
-                Err(error) => return drop(process_sender.send(Err(error))),
-            };
-            let opening = process.open_system_group(Box::new(machine));
-            drop(process_sender.send(Ok(process)));
-            let opened = opening.await;
-            let has_failed = opened.is_err();
-            drop(member_sender.send(opened));
-            if !has_failed {
-                // Resolves when the node is stopped or dropped.
-                drop(stopped.await);
-            }
-        });
-        runtime.shutdown_timeout(Duration::from_secs(1));
-    })?;
-    Ok(OpeningLog { thread: RaftThread { thread, stop }, process, member })
-}
-
-/// Waits for log replay while monitoring its progress.
-fn wait_for_member(
-    member: &Receiver<io::Result<Member<Tokio>>>,
-    startup: &Startup,
-) -> io::Result<Member<Tokio>> {
-    let opened = loop {
-        match member.recv_timeout(START_POLL_INTERVAL) {
-            Ok(opened) => break opened,
-            Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
-            Err(RecvTimeoutError::Timeout) => startup.log_progress(),
-        }
-    };
-    startup.check().and(opened)
-}
-
-fn raft_thread_ended() -> io::Error {
-    io::Error::other("the raft thread exited during startup")
-}
-
-/// Adds the data directory path to an OS error.
-fn with_directory_context(directory: &str, error: io::Error) -> io::Error {
-    let text = error.to_string();
-    if text.contains(directory) || text.starts_with("listen.") {
-        return error;
-    }
-    io::Error::new(error.kind(), format!("node.data_directory = {directory}: {error}"))
 }
 
 /// Creates the serving runtime, with a thread for each core.
@@ -581,28 +465,4 @@ fn isolated_runtime(fatal_handler: FatalHandler, workers: usize) -> io::Result<R
         })
         .enable_all()
         .build()
-}
-
-/// Inbound peer streams, passed from the Raft runtime to the serving runtime.
-#[derive(Default)]
-struct Inbound {
-    sender: OnceLock<mpsc::UnboundedSender<(u64, PeerStream)>>,
-}
-
-impl Inbound {
-    fn open(&self) -> mpsc::UnboundedReceiver<(u64, PeerStream)> {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        // Only `serve` calls this, and only once, so there is no earlier sender.
-        drop(self.sender.set(sender));
-        receiver
-    }
-}
-
-impl StreamHandler for Inbound {
-    fn accept(&self, from: u64, stream: PeerStream) {
-        match self.sender.get() {
-            Some(sender) => drop(sender.send((from, stream))),
-            None => tracing::info!(from, "a member opened a stream before this node was ready"),
-        }
-    }
 }

@@ -47,7 +47,7 @@ class Engine:
         self.handles: weakref.WeakSet[object] = weakref.WeakSet()
         self.thread_state = ThreadState()
         self.registered: weakref.WeakSet[InProcess] = weakref.WeakSet()
-        self._is_stopped = False
+        self._is_stopped = True
         self._ports: list[int] = []
         # Import eagerly: the interpreter cannot exit while the engine is importing Python modules.
         host.library()
@@ -66,6 +66,12 @@ class Engine:
                 document, self.procedures.definitions, CONSOLE, read_only=options.read_only
             )
             self._resources = stack.pop_all()
+        self._is_stopped = False
+
+    def __del__(self) -> None:
+        # The node's own destructor would compact the files while holding the GIL.
+        if self.is_running():
+            self.node.stop(False)
 
     def is_running(self) -> bool:
         try:
@@ -86,6 +92,19 @@ class Engine:
             f"{schemes[0]}://127.0.0.1:{bolt}", f"{schemes[1]}://127.0.0.1:{http}/console/"
         )
 
+    def share(self, options: Options, handle: object) -> bool:
+        """Add a handle, unless the engine has stopped. Raises: ValueError: the options differ."""
+        with _lock:
+            if not self.is_running():
+                return False
+            has_log_level = options.log_level in ("off", self.options.log_level)
+            if options.settings != self.options.settings or not has_log_level:
+                raise ValueError(
+                    f"{options.path} is already open with other settings: close it first"
+                )
+            self.handles.add(handle)
+            return True
+
     def release(self, handle: object) -> None:
         with _lock:
             self.handles.discard(handle)
@@ -101,12 +120,15 @@ class Engine:
 #: Reentrant, because a signal handler may close a database.
 _lock = threading.RLock()
 _writers: weakref.WeakValueDictionary[tuple[int, int], Engine] = weakref.WeakValueDictionary()
+#: Recovery can take minutes, so each directory has its own lock for opening.
+_opening: weakref.WeakValueDictionary[Path, threading.RLock] = weakref.WeakValueDictionary()
 
 
 def _reset_in_child() -> None:
     global _lock
     _lock = threading.RLock()
     _writers.clear()
+    _opening.clear()
 
 
 os.register_at_fork(after_in_child=_reset_in_child)
@@ -118,17 +140,16 @@ def acquire(options: Options, handle: object) -> Engine:
         (private := Engine(options)).handles.add(handle)
         return private
     with _lock:
+        opening = _opening.setdefault(options.path.resolve(), threading.RLock())
+    with opening:
         lock_file = options.path / "LOCK"
-        engine = _writers.get(_file_id(lock_file)) if lock_file.exists() else None
-        if engine and not engine.is_running():
+        if engine := _writers.get(_file_id(lock_file)) if lock_file.exists() else None:
+            if engine.share(options, handle):
+                return engine
             # This also waits for another thread that is stopping it.
             engine.node.stop(False)
-            engine = None
-        if engine is None:
-            engine = _writers[_file_id(lock_file)] = Engine(options)
-        elif engine.options.settings != options.settings:
-            raise ValueError(f"{options.path} is already open with other settings: close it first")
-        engine.handles.add(handle)
+        (engine := Engine(options)).handles.add(handle)
+        _writers[_file_id(lock_file)] = engine
         return engine
 
 

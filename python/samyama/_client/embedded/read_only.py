@@ -1,7 +1,7 @@
 """Copies a data directory for a reader.
 
 Recovery writes: it repairs a torn log and holds an election. On a private copy, a reader needs no second
-recovery path and no write permission, and it does not keep a writer waiting.
+recovery path and no write permission, and a writer only waits for the copy.
 """
 
 from __future__ import annotations
@@ -11,11 +11,9 @@ import shutil
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from samyama._base.directory import is_data_directory
+from samyama._base.directory import ENGINE_DIRECTORIES, is_data_directory
 
 __all__ = ["copy_database"]
-
-_DIRECTORIES = ("log", "snapshots", "history", "groups")
 
 
 def copy_database(source: Path, target: Path) -> None:
@@ -36,7 +34,7 @@ def copy_database(source: Path, target: Path) -> None:
             ) from None
         for entry in source.iterdir():
             # Users keep their own files in such directories. Those of the engine have names in capitals.
-            if entry.name in _DIRECTORIES or entry.name.isupper():
+            if entry.name in ENGINE_DIRECTORIES or entry.name.isupper():
                 _copy(entry, target / entry.name)
 
 

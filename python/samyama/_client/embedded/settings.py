@@ -13,16 +13,14 @@ from samyama import _core
 from samyama._base.directory import node_id_of
 from samyama._engine.config.load import ConfigError, from_mapping
 from samyama._engine.config.paths import with_absolute_paths
-from samyama._engine.config.schema import Cluster, Listen, Settings
+from samyama._engine.config.schema import Listen, Settings
 
-__all__ = ["ISOLATED", "LogLevel", "Options", "Overrides"]
+__all__ = ["LogLevel", "Options", "Overrides"]
 
 LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
-#: Nothing listens on this port, so a node with these settings never contacts a running member.
-ISOLATED = Cluster(dial={str(id): "127.0.0.1:1" for id in range(1, 100)})
 #: The prefixes of the settings that do not apply, and what to use instead.
 _SERVER_SETTINGS = {
     ("node.id", "node.data_directory"): "the path",
@@ -41,7 +39,7 @@ class Options:
         self.path = Path(path).expanduser().absolute() if path and path != ":memory:" else None
         if read_only and self.path is None:
             raise ValueError("read_only needs the path of a database")
-        self.read_only, self._log_level = read_only, log_level
+        self.read_only, self.log_level = read_only, log_level
         self._has_history_limit = True
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
@@ -51,8 +49,7 @@ class Options:
 
     def settings_for(self, directory: Path | None) -> Settings:
         """Return the complete settings of a node in ``directory``, or in memory."""
-        # A copy of a member must not take part in its elections.
-        settings = replace(self.settings, cluster=ISOLATED) if self.read_only else self.settings
+        settings = self.settings
         node, history = replace(settings.node, id=1, data_directory=""), settings.history
         if directory:
             node = replace(
@@ -62,7 +59,7 @@ class Options:
             # Opening a server's directory must not evict the history that the server has kept.
             history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
-        log = replace(settings.log, level=self._log_level)
+        log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)
 
 
@@ -86,10 +83,13 @@ def _with_defaults(overrides: dict[str, Any]) -> Settings:
                     f"{name} does not apply to an embedded database; use {alternative}"
                 )
     try:
-        memory_bytes = _core.memory_limit_bytes(from_mapping(overrides).limits.memory_bytes_max)
-        return from_mapping({"limits.query_memory_bytes_max": memory_bytes // 2} | overrides)
+        settings = from_mapping(overrides)
     except ConfigError as error:
         raise ValueError(str(error)) from None
+    if "limits.query_memory_bytes_max" in overrides:
+        return settings
+    query_bytes = _core.memory_limit_bytes(settings.limits.memory_bytes_max) // 2
+    return replace(settings, limits=replace(settings.limits, query_memory_bytes_max=query_bytes))
 
 
 def _history_sizes(directory: Path) -> Iterator[int]:
