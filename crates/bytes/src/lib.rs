@@ -14,7 +14,7 @@ mod envelope;
 mod read;
 mod write;
 
-pub use block::{read_block, write_block};
+pub use block::{read_block, read_bytes, write_block};
 pub use envelope::{ENVELOPE_BYTES, EnvelopeError, envelope, open_envelope, put_checksum, verify_checksum};
 pub use read::{FormatError, ReadBytes, malformed};
 pub use write::{WriteBytes, to_borsh};

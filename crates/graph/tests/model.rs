@@ -478,11 +478,11 @@ fn a_large_snapshot_is_fully_loaded_or_rejected_by_either_thread() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1;
         assert!(error_of(&flipped).ends_with("has the wrong checksum"));
-        assert!(error_of(&bytes[..at]).ends_with("it is truncated"));
+        assert!(error_of(&bytes[..at]).ends_with("is truncated"));
     }
     // Within the magic number, and at the boundary of the first and the last section.
     for at in [0, 5, 10, bytes.len() - 9] {
-        assert!(error_of(&bytes[..at]).ends_with("it is truncated"));
+        assert!(error_of(&bytes[..at]).ends_with("is truncated"));
     }
     assert!(error_of(&large_snapshot(1 << 20).0).ends_with("no node at position 1048576"));
 }

@@ -7,7 +7,7 @@ use pyo3::types::{PyBytes, PyList};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 
-use crate::convert::{Collected, columns_to_python, from_procedure};
+use crate::convert::{Collected, columns_to_python, from_procedure, plain_to_python};
 use crate::panics::detached;
 
 /// A column's dtype depends on all of its values, so they are kept until the result ends.
@@ -81,5 +81,5 @@ fn encode<'py>(head: &Bound<'py, PyList>, tail: &mut Vec<Value>) -> PyResult<Opt
 
 /// A column gets its time zone from the first value, which has none if Python does not know that zone.
 fn is_python_datetime(py: Python<'_>, value: &Value) -> PyResult<bool> {
-    columns_to_python(py, &[vec![value.clone()]], &Collected::default())?[0].get_item(0)?.hasattr("tzinfo")
+    plain_to_python(py, value)?.hasattr("tzinfo")
 }

@@ -47,7 +47,7 @@ def normalize(value: Any) -> Any:
         if (plain := convert(sys.modules[library], value)) is not value:
             return plain
     # Arrow's interval is a tuple whose class names no module.
-    if type(value).__name__ == "MonthDayNano":
+    if kind is getattr(sys.modules.get("pyarrow"), "MonthDayNano", None):
         return Duration(value.months, value.days, *divmod(value.nanoseconds, _SECOND_NS))
     if isinstance(value, tuple):
         return list(value)

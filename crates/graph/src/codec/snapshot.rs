@@ -10,7 +10,7 @@ use std::io::{self, Read, Write};
 use std::sync::mpsc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, read_bytes, to_borsh};
 
 use super::effect::*;
 use super::id_codec::{IdGaps, LoadedIds, NodePositions};
@@ -168,7 +168,7 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
 }
 
 pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
-    let start = read_bytes(input, 10)?;
+    let start = read_bytes(input, 10, "the snapshot")?;
     if &start[..8] != MAGIC {
         return Err(corrupt("bad magic number for a graph snapshot"));
     }
@@ -229,20 +229,14 @@ fn corrupt(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", reason.into()))
 }
 
-fn read_bytes(input: &mut dyn Read, len: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    input.take(len as u64).read_to_end(&mut bytes)?;
-    if bytes.len() == len { Ok(bytes) } else { Err(corrupt("it is truncated")) }
-}
-
 fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
-    let header = read_bytes(input, SECTION_HEADER_BYTES)?;
+    let header = read_bytes(input, SECTION_HEADER_BYTES, "the snapshot")?;
     let mut header = &header[..];
     let (kind, len, crc) = (header.take_u8()?, header.take_u32()? as usize, header.take_u32()?);
     if len > SECTION_BYTES_MAX {
         return Err(corrupt(format!("invalid section length: {len} bytes")));
     }
-    let bytes = read_bytes(input, len)?;
+    let bytes = read_bytes(input, len, "the snapshot")?;
     if section_crc(kind, &bytes) != crc {
         return Err(corrupt(format!("a section of kind {kind} has the wrong checksum")));
     }

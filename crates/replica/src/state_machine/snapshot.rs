@@ -4,7 +4,7 @@
 use std::io::{self, Read, Write};
 
 use bytes::Bytes;
-use samyama_bytes::{read_block, to_borsh, write_block};
+use samyama_bytes::{read_block, read_bytes, to_borsh, write_block};
 use samyama_graph::View;
 use samyama_raft::LogIndex;
 
@@ -81,10 +81,7 @@ pub fn check(input: &mut dyn Read) -> io::Result<SnapshotState> {
 }
 
 fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
-    let mut prefix = Vec::new();
-    if input.take(5).read_to_end(&mut prefix)? < 5 {
-        return Err(invalid_data("it is truncated"));
-    }
+    let prefix = read_bytes(input, 5, "the snapshot")?;
     if &prefix[..4] != MAGIC {
         return Err(invalid_data("it does not begin with SMYC"));
     }

@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use samyama_raft::NodeAddress;
 
-use super::{Node, bind};
-use crate::initial_user::ensure_initial_user;
-use crate::{http, listen};
+use super::{Node, accept_clients, bind};
+use crate::http;
 
 impl Node {
     /// Opens Bolt and HTTP on loopback until the node stops, and returns their addresses. Port 0 selects a free one.
@@ -23,14 +22,8 @@ impl Node {
         };
         let recorded = self.node_context.settings.served_address.set(served);
         recorded.map_err(|_| io::Error::other("the database is already served"))?;
-        tokio::spawn(listen::clients(bolt, Arc::clone(&self.bolt_listener)));
+        accept_clients(bolt, &self.bolt_listener, &self.node_context, &self.initial_password_file);
         tokio::spawn(http::serve(http, Arc::clone(&self.http_state)));
-        if self.node_context.security.needs_initial_user() && !self.node_context.settings.is_read_only {
-            tokio::spawn(ensure_initial_user(
-                Arc::clone(&self.node_context),
-                self.initial_password_file.clone(),
-            ));
-        }
         Ok(addresses)
     }
 

@@ -402,7 +402,7 @@ async fn serve(
         if config.is_embedded() { None } else { Some(bind("listen.bolt", &config.listen.bolt).await?) };
     let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
     if let Some(listener) = bolt {
-        tokio::spawn(listen::clients(listener, Arc::clone(&bolt_listener)));
+        accept_clients(listener, &bolt_listener, &node_context, &config.security.initial_password_file);
     }
     let console = config.console.clone();
     let downloads = Arc::new(tokio::sync::Semaphore::new(crate::http::DOWNLOADS_MAX));
@@ -421,12 +421,20 @@ async fn serve(
         audited: http::AuditedRequests::default(),
         queries,
     });
-    if address.is_some() && node_context.security.needs_initial_user() {
-        let file = config.security.initial_password_file.clone();
-        tokio::spawn(ensure_initial_user(Arc::clone(&node_context), file));
-    }
-
     Ok((node_context, backend, bolt_listener, address))
+}
+
+/// Serves Bolt in the background, and creates the user that the first client needs.
+fn accept_clients(
+    socket: TcpListener,
+    bolt: &Arc<listen::BoltListener>,
+    node_context: &Arc<NodeContext>,
+    password_file: &str,
+) {
+    tokio::spawn(listen::clients(socket, Arc::clone(bolt)));
+    if node_context.security.needs_initial_user() && !node_context.settings.is_read_only {
+        tokio::spawn(ensure_initial_user(Arc::clone(node_context), password_file.to_owned()));
+    }
 }
 
 async fn bind(setting: &str, address: &str) -> io::Result<TcpListener> {

@@ -82,11 +82,13 @@ def _set_quantized(settings: dict[str, object], is_quantized: bool) -> None:
     _require(settings.setdefault("isQuantized", is_quantized) == is_quantized, problem)
 
 
+_TUNING_NAMES = {key: name for name, (key, _, _) in _VECTOR_TUNING.items()} | {
+    "isQuantized": _IS_QUANTIZED
+}
+
+
 def _options(index: Map) -> Map:
-    names = {key: name for name, (key, _, _) in _VECTOR_TUNING.items()} | {
-        "isQuantized": _IS_QUANTIZED
-    }
-    config = {names[key]: value for key, value in (index.get("tuning") or {}).items()}
+    config = {_TUNING_NAMES[key]: value for key, value in (index.get("tuning") or {}).items()}
     if index.get("analyzer"):
         config = {"fulltext.analyzer": index["analyzer"], "fulltext.eventually_consistent": False}
     if index.get("isEuclidean") is not None:
