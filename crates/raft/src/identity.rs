@@ -17,6 +17,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -264,6 +265,7 @@ impl Drop for DirectoryLock {
     fn drop(&mut self) {
         if std::process::id() == self.owner {
             let _ = flock(&self.file, FlockOperation::Unlock);
+            let _ = flock(&self.directory, FlockOperation::Unlock);
         }
     }
 }
@@ -286,13 +288,14 @@ impl DirectoryLock {
             io::Error::new(error.kind(), format!("{}: {reason}", directory.display()))
         })?;
         let file = opened.open_or_create("LOCK").map_err(with_path)?;
-        lock_after_readers(&file).map_err(|_| {
+        // The file can be deleted, and a lock on the directory does not reach other NFS clients.
+        lock_after_readers(opened.as_fd()).and_then(|()| lock_after_readers(file.as_fd())).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
                 format!(
                     "{} is locked by another process, or by a database that is still open in this one: \
                      close that first",
-                    path.display()
+                    directory.display()
                 ),
             )
         })?;
@@ -301,7 +304,7 @@ impl DirectoryLock {
 }
 
 /// Fails at once beside a writer, but waits for readers, which hold the lock only while they copy the directory.
-fn lock_after_readers(file: &File) -> rustix::io::Result<()> {
+fn lock_after_readers(file: BorrowedFd<'_>) -> rustix::io::Result<()> {
     const TIMEOUT: Duration = Duration::from_secs(60);
     const POLL_INTERVAL: Duration = Duration::from_millis(10);
     let started = Instant::now();

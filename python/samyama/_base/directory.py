@@ -10,7 +10,7 @@ import stat
 import struct
 import tempfile
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import BinaryIO
 
@@ -27,6 +27,7 @@ __all__ = [
     "node_id_of",
     "scratch_directory",
     "scratch_file",
+    "shared_lock",
     "sync_directory",
 ]
 
@@ -63,6 +64,22 @@ def sync_directory(directory: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+@contextmanager
+def shared_lock(directory: Path, if_busy: Exception) -> Iterator[None]:
+    """Keep nodes from opening a data directory (``docs/format/identity.md``). Raises ``if_busy`` if one has."""
+    with ExitStack() as stack:
+        # A directory that no process has opened yet has no lock file.
+        for path in filter(Path.exists, (directory, directory / "LOCK")):
+            stack.callback(os.close, descriptor := os.open(path, os.O_RDONLY))
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_SH | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise if_busy from None
+            # A forked child would share the lock after the file is closed.
+            stack.callback(fcntl.flock, descriptor, fcntl.LOCK_UN)
+        yield
 
 
 @contextmanager

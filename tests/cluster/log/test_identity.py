@@ -55,7 +55,7 @@ def test_two_processes_on_one_directory(tmp_path: Path) -> None:
             text.replace(str(other.nodes[0].directory / "data"), path), "utf-8"
         )
         output = startup_error(other.nodes[0])
-        assert f"{path}/LOCK is locked by another process" in output
+        assert f"{path} is locked by another process" in output
         assert "still open in this one: close that first" in output
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N)")

@@ -6,7 +6,6 @@ import fcntl
 import gc
 import json
 import os
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -88,12 +87,36 @@ def test_opening_a_directory_again_shares_the_database(tmp_path: Path) -> None:
     samyama.open(tmp_path, read_only=True).close()
 
 
-def test_an_emptied_directory_is_a_new_database(tmp_path: Path) -> None:
+@pytest.mark.parametrize("pattern", ["graph", "graph/*"])
+def test_an_emptied_directory_is_a_new_database(tmp_path: Path, pattern: str) -> None:
     with samyama.open(tmp_path / "graph") as old:
         old.execute("CREATE ()")
-        shutil.rmtree(tmp_path / "graph")
+        subprocess.run(["rm", "-r", *tmp_path.glob(pattern)], check=True)
         with samyama.open(tmp_path / "graph") as new:
             assert new.execute(COUNT).value() == [0]
+
+
+def test_deleting_the_lock_file_does_not_admit_another_process(tmp_path: Path) -> None:
+    with killed_afterwards("db = samyama.open(sys.argv[1]); print()", tmp_path):
+        (tmp_path / "LOCK").unlink()
+        with pytest.raises(OSError, match="open for writing"):
+            samyama.open(tmp_path, read_only=True)
+        with pytest.raises(OSError, match="is locked"):
+            samyama.open(tmp_path)
+
+
+def test_a_directory_opens_while_another_thread_collects_its_last_handle(tmp_path: Path) -> None:
+    def write(_: int) -> None:
+        cycle: list[object] = [db := samyama.open(tmp_path)]
+        cycle.append(cycle)
+        db.execute("CREATE ()")
+        del db, cycle
+        gc.collect()
+
+    with ThreadPoolExecutor(2) as threads:
+        list(threads.map(write, range(8)))
+    with samyama.open(tmp_path) as db:
+        assert db.execute(COUNT).value() == [8]
 
 
 def test_a_writer_waits_for_a_reader_without_delaying_other_directories(tmp_path: Path) -> None:

@@ -31,7 +31,7 @@ def test_a_second_owner_is_rejected_and_the_first_is_not_disturbed(tmp_path: Pat
     with samyama.open(tmp_path / "graph") as db:
         db.execute("CREATE (:A)")
         second = python("import samyama, sys; samyama.open(sys.argv[1])", str(tmp_path / "graph"))
-        assert f"OSError: {tmp_path}/graph/LOCK is locked" in second.stderr
+        assert f"OSError: {tmp_path}/graph is locked" in second.stderr
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
     with samyama.open(tmp_path / "graph") as db:
         assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from samyama import _core
-from samyama._base.directory import check_not_foreign, scratch_directory
+from samyama._base.directory import check_not_foreign, is_data_directory, scratch_directory
 from samyama._client.embedded.read_only import copy_database
 from samyama._client.embedded.settings import Options
 from samyama._engine import CONSOLE
@@ -48,6 +48,7 @@ class Engine:
         self.thread_state = ThreadState()
         self.registered: weakref.WeakSet[InProcess] = weakref.WeakSet()
         self._is_stopped = True
+        self._process = os.getpid()
         self._ports: list[int] = []
         # Import eagerly: the interpreter cannot exit while the engine is importing Python modules.
         host.library()
@@ -70,8 +71,8 @@ class Engine:
 
     def __del__(self) -> None:
         # The node's own destructor would compact the files while holding the GIL.
-        if self.is_running():
-            self.node.stop(False)
+        if not self._is_stopped and self._process == os.getpid():
+            self.release(self)
 
     def is_running(self) -> bool:
         try:
@@ -112,6 +113,10 @@ class Engine:
                 return
             self._is_stopped = True
         self.node.stop(False)
+        with _lock:
+            for id, node in list(_nodes.items()):
+                if node is self.node:
+                    del _nodes[id]
         self._resources.close()
         for registered in list(self.registered):
             registered.close()
@@ -120,6 +125,8 @@ class Engine:
 #: Reentrant, because a signal handler may close a database.
 _lock = threading.RLock()
 _writers: weakref.WeakValueDictionary[tuple[int, int], Engine] = weakref.WeakValueDictionary()
+#: The garbage collector removes an engine from ``_writers`` before its node has stopped.
+_nodes: dict[tuple[int, int], _core.Node] = {}
 #: Recovery can take minutes, so each directory has its own lock for opening.
 _opening: weakref.WeakValueDictionary[Path, threading.RLock] = weakref.WeakValueDictionary()
 
@@ -128,6 +135,7 @@ def _reset_in_child() -> None:
     global _lock
     _lock = threading.RLock()
     _writers.clear()
+    _nodes.clear()
     _opening.clear()
 
 
@@ -142,14 +150,19 @@ def acquire(options: Options, handle: object) -> Engine:
     with _lock:
         opening = _opening.setdefault(options.path.resolve(), threading.RLock())
     with opening:
-        lock_file = options.path / "LOCK"
-        if engine := _writers.get(_file_id(lock_file)) if lock_file.exists() else None:
-            if engine.share(options, handle):
+        if options.path.exists():
+            id = _file_id(options.path)
+            # An emptied directory is a new database.
+            engine = _writers.get(id) if is_data_directory(options.path) else None
+            if engine and engine.share(options, handle):
                 return engine
-            # This also waits for another thread that is stopping it.
-            engine.node.stop(False)
+            if node := _nodes.get(id):
+                # This also waits for another thread that is stopping it.
+                node.stop(False)
         (engine := Engine(options)).handles.add(handle)
-        _writers[_file_id(lock_file)] = engine
+        id = _file_id(options.path)
+        with _lock:
+            _writers[id], _nodes[id] = engine, engine.node
         return engine
 
 

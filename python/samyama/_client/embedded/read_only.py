@@ -6,12 +6,10 @@ recovery path and no write permission, and a writer only waits for the copy.
 
 from __future__ import annotations
 
-import fcntl
 import shutil
-from contextlib import ExitStack, suppress
 from pathlib import Path
 
-from samyama._base.directory import ENGINE_DIRECTORIES, is_data_directory
+from samyama._base.directory import ENGINE_DIRECTORIES, is_data_directory, shared_lock
 
 __all__ = ["copy_database"]
 
@@ -20,18 +18,8 @@ def copy_database(source: Path, target: Path) -> None:
     """Raises: OSError: ``source`` is not a database, or a writer has it open."""
     if not is_data_directory(source):
         raise FileNotFoundError(f"{source} is not a database")
-    with ExitStack() as stack:
-        try:
-            # A directory that no process has opened yet has no lock file.
-            with suppress(FileNotFoundError):
-                lock = stack.enter_context((source / "LOCK").open("rb"))
-                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-                # A forked child would share the lock after the file is closed.
-                stack.callback(fcntl.flock, lock, fcntl.LOCK_UN)
-        except BlockingIOError:
-            raise OSError(
-                f"{source} is open for writing: close it there, or call serve() there and connect to it"
-            ) from None
+    advice = "close it there, or call serve() there and connect to it"
+    with shared_lock(source, OSError(f"{source} is open for writing: {advice}")):
         for entry in source.iterdir():
             # Users keep their own files in such directories. Those of the engine have names in capitals.
             if entry.name in ENGINE_DIRECTORIES or entry.name.isupper():

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import fcntl
 import re
 import secrets
 from collections.abc import Iterator
-from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -18,6 +16,7 @@ from samyama._base.directory import (
     create_private,
     make_private_directory,
     scratch_directory,
+    shared_lock,
     sync_directory,
 )
 from samyama._client.database import Database
@@ -127,7 +126,9 @@ def salvage(
     source, discarded = _locate(source)
     _check(source, target)
     report_progress: Progress = progress or (lambda *_: None)
-    with _lock_directory(source):
+    with shared_lock(
+        source, Rejected(f"{source}: directory is in use by another process; stop it first")
+    ):
         identity = read_identity(source)
         corruption = read_log(source / "log", owner=identity.owner).corruption
         corruptions = [] if corruption is None else [str(corruption)]
@@ -189,22 +190,6 @@ def _check(source: Path, target: Path) -> None:
         raise Rejected(f"{source}: this is not a data directory with a log in segment files")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
         raise Rejected(f"{target}: specify a new directory outside {source}")
-
-
-@contextmanager
-def _lock_directory(source: Path) -> Iterator[None]:
-    """Keep nodes from starting on the directory. Raises: Rejected."""
-    if not (source / "LOCK").exists():
-        yield
-        return
-    with (source / "LOCK").open("rb") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise Rejected(
-                f"{source}: directory is in use by another process; stop it first"
-            ) from None
-        yield
 
 
 def _recover_group(
