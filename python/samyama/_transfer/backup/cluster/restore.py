@@ -203,7 +203,8 @@ class Restore:
     def _drop_default(self) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
         self._has_changed = True
-        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY", name=DEFAULT_DATABASE)
+        # Without WAIT, a commit in progress could be acknowledged after the check.
+        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
         try:
             self._check_default_is_empty()
         except Rejected:
