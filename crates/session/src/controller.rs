@@ -8,20 +8,22 @@ use samyama_base::clock::now_ns;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, SecurityContext};
 use samyama_graph::Value;
+use samyama_replica::consensus::Consensus;
 use samyama_replica::engine::{Program, Statement};
 use samyama_replica::keys::TransactionKeys;
 use samyama_replica::submit::{Completion, interpret};
 use samyama_replica::writer::JobKind;
 
 use crate::node::NodeContext;
+use crate::node::databases::placement::has_voting_quorum;
 use crate::node::resources::SessionState;
 
 /// How often the leader checks the placement against the cluster membership.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Initializes a new cluster, then reruns the placement policy after every membership change. `seed`
-/// identifies the seed for a new cluster's default database.
+/// Initializes a new cluster, reruns the placement policy after every membership change, and records which
+/// seeds are replicated. `seed` identifies the seed for a new cluster's default database.
 pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<String>) {
     let (raft, warnings) = (&node_context.system().raft, LogThrottle::default());
 
@@ -30,12 +32,13 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
         leader.mark_seen();
         if (node_context.catalog().is_initialized() || all_members_connected(&node_context).await)
             && raft.current_leader() == Some(node_context.settings.node)
-            && !node_context.catalog().is_placed_on(&raft.status().members)
+            && let replicated = replicated_seeds(&node_context).await
+            && !(replicated.is_empty() && node_context.catalog().is_placed_on(&raft.status().members))
         {
             let done = run_command(
                 &node_context,
                 "admin.reconcile",
-                vec![seed.clone().map_or(Value::Null, Value::from)],
+                vec![seed.clone().map_or(Value::Null, Value::from), replicated.into()],
             )
             .await;
             if let Err(reason) = done
@@ -48,6 +51,20 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
             return;
         }
     }
+}
+
+/// Returns the groups whose seeds have reached a quorum of their primaries, unless the catalog already says so.
+async fn replicated_seeds(node_context: &NodeContext) -> Vec<Value> {
+    let catalog = node_context.catalog();
+    let mut records: Vec<_> = catalog.standard_databases().filter(|record| record.is_unreplicated).collect();
+    if matches!(node_context.system().raft, Consensus::Raft(_)) && !records.is_empty() {
+        let Some(replicas) = node_context.replicas() else { return Vec::new() };
+        let reports = replicas.fetch_reports().await;
+        records.retain(|record| {
+            reports.leader(record.group).is_some_and(|(_, members)| has_voting_quorum(record, members))
+        });
+    }
+    records.iter().map(|record| Value::Integer(record.group.0.into())).collect()
 }
 
 /// Returns whether every member has contacted every other. No writes are allowed until then, because a member

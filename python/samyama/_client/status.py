@@ -79,8 +79,8 @@ class DatabasePlacement(msgspec.Struct, frozen=True, kw_only=True):
     state: str | None
     #: Why the replica is quarantined.
     quarantined: str | None = None
-    #: Whether the replica is open and has not received anything yet.
-    is_empty: bool = False
+    #: An error message if no member has the initial data of the database.
+    lost_seed: str | None = None
 
 
 class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
@@ -96,6 +96,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     sync_pending_ms: int = 0
     #: The memory that a new database may take.
     seed_bytes_max: int = 0
+    #: The databases whose seeds have not reached a quorum.
+    unreplicated: list[str] = []
     #: The part of the node that makes no progress.
     stall: str | None = None
     #: Whether it has no contact with a leader of ``system``, and so serves only stale reads.

@@ -158,7 +158,7 @@ class NewDatabase(SnapshotSink):
             f"{str(cause) or 'interrupted'}\n`{self.name}` {state}, and may still be"
             f" read-only. When SHOW DATABASES YIELD * lists it as online everywhere, with the databaseID {self._id},"
             f" run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE. If it stays `starting` with all members up,"
-            " check their logs for a full disk. Otherwise the uploaded graph was lost: drop the database and retry."
+            " check their logs for a full disk."
         )
 
 

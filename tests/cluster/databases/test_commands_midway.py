@@ -4,19 +4,25 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 import pytest
+from tests.cluster.recovery.helpers import administer, cli
 from tests.cluster.steady import STEADY
 from tests.support.transfer import write_backup
 
 import samyama
+from samyama._base.exit_codes import Exit
 from samyama._client.retry import Backoff
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer import cypher_sink
+from samyama._transfer.backup.cluster.create import create_backup
+from samyama._transfer.backup.cluster.restore import Restore
 from samyama._transfer.backup.logical import BackupSource
 from samyama._transfer.cypher_sink import BatchSink, NotEmpty, TransactionSink
 from samyama.errors import Rejected
@@ -296,22 +302,46 @@ def test_a_read_that_waits_for_a_majority_fails_when_its_database_is_closed() ->
                 reader.summary()
 
 
-def test_read_only_waits_for_a_commit_in_progress(cluster: Cluster, admin: BoltConnection) -> None:
-    leader = cluster.leader(TIMEOUT_S, database="one")
-    with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as writer, ThreadPoolExecutor() as pool:
-        writer.run("CREATE ({text: ''})", db="one")
-        before = leader.status("one").applied_index
+@contextmanager
+def large_commit(cluster: Cluster, database: str) -> Iterator[Callable[[], None]]:
+    """Yield a function that creates 400 nodes, and returns while they are being committed."""
+    leader, commits = cluster.leader(TIMEOUT_S, database=database), []
+
+    def start() -> None:
+        before = leader.status(database).applied_index
         write = "UNWIND range(1, 400) AS i CREATE ({text: $text + i})"
-        commit = pool.submit(writer.run, write, {"text": "x" * 100_000}, db="one")
+        commits.append(pool.submit(writer.run, write, {"text": "x" * 100_000}, db=database))
         wait_until(
             "its first entries",
-            lambda: leader.status("one").applied_index > before + 3,
+            lambda: leader.status(database).applied_index > before + 3,
             TIMEOUT_S,
             0.01,
         )
+
+    with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as writer, ThreadPoolExecutor() as pool:
+        writer.run("CREATE (n {text: ''}) DELETE n", db=database)
+        yield start
+        commits[0].result()
+
+
+def test_read_only_waits_for_a_commit_in_progress(cluster: Cluster, admin: BoltConnection) -> None:
+    with large_commit(cluster, "one") as start:
+        start()
         admin.run("ALTER DATABASE one SET ACCESS READ ONLY WAIT")
-        assert admin.run("RETURN COUNT { () }", db="one", mode="r").value == 401
-        commit.result()
+        assert admin.run("RETURN COUNT { () }", db="one", mode="r").value == 400
+
+
+def test_a_cluster_restore_does_not_drop_a_commit_in_progress(tmp_path: Path) -> None:
+    with Cluster(3, settings=STEADY) as cluster, samyama.connect(cluster.uri) as client:
+        backup, _ = create_backup(client, tmp_path / "backup", [], print, TIMEOUT_S)
+
+        def write_after_the_first_check(step: str) -> None:
+            if step.startswith("validating"):
+                start()
+
+        with large_commit(cluster, "neo4j") as start, pytest.raises(Rejected, match="not new"):
+            Restore(backup, client, write_after_the_first_check, TIMEOUT_S).whole_cluster()
+        assert client.execute("RETURN COUNT { () }").value() == [400]
 
 
 def test_a_copy_is_durable_when_it_is_acknowledged(tmp_path: Path) -> None:
@@ -324,6 +354,7 @@ def test_a_copy_is_durable_when_it_is_acknowledged(tmp_path: Path) -> None:
                 transaction.run("DROP DATABASE neo4j")
         db.execute(copy)
         assert any(tmp_path.glob("groups/2/snapshots/snap-*[0-9a-f]"))
+        db.execute("STOP DATABASE copy WAIT")
         db.execute("DROP DATABASE neo4j")
 
 
@@ -349,10 +380,20 @@ def test_a_composite_transaction_is_checked_at_commit(command: str) -> None:
         assert db.execute("RETURN COUNT { () }").value() == [0]
 
 
-def test_a_database_stays_read_only_until_its_seed_is_replicated(admin: BoltConnection) -> None:
-    admin.run("CREATE DATABASE unseeded OPTIONS {seed: '00000000-0000-4000-8000-000000000001'}")
+def test_a_lost_seed_is_reported_and_never_passes_for_an_empty_database(
+    cluster: Cluster, admin: BoltConnection, tmp_path: Path
+) -> None:
+    with pytest.raises(BoltFailure, match=(lost := "its initial data was lost")):
+        admin.run("CREATE DATABASE unseeded OPTIONS {seed: $id} WAIT", {"id": str(uuid4())})
+    wait_until(
+        "SHOW DATABASES", lambda: lost in str(admin.run("SHOW DATABASE unseeded").rows), TIMEOUT_S
+    )
+    wait_until("the diagnosis", lambda: lost in administer(cluster, "status", code=None), TIMEOUT_S)
     for command in ("START", "STOP"):
         admin.run(f"{command} DATABASE unseeded")
         with pytest.raises(BoltFailure, match="still being copied"):
             admin.run("ALTER DATABASE unseeded SET ACCESS READ WRITE")
+    admin.run("STOP DATABASE unseeded WAIT")
+    backup = ("backup", cluster.uri, "--to", tmp_path / "backup", "--database", "unseeded")
+    assert "no member can send" in cli(*backup, "--timeout-s", 2, code=Exit.REJECTED)
     admin.run("DROP DATABASE unseeded")

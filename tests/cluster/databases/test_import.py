@@ -121,7 +121,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
     target = NewDatabase(connect(three_nodes.node(2).bolt_uri), "lost", 120)
     with monkeypatch.context() as patch:
         patch.setattr(Admin, "send_seed", send_and_restart)
-        with pytest.raises(Unfinished, match=r"lost the graph.*DROP DATABASE `lost`"):
+        with pytest.raises(Unfinished, match=r"`lost` cannot start.*was lost.*drop it"):
             target.load(seed, (), print)
     statuses = [node.status() for node in three_nodes]
     states = {db.state for status in statuses for db in status.placements if db.name == "lost"}

@@ -23,7 +23,7 @@ from tests.cluster.steady import STEADY
 
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama.errors import Rejected, Unavailable
+from samyama.errors import Rejected, SamyamaError, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -73,6 +73,7 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
             assert Admin(node.http).get("/health/ready?database=solo", TIMEOUT_S)[0] == 503
 
         query(cluster, "CREATE DATABASE clone OPTIONS {copyOf: 'neo4j'}", "system")
+        query(cluster, "ALTER DATABASE clone SET ACCESS READ WRITE WAIT", "system")
         query(cluster, "DROP DATABASE clone", "system")
 
         backup, uri = tmp_path / "backup", cluster.uri
@@ -176,6 +177,9 @@ def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) ->
             code=Exit.REJECTED,
         )
         assert "of memory, but node 3 can spare" in output
+        administer(cluster, "transfer-leader", 1, "--database", "system")
+        with pytest.raises(SamyamaError, match="of memory, but node 3 can spare"):
+            query(cluster, "CREATE DATABASE copy OPTIONS {copyOf: 'neo4j'}", "system")
         assert query(cluster, "SHOW DATABASE copy", "system") == []
 
 

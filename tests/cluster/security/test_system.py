@@ -85,7 +85,7 @@ def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster)
         run_query(
             node, "CREATE ALIAS leak FOR DATABASE neo4j PROPERTIES {p: [(u)-->() | u.password]}"
         )
-    for call in ("engine.systemNodes('User')", "show.users([], [])", "admin.reconcile(null)"):
+    for call in ("engine.systemNodes('User')", "show.users([], [])", "admin.reconcile(null, [])"):
         with pytest.raises(ClientError, match="ProcedureNotFound"):
             run_query(node, f"CALL {call}")
     assert run_query(node, "CALL db.labels()") == run_query(node, "CALL db.propertyKeys()") == []

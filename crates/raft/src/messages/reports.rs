@@ -22,6 +22,8 @@ pub enum ReplicaStatus {
 pub struct ReplicaReport {
     /// Whether the replica is read-only and has no write in progress.
     pub is_frozen: bool,
+    /// Whether the replica is open, and has received no entry or snapshot.
+    pub is_empty: bool,
     pub state: ReplicaStatus,
     /// If the node leads the group: its members, with their voting status.
     pub led: Option<Vec<(MemberId, bool)>>,
@@ -38,6 +40,15 @@ pub struct NodeReport {
     pub knows_all_peers: bool,
     /// Whether it has opened all of its replicas once. It serves no client before.
     pub is_loaded: bool,
+    pub seeds: SeedReport,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+pub struct SeedReport {
+    /// Whether the node holds a seed for which it has not opened a replica yet.
+    pub has_unclaimed: bool,
+    /// The memory that it can spare for another database.
+    pub bytes_max: u64,
 }
 
 /// Builds this node's report once the replica manager is running. The system group's member serves it.

@@ -58,7 +58,7 @@ use crate::{GroupId, MemberId, RaftStatus, StateMachine};
 
 pub use self::reports::Reports;
 pub use self::stopped::{StoppedCopy, replay, replay_entries};
-pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
+pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus, SeedReport};
 
 /// The pause between two rounds of each task while nothing changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -117,6 +117,10 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Returns whether a replica is read-only and has no write in progress.
     fn is_frozen(&self, _group: GroupId) -> bool {
         false
+    }
+
+    fn seeds(&self) -> SeedReport {
+        SeedReport::default()
     }
 
     /// Stops serving a replica that is about to be closed.

@@ -222,6 +222,7 @@ mod tests {
                 state: ReplicaStatus::Online,
                 led: (node == 1).then(Vec::new),
                 is_frozen: false,
+                is_empty: false,
             };
             (node, NodeReport { lag_us, replicas: [(group, replica)].into(), ..NodeReport::default() })
         };

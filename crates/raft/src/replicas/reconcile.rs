@@ -130,17 +130,21 @@ impl<T: Runtime> Reconciler<T> {
         self.node.is_loaded.send_replace(true);
         self.create_missing_replicas(&desired).await;
         self.delete_removed(&desired).await;
-        self.copy_stopped().await;
+        self.copy_stopped(&desired).await;
     }
 
     /// Handles the requests for copies of stopped replicas.
-    async fn copy_stopped(&self) {
+    async fn copy_stopped(&self, desired: &DesiredState) {
         let requests = std::mem::take(&mut self.node.requests.lock().copies);
         for CopyRequest { group, bytes_max, reply } in requests {
             let copy = match self.node.state(group) {
                 None => Ok(None),
                 Some(ReplicaStatus::Stopped) => {
-                    self.node.read_copy(group, self.tombstone(group), bytes_max).await.map(Some)
+                    // Any other empty replica still awaits the data, and must not pass for an empty database.
+                    let is_new = self.phase(group) == Some(&Phase::InitialMember)
+                        && desired.groups.get(&group).is_some_and(|new| !new.initial_members.is_empty());
+                    let copy = self.node.read_copy(group, self.tombstone(group), bytes_max).await;
+                    copy.map(|copy| (is_new || copy.last.is_some()).then_some(copy))
                 }
                 Some(ReplicaStatus::Quarantined(reason)) => {
                     Err(io::Error::other(format!("its replica is quarantined, because {reason}")))

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 
 use super::{RESPONSE_TIMEOUT, ReplicaManager, Replicas};
+use crate::member::Member;
 use crate::member::quiescence::QuiescentMember;
 use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 use crate::messages::{Request, Response};
@@ -50,9 +51,14 @@ impl Reports {
 
 impl<T: Runtime> ReplicaManager<T> {
     pub(super) fn local_report(&self) -> NodeReport {
+        // Read first, so that a seed which is being claimed appears either here or in `states`.
+        let seeds = self.host.seeds();
         let mut states = self.states.lock().clone();
         states.extend(self.state(GroupId::SYSTEM).map(|state| (GroupId::SYSTEM, state)));
         let open = self.open.lock().clone();
+        let is_empty = |member: &Member<T>| {
+            *member.inner.watched.applied.borrow() == 0 && member.log().bounds() == (None, None)
+        };
         let report = |(group, state)| {
             let member = if group == GroupId::SYSTEM { Some(&self.system) } else { open.get(&group) };
             let serving = member.filter(|_| state == ReplicaStatus::Online);
@@ -60,6 +66,7 @@ impl<T: Runtime> ReplicaManager<T> {
                 group,
                 ReplicaReport {
                     led: serving.and_then(|member| member.inner.led_members()),
+                    is_empty: state == ReplicaStatus::Starting && member.is_some_and(is_empty),
                     state,
                     is_frozen: self.host.is_frozen(group),
                 },
@@ -72,6 +79,7 @@ impl<T: Runtime> ReplicaManager<T> {
             lag_us: self.environment.heartbeats.lag.mean_us(),
             replicas,
             knows_all_peers,
+            seeds,
             is_loaded: *self.is_loaded.borrow(),
         }
     }
@@ -111,9 +119,9 @@ mod tests {
     #[test]
     fn a_quorum_needs_an_online_replica_but_no_leader() {
         let has_quorum = |states: Vec<ReplicaStatus>| {
-            let replicas = states
-                .into_iter()
-                .map(|state| [(GroupId(2), ReplicaReport { state, led: None, is_frozen: false })]);
+            let replicas = states.into_iter().map(|state| {
+                [(GroupId(2), ReplicaReport { state, led: None, is_frozen: false, is_empty: false })]
+            });
             let nodes = replicas.map(|all| NodeReport { replicas: all.into(), ..NodeReport::default() });
             Reports((1..).zip(nodes).collect()).has_quorum(GroupId(2), &[1, 2, 3])
         };

@@ -46,7 +46,7 @@ pub(super) struct CopyRequest {
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Returns the copy of a stopped group, or None if this node has no replica of it.
+    /// Returns the copy of a stopped group, or None if this node has not received it.
     ///
     /// # Errors
     /// When the replica is not stopped, is quarantined or cannot be read, or if its entries have more than `bytes_max` bytes.

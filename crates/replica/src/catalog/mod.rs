@@ -78,8 +78,8 @@ pub struct DatabaseRecord {
     pub uuid: Arc<str>,
     /// The id of the seed it was created from, or empty.
     pub seed: Arc<str>,
-    /// Whether it was created from a seed, and its access mode has not been set since.
-    pub is_seeding: bool,
+    /// Whether it was created from a seed, which has not reached a quorum of its primaries yet.
+    pub is_unreplicated: bool,
     pub is_read_only: bool,
     pub capture_mode: CaptureMode,
     pub default_isolation: IsolationLevel,

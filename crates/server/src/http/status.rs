@@ -11,6 +11,7 @@ use samyama_replica::consensus::role_name;
 use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
+use samyama_session::node::databases::placement::lost_seed;
 use serde_json::{Value, json};
 
 use super::Handlers;
@@ -36,6 +37,7 @@ pub fn page(handlers: &Handlers) -> String {
         "disk_full_reason": status.disk_full_reason,
         "memory_is_full": handlers.node_context.memory.is_full(),
         "sync_pending_ms": status.sync_pending_ms,
+        "unreplicated": unreplicated(&handlers.node_context),
         "seed_bytes_max": handlers.node_context.memory.seed_headroom(),
         "stall": lifecycle.stall.load_full().map(|stall| stall.to_string()),
         "is_cut_off": health.is_some_and(NodeHealth::is_cut_off),
@@ -107,10 +109,17 @@ fn members(status: &RaftStatus) -> Vec<Value> {
     status.members.iter().map(describe).collect()
 }
 
+/// Returns the names of the databases whose seeds have not reached a quorum.
+fn unreplicated(node_context: &NodeContext) -> Vec<String> {
+    let catalog = node_context.catalog();
+    let records = catalog.standard_databases().filter(|record| record.is_unreplicated);
+    records.map(|record| record.desired.name.to_string()).collect()
+}
+
 /// Describes the desired placement and local replica of every database that has a log.
 fn placements(handlers: &Handlers) -> Vec<Value> {
     let Some(replicas) = handlers.node_context.replicas() else { return Vec::new() };
-    let open = replicas.members();
+    let (cluster, reports) = (handlers.node_context.cluster_status(), replicas.reports());
     let describe = |record: &Arc<DatabaseRecord>| {
         let (group, desired) = (record.group, &record.desired);
         json!({
@@ -122,7 +131,7 @@ fn placements(handlers: &Handlers) -> Vec<Value> {
             "preferred_leader": desired.leader,
             "state": replicas.state(group).as_ref().map(ReplicaStatus::name),
             "quarantined": replicas.quarantined(group).as_deref(),
-            "is_empty": open.iter().any(|member| member.group() == group && member.log().bounds().1.is_none()),
+            "lost_seed": lost_seed(record, &cluster, &reports),
         })
     };
     handlers.node_context.catalog().standard_databases().map(describe).collect()

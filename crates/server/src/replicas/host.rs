@@ -7,7 +7,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_config::Config;
-use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost};
+use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost, SeedReport};
 use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
@@ -90,6 +90,13 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn is_frozen(&self, group: GroupId) -> bool {
         self.states.lock().get(&group).is_some_and(|replica| replica.is_frozen())
+    }
+
+    fn seeds(&self) -> SeedReport {
+        SeedReport {
+            has_unclaimed: self.node_context.upgrade().is_some_and(|node| !node.seeds.is_empty()),
+            bytes_max: self.memory.seed_headroom(),
+        }
     }
 
     fn withdraw(&self, group: GroupId) {

@@ -35,7 +35,10 @@ pub const SETTINGS: &str = r#"{
 
 /// These tests run without Python, so they supply the procedure that initializes `system`.
 pub fn procedures() -> Arc<ProcedureRegistry> {
-    let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialize) };
+    let native = Native {
+        signature: "admin.reconcile(seed :: STRING, replicated :: LIST<INTEGER>)",
+        ..Native::write(initialize)
+    };
     Arc::new(
         ProcedureRegistry::new(vec![Arc::new(Sessionless(native.to_procedure()))])
             .expect("no duplicate names"),

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use samyama_bytes::FormatError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
-use samyama_graph::{Action, Requirement, Value, View, write_snapshot};
+use samyama_graph::{Action, Requirement, Value, View, estimate_memory, write_snapshot};
 use samyama_procedures::native::{OpenResult, rows};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
@@ -53,7 +53,7 @@ pub const PROCEDURES: &[SessionNative] = &[
         ..SessionNative::read(transaction_changes)
     },
     SessionNative {
-        signature: "engine.seedFrom(database :: STRING, asOf :: ANY) :: (seed :: STRING)",
+        signature: "engine.seedFrom(database :: STRING, asOf :: ANY, hosts :: LIST<INTEGER>) :: (seed :: STRING)",
         ..SessionNative::internal(seed_from)
     },
 ];
@@ -232,7 +232,7 @@ fn seed_from(
     context: &mut dyn ProcedureContext,
 ) -> OpenResult {
     let SessionState { node_context, transaction, memory, .. } = &**session;
-    let [Value::String(name), as_of] = arguments else {
+    let [Value::String(name), as_of, Value::List(hosts)] = arguments else {
         return Err(ExecError::internal("a copy has no source"));
     };
     if let DatabaseLookup::Remote(_) = node_context.database(name) {
@@ -261,18 +261,41 @@ fn seed_from(
         SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
     let requested = time_travel::resolve_transaction(&source, point_in_time, &published.view, Io::Allowed)?;
     let graph = time_travel::graph_at(&source, requested, &published.view, &context.wait_limits())?;
-    let seed = deep_copy(&graph.view, &source)
+    let reports =
+        node_context.replicas().map(|all| node_context.block_on(all.fetch_reports())).transpose()?;
+    let spare =
+        reports.iter().flat_map(|reports| &reports.0).map(|(id, report)| (report.seeds.bytes_max, *id));
+    let smallest = spare
+        .filter(|(_, id)| {
+            hosts.iter().any(|host| matches!(host, Value::Integer(host) if host.unsigned_abs() == *id))
+        })
+        .min();
+    // A copy through a snapshot shares no caches with its source, and takes as much memory here as elsewhere.
+    let seed = smallest
+        .map_or(Ok(()), |(spare_bytes, node)| check_memory(&graph.view, node, spare_bytes))
+        .and_then(|()| with_snapshot(&graph.view, |input| seeds::read(input, &node_context.memory)))
         .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;
     rows(vec![vec![node_context.seeds.insert(seed).into()]])
 }
 
-/// Copies a graph through a snapshot. It then shares no caches with its source, and takes as much memory here as on other members.
-fn deep_copy(view: &View, source: &SessionState) -> io::Result<View> {
+fn check_memory(view: &View, node: u64, spare_bytes: u64) -> io::Result<()> {
+    let needed_bytes = with_snapshot(view, |mut input| estimate_memory(&mut input))?;
+    if needed_bytes <= spare_bytes {
+        return Ok(());
+    }
+    let [needed, spare] = [needed_bytes, spare_bytes].map(|bytes| bytes / 1_000_000);
+    Err(io::Error::other(format!(
+        "it needs about {needed} MB of memory, but node {node} can spare {spare} MB (limits.memory_bytes_max)"
+    )))
+}
+
+/// Streams a snapshot of a graph to `read`.
+fn with_snapshot<T>(view: &View, read: impl FnOnce(io::PipeReader) -> io::Result<T>) -> io::Result<T> {
     let (reader, mut writer) = io::pipe()?;
     std::thread::scope(|scope| {
         std::thread::Builder::new()
             .name("samyama-copy".into())
             .spawn_scoped(scope, move || write_snapshot(view, &mut writer))?;
-        samyama_base::allocator::untracked(|| seeds::read(reader, &source.node_context.memory))
+        samyama_base::allocator::untracked(|| read(reader))
     })
 }

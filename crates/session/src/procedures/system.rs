@@ -15,7 +15,7 @@ use samyama_replica::engine::require_loaded;
 use super::number;
 use super::privileges::CallerPrivileges;
 use crate::node::NodeContext;
-use crate::node::databases::{DatabaseLookup, placement, waiting};
+use crate::node::databases::{DatabaseLookup, placement};
 use crate::node::procedures::SessionNative;
 use crate::node::resources::SessionState;
 use crate::security::may_access;
@@ -53,10 +53,6 @@ pub const PROCEDURES: &[SessionNative] = &[
                     http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING, \
                     lastTransaction :: INTEGER)",
         ..SessionNative::internal(replicas)
-    },
-    SessionNative {
-        signature: "engine.isReplicated(group :: INTEGER) :: (value :: BOOLEAN)",
-        ..SessionNative::internal(is_replicated)
     },
 ];
 
@@ -164,14 +160,17 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
     let reports =
         node_context.replicas().map(|all| node_context.block_on(all.fetch_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());
+    let cluster = node_context.cluster_status();
     let others = catalog.standard_databases().map(|record| {
         (&record.desired.name, &record.uuid, record.group, locate(node_context, record, reports.as_deref()))
     });
     for (name, uuid, group, status) in
-        others.chain([(&system.name, &system.uuid, system.group, node_context.cluster_status())])
+        others.chain([(&system.name, &system.uuid, system.group, cluster.clone())])
     {
         let local = node_context.databases().into_iter().find(|open| open.group == group);
         let last = local.map(|open| open.published().view.transaction_number());
+        let record = catalog.databases.get(name).zip(reports.as_deref());
+        let lost = record.and_then(|(record, reports)| placement::lost_seed(record, &cluster, reports));
         for member in &status.members {
             let last = number(last.filter(|_| member.id == node_context.settings.node));
             let state = reports.as_ref().and_then(|reports| reports.state(member.id, group));
@@ -182,7 +181,11 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
                 Some(_) => "unknown",
                 None => "in memory",
             };
-            let problem = if let Some(ReplicaStatus::Quarantined(reason)) = state { reason } else { "" };
+            let problem = if let Some(ReplicaStatus::Quarantined(reason)) = state {
+                reason
+            } else {
+                lost.unwrap_or_default()
+            };
             found.push(
                 [
                     member_row(member, &status),
@@ -194,22 +197,6 @@ fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureConte
         }
     }
     rows(found)
-}
-
-/// A database that the calling transaction has created is not in the catalog, and not replicated.
-fn is_replicated(
-    arguments: &[Value],
-    session: &Arc<SessionState>,
-    _: &mut dyn ProcedureContext,
-) -> OpenResult {
-    let (node_context, catalog) = (&session.node_context, session.node_context.catalog());
-    let [Value::Integer(group)] = arguments else { return rows(Vec::new()) };
-    let is_replicated = match catalog.standard_databases().find(|record| i64::from(record.group.0) == *group)
-    {
-        Some(record) => node_context.block_on(waiting::is_replicated(node_context, record))?,
-        None => false,
-    };
-    rows(vec![vec![is_replicated.into()]])
 }
 
 /// Returns the members and the leader of a database. There are no reports on an in-memory node.

@@ -36,8 +36,11 @@ BUILT_IN_ROLES = {
 
 
 @procedure("admin.reconcile", mode="WRITE", is_internal=True)
-def reconcile(context: Context, seed: str | None) -> None:
-    """Places the databases on the current members. A new cluster first gets its roles and its default database."""
+def reconcile(context: Context, seed: str | None, replicated: list[int]) -> None:
+    """Places the databases on the current members. A new cluster first gets its roles and its default database.
+
+    ``replicated`` lists the groups whose seeds have reached a quorum.
+    """
     cluster = Cluster(context)
     if cluster.last_group == 0:
         query = """
@@ -45,6 +48,9 @@ def reconcile(context: Context, seed: str | None) -> None:
             FOREACH (item IN $roles[name] | CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = item)"""
         context.run(query, roles=BUILT_IN_ROLES)
         cluster.create(DEFAULT_DATABASE, seed=seed)
+    for database in cluster.databases.values():
+        if database.group in replicated:
+            database.unreplicated = database.source_group = None
     cluster.save()
 
 

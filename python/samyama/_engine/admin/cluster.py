@@ -28,7 +28,9 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its seed id, and whether seeding is still in progress (until its access mode is next set).
     seed: str | None = None
     seeding: bool | None = None
-    #: While seeding, the group of the database that it is a copy of.
+    #: Whether the seed, which begins in the memory of one node, has yet to reach a quorum of the primaries.
+    unreplicated: bool | None = None
+    #: While unreplicated, the group of the database that it is a copy of.
     source_group: int | None = None
     stopped: bool = False
     read_only: bool = False
@@ -103,7 +105,7 @@ class Cluster:
 
     def save(self) -> None:
         """Places all databases on the current members, and writes what has changed."""
-        self._place()
+        self.place()
         after = msgspec.to_builtins(self.databases)
         for name in self._before.keys() - after.keys():
             self._context.run("MATCH (database:Database {name: $name}) DELETE database", name=name)
@@ -112,7 +114,8 @@ class Cluster:
         changed = [db for name, db in after.items() if db != self._before.get(name)]
         self._context.run(_SAVE, cluster=cluster, changed=changed)
 
-    def _place(self) -> None:
+    def place(self) -> None:
+        """Assigns the hosts of all databases."""
         by_age = sorted((db.group, db) for db in self.databases.values() if db.group)
         requests = [db.placement_request() for _, db in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}

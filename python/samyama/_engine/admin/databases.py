@@ -5,7 +5,7 @@ from uuid import UUID
 
 from samyama._base import codes
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE, name_error
-from samyama._engine.admin.cluster import Cluster, DatabaseNode, now_ms
+from samyama._engine.admin.cluster import Cluster, now_ms
 from samyama._engine.admin.command import (
     Mode,
     Operation,
@@ -91,21 +91,20 @@ def _option(
 
 def _copy(
     context: Context, operation: Operation, cluster: Cluster, source: str, as_of: object
-) -> str:
-    """Returns the id of a seed with the graph of ``source``. The copy gets its DENYs, since GRANTs on ``*`` apply."""
+) -> None:
+    """Seeds a new database with the graph of ``source``. The copy gets its DENYs, since GRANTs on ``*`` apply."""
     for action in ("server_management", "backup"):
         context.call("engine.require", action)
-    if source not in cluster.databases or cluster.is_composite(source):
+    if source not in cluster.databases.keys() - {operation.name} or cluster.is_composite(source):
         raise operation.failed(f"There is no standard database '{source}'.", NOT_FOUND)
     homes = [DEFAULT_DATABASE, *(user.get("home", "") for user in nodes(context, "User"))]
     is_home = source in (cluster.resolve(home.lower()) for home in homes)
     context.run(_COPY_DENIALS, graphs=[source] + ["HOME"] * is_home, name=operation.name)
-    return str(context.call("engine.seedFrom", source, as_of)[0]["seed"])
-
-
-def _is_seeded(context: Context, database: DatabaseNode) -> bool:
-    """A seed begins in the memory of one node, which then is the only voter until others have caught up."""
-    return not database.seeding or context.call("engine.isReplicated", database.group)[0]["value"]
+    copy = cluster.databases[operation.name]
+    copy.initial_members, copy.source_group = [], cluster.databases[source].group
+    cluster.place()
+    hosts = copy.primaries + copy.secondaries
+    copy.seed = context.call("engine.seedFrom", source, as_of, hosts)[0]["seed"]
 
 
 def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: list[str]) -> None:
@@ -115,11 +114,7 @@ def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: lis
     """
     name = operation.name
     for copy in cluster.databases.values():
-        if (
-            copy.source_group
-            and copy.source_group == cluster.databases[name].group
-            and not _is_seeded(context, copy)
-        ):
+        if copy.source_group and copy.source_group == cluster.databases[name].group:
             raise operation.failed(f"Its copy '{copy.name}' {_NOT_SEEDED}")
     if cluster.is_composite(name):
         context.call("engine.require", "drop_composite_database")
@@ -164,11 +159,9 @@ def define_database(
         if name in cluster.aliases:
             raise operation.failed("An alias has this name.", ALIAS_EXISTS)
         if seed is not None:
-            # With an unknown seed the database never opens, and no node is ready until it is dropped.
+            # With an unknown seed the database never opens.
             context.call("engine.require", "server_management")
             seed = _unused_id(operation, cluster, "seed", seed)
-        if copy_of is not None:
-            seed = _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
         if exists:
             _drop(context, operation, cluster, [])
         cluster.create(name, is_composite=is_composite, seed=seed)
@@ -191,15 +184,15 @@ def define_database(
     database.default_language = default_language or database.default_language
     if uuid is not None:
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)
-    if seed is not None:
+    if copy_of is not None:
+        _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
+    if seed is not None or copy_of is not None:
         # No write may be acknowledged while there is only one replica.
-        database.read_only = database.seeding = True
-        if copy_of is not None:
-            database.source_group = cluster.databases[cluster.resolve(copy_of.lower())].group
+        database.read_only = database.seeding = database.unreplicated = True
     elif is_read_only is not None:
-        if not _is_seeded(context, database):
+        if database.unreplicated:
             raise operation.failed(f"It {_NOT_SEEDED}")
-        database.read_only, database.seeding, database.source_group = is_read_only, None, None
+        database.read_only, database.seeding = is_read_only, None
     cluster.save()
     return 1
 

@@ -63,7 +63,7 @@ def _status(replica: Map, *, is_stopped: bool, has_leader: bool) -> tuple[str, s
             return "online", ""
         case "absent":
             return "starting", "the node has no replica yet"
-    return "starting", "the node is opening or receiving it"
+    return "starting", replica["problem"] or "the node is opening or receiving it"
 
 
 @procedure("show.databases", is_internal=True)

@@ -41,6 +41,7 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     replicas: dict[int, DatabaseStatus]
     #: Why replicas are quarantined.
     quarantined: dict[int, str]
+    lost_seed: str | None = None
 
     @property
     def leader(self) -> int | None:
@@ -110,6 +111,7 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
             primaries=placement.primaries,
             secondaries=placement.secondaries,
             preferred_leader=placement.preferred_leader,
+            lost_seed=placement.lost_seed,
             replicas={
                 s.id: entry
                 for s in members

@@ -270,7 +270,8 @@ def _leadership(database: DatabaseState, responding: set[int]) -> Iterator[Findi
             advice=f"restart node {' and '.join(down)}"
             + f"; if that is impossible, see `samyama cluster promote {name}`" * can_promote
             if down
-            else "an election takes a second, and opening a large database longer; if this persists,"
+            else database.lost_seed
+            or "an election takes a second, and opening a large database longer; if this persists,"
             " check the nodes' logs, and that they can reach each other's peer ports (listen.peer)",
         )
         return

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -144,43 +144,29 @@ class Seeder:
         """
         for _ in Poll(self._timeout_s):
             statuses = self._statuses()
-            self._check_not_lost(name, statuses)
+            _check_not_lost(name, statuses.values())
             missing = [
                 member.http
                 for member, status in statuses.items()
                 if not _is_complete(status, name, fingerprint)
             ]
-            if not _has_quorum(list(statuses.values()), name):
-                missing += [member.http for member in self.down]
-            if not missing:
+            if not missing and statuses:
                 return
+            missing += [member.http for member in self.down]
             progress(f"waiting for {', '.join(missing)}")
         raise TimeoutError(f"still waiting for {', '.join(missing)}")
 
-    def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus]) -> None:
-        """A receiver that has lost its seed opens an empty replica, as the others do."""
-        receiver_status = statuses.get(self._receiver)
-        is_empty = receiver_status is not None and any(
-            entry.name == name and entry.is_empty for entry in receiver_status.placements
-        )
-        if is_empty and all(
-            status.for_database(name).role == "none" for status in statuses.values()
-        ):
-            raise Unfinished(
-                f"{self._receiver.http} has lost the graph before persisting it; check its log."
-                f" Run DROP DATABASE `{name}`, and repeat this command"
-            )
 
-
-def _has_quorum(statuses: list[NodeStatus], name: str) -> bool:
-    """Return whether these members are a majority of a database's primaries."""
-    ids = {status.id for status in statuses}
-    placements = (entry for status in statuses for entry in status.placements if entry.name == name)
-    return any(is_quorum(ids, entry.primaries) for entry in placements)
+def _check_not_lost(name: str, statuses: Iterable[NodeStatus]) -> None:
+    for entry in (entry for status in statuses for entry in status.placements):
+        if entry.name == name and entry.lost_seed:
+            raise Unfinished(f"`{name}` cannot start, because {entry.lost_seed}")
 
 
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:
     """Return whether a member has its replica of a database, or needs none."""
+    if name in status.unreplicated:
+        return False
     # An in-memory node lists no databases.
     placement = next((entry for entry in status.placements if entry.name == name), None)
     if placement is not None and status.id not in placement.primaries + placement.secondaries:

@@ -44,6 +44,10 @@ impl Seeds {
         self.0.lock().contains_key(id)
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.lock().is_empty()
+    }
+
     pub fn take(&self, id: &str) -> Option<View> {
         self.0.lock().remove(id)
     }

@@ -18,8 +18,6 @@ const POLL_INTERVAL_MAX: Duration = Duration::from_millis(100);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A preferred leader that lags under load may not receive leadership, so the wait for it is bounded.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
-/// Long enough for an election, or to commit a membership change.
-const QUORUM_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The target of a WAIT clause.
 pub struct WaitTarget {
@@ -53,21 +51,6 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
     members
         .retain(|member| member.voter && reports.state(member.id, group) != Some(&ReplicaStatus::Starting));
     Some((group, members.iter().map(|member| member.id).collect()))
-}
-
-/// Returns whether a quorum of a database's primaries has its content. Only its leader can confirm that.
-pub async fn is_replicated(node_context: &NodeContext, record: &DatabaseRecord) -> bool {
-    let Some(replicas) = node_context.replicas() else { return true };
-    let started = Instant::now();
-    while !record.desired.is_stopped && started.elapsed() < QUORUM_TIMEOUT {
-        if let Some((_, members)) = replicas.fetch_reports().await.leader(record.group)
-            && placement::has_voting_quorum(record, members)
-        {
-            return true;
-        }
-        tokio::time::sleep(POLL_INTERVAL_MAX).await;
-    }
-    false
 }
 
 enum WaitState {
@@ -116,6 +99,12 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
     let is_open = node_context.databases().iter().any(|open| *open.name == *name);
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
     let catalog = node_context.catalog();
+    if let Some(record) = catalog.databases.get(name)
+        && record.is_unreplicated
+        && !record.desired.is_stopped
+    {
+        return seeding_state(node_context, record);
+    }
     let reports = match (node_context.replicas(), &lookup) {
         (_, DatabaseLookup::Missing) if is_open => {
             return WaitState::Pending("this node has not closed it yet".into());
@@ -172,6 +161,17 @@ fn may_still_commit(
             nodes.join(" and ")
         )
     })
+}
+
+fn seeding_state(node_context: &NodeContext, record: &DatabaseRecord) -> WaitState {
+    let reports = node_context.reports();
+    if let Some(reason) = placement::lost_seed(record, &node_context.cluster_status(), &reports) {
+        return WaitState::Failed(reason.into());
+    }
+    match running_state(record, &reports) {
+        failed @ WaitState::Failed(_) => failed,
+        _ => WaitState::Pending("it is still being copied to its primaries".into()),
+    }
 }
 
 fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {

@@ -80,7 +80,7 @@ class Download:
                 problems.append(str(error))
                 members[:] = sorted(members, key=member.__eq__)
         if not stopped:
-            return problems or ["none of them has a replica"]
+            return problems or ["none of them has its data"]
         if problems and not _could_be_elected(max(stopped, key=stopped.__getitem__).id, voters):
             return [
                 *problems,
