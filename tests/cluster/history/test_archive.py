@@ -297,8 +297,9 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     assert Database("system", 0) in read_status(source.store).databases
 
 
+@pytest.mark.parametrize("is_dropped", [False, True])
 def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
-    source: Source,
+    source: Source, is_dropped: bool
 ) -> None:
     numbers = [source.write()]
     administer(source.node, "STOP DATABASE films WAIT")
@@ -306,6 +307,8 @@ def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_star
     stopped_us = time.time_ns() // 1_000
     administer(source.node, "START DATABASE films WAIT")
     numbers += [source.write(), source.write()]
+    if is_dropped:
+        administer(source.node, "DROP DATABASE films WAIT")
     source.archive()
     assert source.fingerprint(Target(time_us=stopped_us)) == source.fingerprints[numbers[0]]
     assert source.fingerprint(Target(numbers[2])) == source.fingerprints[numbers[1]]

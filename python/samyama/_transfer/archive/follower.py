@@ -331,9 +331,11 @@ class Follower:
             self.progress.last, self.progress.lost, self.timeline.restorable() or 0
         ):
             self.progress = replace(self.progress, lost=self._reported_last)
-            self.report_failure(
-                f"it was dropped before transaction {self._reported_last} was archived"
-            )
+            # The log files may continue a stopped snapshot, which only a replay can confirm.
+            if self.timeline.reachable_from(self.progress.last) < self._reported_last:
+                self.report_failure(
+                    f"it was dropped before transaction {self._reported_last} was archived"
+                )
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""

@@ -171,7 +171,10 @@ class Timeline:
         """Return the last transaction reachable from the newest snapshot, or None if there is none."""
         if (base := self.newest_base()) is None:
             return None
-        number = base.number
+        return self.reachable_from(base.number)
+
+    def reachable_from(self, number: int) -> int:
+        """Return the last transaction that the log files reach from this one without a gap."""
         for wal in self.logs:
             if wal.first <= number + 1 <= wal.last:
                 number = wal.last

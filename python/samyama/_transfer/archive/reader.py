@@ -157,13 +157,6 @@ class Archive:
             raise Rejected("\n".join(ambiguities))
         if until.time_us is None:
             self.notes += filter(None, map(self._describe_lag, selected))
-        if name is None:
-            # A database that lived only within the lag has no snapshot. The restore reports it as skipped.
-            selected = [
-                database
-                for database in selected
-                if database in self._status or self._replay(database).timeline.snapshots
-            ]
         stopped_us = {
             name: entry.changed_millis * 1_000
             for name, entry in catalog.standard.items()
@@ -302,7 +295,9 @@ class Archive:
         state: State | None = None
         first, problems, read = 0, [], replay.timeline.logs
         for snapshot in replay.timeline.snapshots:
-            if (loaded := replay.load(snapshot)) is None or snapshot.is_stopped:
+            if (loaded := replay.load(snapshot)) is None:
+                continue
+            if snapshot.is_stopped and not (state is None and replay.is_continued(loaded)):
                 continue
             if state is not None and not replay.advance(state, Target(snapshot.number + 1)):
                 verification.ranges.append(
@@ -346,7 +341,8 @@ class Archive:
             problems.append(f"{self._store}/{database.folder} has no usable snapshot")
         elif progress and reached < replay.last():
             problems.append(
-                f"{replay.describe_gap(reached)}. The last recoverable point is {state}"
+                f"{database.folder}: {replay.describe_gap(reached)}."
+                f" The last recoverable point is {state or f'transaction {reached}'}"
             )
         for file in read:
             if file.name(database) not in replay.was_read:

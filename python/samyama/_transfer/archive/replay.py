@@ -119,7 +119,7 @@ class Replay:
         ]
         if (loaded := next(filter(None, map(self.load, stopped)), None)) is not None:
             state = loaded
-            if self._is_continued(state) and self.advance(state, until):
+            if self.is_continued(state) and self.advance(state, until):
                 return state
         if state is None:
             raise self._before_start_error(until)
@@ -132,7 +132,7 @@ class Replay:
             raise kind("\n".join([*lines, f"The last recoverable point is {self._point(state)}."]))
         return state
 
-    def _is_continued(self, state: State) -> bool:
+    def is_continued(self, state: State) -> bool:
         """Return whether the log files continue a stopped database's snapshot, which may have uncommitted entries."""
         if (found := self.log_with(state.number + 1)) is None:
             return False
@@ -215,6 +215,10 @@ class Replay:
 
     def _before_start_error(self, until: Target) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
+        if first is None and not self.timeline.logs and not self.last():
+            return Rejected(
+                f"`{name}` cannot be restored to {until}: the archive has no snapshot of it"
+            )
         if self.corrupt or first is None:
             lines = [
                 f"{self._store}/{self._database.folder} has no usable snapshot.",
