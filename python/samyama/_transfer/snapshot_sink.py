@@ -32,7 +32,7 @@ from samyama.errors import OutcomeUnknown, Rejected, SamyamaError
 
 __all__ = ["Hooks", "NewDatabase", "NewDirectory", "SnapshotSink", "access_of", "read_only_hint"]
 
-_CREATE = "CREATE DATABASE $name OPTIONS {seed: $seed, uuid: $id}"
+_CREATE = "CREATE DATABASE $name OPTIONS {seed: $seed, seedMemoryBytes: $bytes, uuid: $id}"
 _IDS = "SHOW DATABASES YIELD * WHERE name = $name RETURN databaseID, access"
 
 
@@ -131,11 +131,13 @@ class NewDatabase(SnapshotSink):
                     if hooks:
                         hooks.verify(staged, progress)
                     seed = _save(staged, directory / "graph")
-            self._seeder.check_memory(seed)
+            needed_bytes = self._seeder.check_memory(seed)
             seed_id = self._seeder.send(seed, progress)
         commands = [_CREATE, *(hooks.before_publishing() if hooks else ())]
         try:
-            _administer(self.client, commands, name=self.name, seed=seed_id, id=self._id)
+            _administer(
+                self.client, commands, name=self.name, seed=seed_id, bytes=needed_bytes, id=self._id
+            )
         except (OutcomeUnknown, KeyboardInterrupt) as error:
             raise self._unfinished(error, "may have been created") from None
         try:
@@ -203,7 +205,7 @@ def _save(database: Database, path: Path) -> Seed:
     return GraphSeed(path, f"{graph.fingerprint:032x}", path.stat().st_size)
 
 
-def _administer(server: BaseDatabase, commands: list[str], **parameters: str) -> None:
+def _administer(server: BaseDatabase, commands: list[str], **parameters: str | int) -> None:
     def work(transaction: Transaction) -> None:
         for command in commands:
             transaction.run(command, parameters).consume()

@@ -18,10 +18,13 @@ from tests.support.transfer import write_backup
 
 import samyama
 from samyama._base.exit_codes import Exit
+from samyama._client.admin import list_members
 from samyama._client.retry import Backoff
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer import cypher_sink
 from samyama._transfer.backup.cluster.create import create_backup
+from samyama._transfer.backup.cluster.download import download_catalog
+from samyama._transfer.backup.cluster.guard import require_unchanged
 from samyama._transfer.backup.cluster.restore import Restore
 from samyama._transfer.backup.logical import BackupSource
 from samyama._transfer.cypher_sink import BatchSink, NotEmpty, TransactionSink
@@ -396,4 +399,58 @@ def test_a_lost_seed_is_reported_and_never_passes_for_an_empty_database(
     admin.run("STOP DATABASE unseeded WAIT")
     backup = ("backup", cluster.uri, "--to", tmp_path / "backup", "--database", "unseeded")
     assert "no member can send" in cli(*backup, "--timeout-s", 2, code=Exit.REJECTED)
+    assert "stopped before it was copied" in administer(cluster, "status", code=None)
     admin.run("DROP DATABASE unseeded")
+
+
+def test_a_copy_that_is_stopped_before_it_is_replicated_is_not_acknowledged(
+    admin: BoltConnection,
+) -> None:
+    admin.begin(db="system")
+    admin.run("CREATE DATABASE halted OPTIONS {copyOf: 'one'}")
+    admin.run("STOP DATABASE halted")
+    with pytest.raises(BoltFailure, match="stopped or dropped before it was copied"):
+        admin.commit()
+    admin.run("DROP DATABASE halted")
+
+
+@pytest.mark.parametrize("command", ["START", "CREATE OR REPLACE"])
+def test_a_slow_promotion_does_not_replace_a_database_that_was_written_meanwhile(
+    cluster: Cluster, admin: BoltConnection, tmp_path: Path, command: str
+) -> None:
+    with samyama.connect(cluster.uri) as client:
+        admin.run("STOP DATABASE one WAIT")
+        backup, _ = create_backup(client, tmp_path / "backup", ["one"], print, TIMEOUT_S)
+        admin.run(f"{command} DATABASE one WAIT")
+        admin.run("CREATE ()", db="one")
+        admin.run("STOP DATABASE one WAIT")
+        with pytest.raises(Rejected, match="another client has changed it"):
+            Restore(backup, client, print, TIMEOUT_S).replace("one")
+        admin.run("START DATABASE one WAIT")
+        assert count(admin, "one") == 1
+
+        with (
+            client.session(database="system") as session,
+            session.begin_transaction() as transaction,
+        ):
+            require_unchanged(
+                transaction, download_catalog(list_members(client), TIMEOUT_S).databases["one"]
+            )
+            admin.run("CREATE OR REPLACE DATABASE one WAIT")
+            with pytest.raises(samyama.SamyamaError, match=r"Outdated|conflict"):  # noqa: PT012
+                transaction.run("DROP DATABASE one").consume()
+                transaction.commit()
+
+
+def test_a_restore_replaces_a_lost_seed_and_keeps_its_aliases(
+    cluster: Cluster, admin: BoltConnection, tmp_path: Path
+) -> None:
+    admin.run("CREATE ()", db="one")
+    with pytest.raises(BoltFailure, match="was lost"):
+        admin.run("CREATE DATABASE again OPTIONS {seed: $id} WAIT", {"id": str(uuid4())})
+    admin.run("CREATE ALIAS kept FOR DATABASE again")
+    with samyama.connect(cluster.uri) as client:
+        backup, _ = create_backup(client, tmp_path / "backup", ["one"], print, TIMEOUT_S)
+        Restore(backup, client, print, TIMEOUT_S).database("one", "again")
+    assert count(admin, "kept") == 1
+    admin.run("DROP DATABASE again CASCADE ALIASES")

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 from tests.cluster.recovery.helpers import (
@@ -21,8 +22,14 @@ from tests.cluster.recovery.helpers import (
 )
 from tests.cluster.steady import STEADY
 
+import samyama
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama._ops.cluster.change import Members
+from samyama._ops.cluster.databases import DatabaseState, by_database
+from samyama._ops.cluster.state import ClusterState
+from samyama._transfer.backup.cluster import promotion
 from samyama.errors import Rejected, SamyamaError, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -74,6 +81,14 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
 
         query(cluster, "CREATE DATABASE clone OPTIONS {copyOf: 'neo4j'}", "system")
         query(cluster, "ALTER DATABASE clone SET ACCESS READ WRITE WAIT", "system")
+        with pytest.raises(SamyamaError, match=f"node {lost.id} is not a primary yet"):
+            query(cluster, "ALTER DATABASE clone SET TOPOLOGY 3 PRIMARIES WAIT 1", "system")
+        query(cluster, "DROP DATABASE clone", "system")
+        with pytest.raises(SamyamaError, match="its initial data was lost"):
+            query(
+                cluster, "CREATE DATABASE clone OPTIONS {seed: $id} WAIT", "system", id=str(uuid4())
+            )
+        assert "accepted no writes" in administer(cluster, "promote", "clone", code=Exit.REJECTED)
         query(cluster, "DROP DATABASE clone", "system")
 
         backup, uri = tmp_path / "backup", cluster.uri
@@ -155,6 +170,57 @@ def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: 
         restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
         assert "--exclude-database" in cli(*restore, code=Exit.REJECTED)
         assert "no graph of `duo`" in cli(*restore, "--exclude-database", "duo")
+
+
+def test_a_promotion_includes_a_replica_that_is_still_opening(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lost = create_solo(cluster, 2)
+    stale, opening = (node for node in cluster if node is not lost)
+    stale.kill()
+    query(cluster, "CREATE ()", "solo")
+    wait_until("replication", lambda: opening.status().for_database("solo").nodes == 2, TIMEOUT_S)
+    lost.kill()
+    stale.restart(TIMEOUT_S)
+
+    def while_opening(state: ClusterState) -> list[DatabaseState]:
+        for database in (databases := by_database(state)):
+            database.replicas.pop(opening.id, None)
+        return databases
+
+    monkeypatch.setattr(promotion, "by_database", while_opening)
+    command = promotion.Promotion(Members([stale.http], Login()), "solo")
+    assert (command.node, command.replica.nodes) == (stale.id, 1)
+    with samyama.connect(cluster.uri) as client:
+        command.run(client, tmp_path / "solo", print, TIMEOUT_S)
+    lost.restart(TIMEOUT_S)
+    assert query(cluster, COUNT, "solo") == [2]
+
+
+def test_a_restore_names_a_database_that_the_archiver_never_saw(tmp_path: Path) -> None:
+    with Cluster(1) as cluster:
+        archive_once(cluster, archive := tmp_path / "archive")
+        query(cluster, "CREATE DATABASE brief WAIT", "system")
+        restore = ("restore", archive, "--to", cluster.uri, "--until", now())
+        query(cluster, "DROP DATABASE brief WAIT", "system")
+        archive_once(cluster, archive)
+        assert "`brief`" in cli(*restore, code=Exit.REJECTED)
+        cli(*restore, "--exclude-database", "brief")
+
+
+def test_a_database_reserves_its_memory_until_it_is_loaded(cluster: Cluster) -> None:
+    needed_bytes = min(node.status().seed_bytes_max for node in cluster) * 2 // 3
+
+    def create(name: str) -> None:
+        command = f"CREATE DATABASE {name} OPTIONS {{seed: $id, seedMemoryBytes: $bytes}}"
+        query(cluster, command, "system", id=str(uuid4()), bytes=needed_bytes)
+
+    create("first")
+    with pytest.raises(SamyamaError, match="still loading"):
+        create("second")
+    query(cluster, "DROP DATABASE first", "system")
+    create("second")
+    query(cluster, "DROP DATABASE second", "system")
 
 
 def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) -> None:

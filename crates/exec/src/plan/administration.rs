@@ -19,6 +19,8 @@ pub struct Administration {
     pub secrets: Vec<(usize, usize)>,
     pub database: Option<Expression>,
     pub wait_seconds: Option<Expression>,
+    pub is_seeded: bool,
+    pub sets_topology: bool,
 }
 
 impl Expression {

@@ -43,10 +43,10 @@ pub struct NodeReport {
     pub seeds: SeedReport,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct SeedReport {
-    /// Whether the node holds a seed for which it has not opened a replica yet.
-    pub has_unclaimed: bool,
+    /// The ids of the seeds for which the node has not opened a replica yet.
+    pub unclaimed: Vec<String>,
     /// The memory that it can spare for another database.
     pub bytes_max: u64,
 }

@@ -105,6 +105,7 @@ impl SystemNode {
             group: self.get("group", number).map_or(NO_GROUP, |group| GroupId(group as u32)),
             uuid: self.text("uuid"),
             seed: self.text("seed"),
+            seed_node: self.get("seedNode", number),
             is_unreplicated: self.flag("unreplicated"),
             is_read_only: self.flag("readOnly"),
             capture_mode: CaptureMode::ALL

@@ -78,6 +78,8 @@ pub struct DatabaseRecord {
     pub uuid: Arc<str>,
     /// The id of the seed it was created from, or empty.
     pub seed: Arc<str>,
+    /// The member that held the seed when the database was created, if any did.
+    pub seed_node: Option<MemberId>,
     /// Whether it was created from a seed, which has not reached a quorum of its primaries yet.
     pub is_unreplicated: bool,
     pub is_read_only: bool,

@@ -94,7 +94,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn seeds(&self) -> SeedReport {
         SeedReport {
-            has_unclaimed: self.node_context.upgrade().is_some_and(|node| !node.seeds.is_empty()),
+            unclaimed: self.node_context.upgrade().map(|node| node.seeds.ids()).unwrap_or_default(),
             bytes_max: self.memory.seed_headroom(),
         }
     }

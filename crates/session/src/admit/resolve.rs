@@ -306,7 +306,7 @@ impl ClientContext {
 
     /// Returns the database and timeout of a WAIT clause.
     pub(crate) fn wait_target(&self, admitted: &Admitted) -> Result<Option<WaitTarget>, ExecError> {
-        let Some(Administration { database: Some(name), wait_seconds: Some(wait), .. }) =
+        let Some(command @ Administration { database: Some(name), wait_seconds: Some(wait), .. }) =
             admitted.prepared.plan.administration()
         else {
             return Ok(None);
@@ -319,7 +319,7 @@ impl ClientContext {
             ));
         };
         let name = name.constant_string(&bound, "name")?.to_lowercase().into();
-        Ok(Some(WaitTarget::new(&self.node_context, name, Duration::from_secs(seconds as u64))))
+        Ok(Some(WaitTarget::new(&self.node_context, command, name, Duration::from_secs(seconds as u64))))
     }
 
     /// Waits until the cluster matches the catalog.

@@ -1,13 +1,12 @@
-//! Procedures that list a database's transactions and let CREATE DATABASE copy a historical graph.
+//! Procedures that list a database's transactions.
 
-use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_bytes::FormatError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
-use samyama_graph::{Action, Requirement, Value, View, estimate_memory, write_snapshot};
+use samyama_graph::{Action, Requirement, Value};
 use samyama_procedures::native::{OpenResult, rows};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
@@ -17,14 +16,10 @@ use samyama_replica::history::memory::RecordReservation;
 use samyama_replica::history::record::Record;
 
 use super::number;
-use crate::admit::databases;
 use crate::database::Database;
-use crate::failures::{as_error, from_read_error};
 use crate::history::events::Names;
-use crate::history::request::PointInTime;
 use crate::history::time_travel::{self, history_expired, not_retained};
 use crate::history::time_value;
-use crate::node::databases::{DatabaseLookup, seeds};
 use crate::node::procedures::SessionNative;
 use crate::node::resources::SessionState;
 
@@ -51,10 +46,6 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "The changes of a retained transaction as db.cdc.query events, even if change data capture is \
              off. Requires the same privileges.",
         ..SessionNative::read(transaction_changes)
-    },
-    SessionNative {
-        signature: "engine.seedFrom(database :: STRING, asOf :: ANY, hosts :: LIST<INTEGER>) :: (seed :: STRING)",
-        ..SessionNative::internal(seed_from)
     },
 ];
 
@@ -222,80 +213,4 @@ impl RowCursor for Changes {
         (self.offset, self.seq) = (self.bytes.len() - rest.len(), self.seq + 1);
         Ok(Some(vec![row]))
     }
-}
-
-/// Registers a copy of a database as a seed, and returns its id. Only Python calls this, so the thread may
-/// wait.
-fn seed_from(
-    arguments: &[Value],
-    session: &Arc<SessionState>,
-    context: &mut dyn ProcedureContext,
-) -> OpenResult {
-    let SessionState { node_context, transaction, memory, .. } = &**session;
-    let [Value::String(name), as_of, Value::List(hosts)] = arguments else {
-        return Err(ExecError::internal("a copy has no source"));
-    };
-    if let DatabaseLookup::Remote(_) = node_context.database(name) {
-        let message = format!(
-            "Node {} leads `system` but does not host `{name}`, so it cannot copy it. Transfer the \
-             leadership of `system` to a member that does, or use `samyama restore`.",
-            node_context.settings.node
-        );
-        return Err(ExecError::argument_error("InvalidArgumentValue", message));
-    }
-    let database = databases::find(node_context, name).map_err(as_error)?;
-    node_context.block_on(database.read_index())?.map_err(|error| as_error(from_read_error(&error)))?;
-    let published = database.published();
-    require_loaded(&published.view)?;
-    if published.is_closed {
-        return Err(as_error(databases::closed(name)));
-    }
-    let point_in_time = match as_of {
-        Value::Null => PointInTime::Transaction(published.view.transaction_number()),
-        value => PointInTime::from_value(value).ok_or_else(|| {
-            ExecError::argument_error("InvalidArgumentValue", PointInTime::rejection("asOf"))
-        })?,
-    };
-    let (transaction, memory) = (transaction.clone(), memory.clone());
-    let source =
-        SessionState { node_context: Arc::clone(node_context), database, transaction, memory, client: None };
-    let requested = time_travel::resolve_transaction(&source, point_in_time, &published.view, Io::Allowed)?;
-    let graph = time_travel::graph_at(&source, requested, &published.view, &context.wait_limits())?;
-    let reports =
-        node_context.replicas().map(|all| node_context.block_on(all.fetch_reports())).transpose()?;
-    let spare =
-        reports.iter().flat_map(|reports| &reports.0).map(|(id, report)| (report.seeds.bytes_max, *id));
-    let smallest = spare
-        .filter(|(_, id)| {
-            hosts.iter().any(|host| matches!(host, Value::Integer(host) if host.unsigned_abs() == *id))
-        })
-        .min();
-    // A copy through a snapshot shares no caches with its source, and takes as much memory here as elsewhere.
-    let seed = smallest
-        .map_or(Ok(()), |(spare_bytes, node)| check_memory(&graph.view, node, spare_bytes))
-        .and_then(|()| with_snapshot(&graph.view, |input| seeds::read(input, &node_context.memory)))
-        .map_err(|error| ExecError::memory_limit(format!("`{name}` cannot be copied: {error}.")))?;
-    rows(vec![vec![node_context.seeds.insert(seed).into()]])
-}
-
-fn check_memory(view: &View, node: u64, spare_bytes: u64) -> io::Result<()> {
-    let needed_bytes = with_snapshot(view, |mut input| estimate_memory(&mut input))?;
-    if needed_bytes <= spare_bytes {
-        return Ok(());
-    }
-    let [needed, spare] = [needed_bytes, spare_bytes].map(|bytes| bytes / 1_000_000);
-    Err(io::Error::other(format!(
-        "it needs about {needed} MB of memory, but node {node} can spare {spare} MB (limits.memory_bytes_max)"
-    )))
-}
-
-/// Streams a snapshot of a graph to `read`.
-fn with_snapshot<T>(view: &View, read: impl FnOnce(io::PipeReader) -> io::Result<T>) -> io::Result<T> {
-    let (reader, mut writer) = io::pipe()?;
-    std::thread::scope(|scope| {
-        std::thread::Builder::new()
-            .name("samyama-copy".into())
-            .spawn_scoped(scope, move || write_snapshot(view, &mut writer))?;
-        samyama_base::allocator::untracked(|| read(reader))
-    })
 }

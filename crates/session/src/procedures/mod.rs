@@ -6,6 +6,7 @@ mod feed;
 mod history;
 mod node;
 mod privileges;
+mod seeds;
 mod sessions;
 mod system;
 
@@ -26,8 +27,14 @@ pub const NEO4J_VERSION: &str = "5.26.0";
 
 /// Returns all procedures that are written in Rust.
 pub fn native() -> Vec<Arc<dyn SessionProcedure>> {
-    let builtin =
-        [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES, history::PROCEDURES, feed::PROCEDURES];
+    let builtin = [
+        system::PROCEDURES,
+        node::PROCEDURES,
+        sessions::PROCEDURES,
+        history::PROCEDURES,
+        feed::PROCEDURES,
+        seeds::PROCEDURES,
+    ];
     let builtin = builtin
         .into_iter()
         .flatten()

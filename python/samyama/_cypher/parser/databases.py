@@ -20,6 +20,7 @@ OPTIONS = {
     "copyOf": "copy_of",
     "asOf": "as_of",
     "seed": "seed",
+    "seedMemoryBytes": "seed_memory_bytes",
     "uuid": "uuid",
 }
 #: The options that ALTER DATABASE can change, with the values that REMOVE OPTION restores.
@@ -129,7 +130,7 @@ class Databases(Accounts):
             self.fail(
                 "Options cannot be repeated, and a seed cannot be combined with copyOf", at=at
             )
-        for key, needed in (("uuid", "seed"), ("asOf", "copyOf")):
+        for key, needed in (("uuid", "seed"), ("seedMemoryBytes", "seed"), ("asOf", "copyOf")):
             if key in keys and needed not in keys:
                 self.fail(f"The option {key} needs {needed}", e.NOT_SUPPORTED, at)
         for key, value in zip(options.keys, options.values, strict=True):

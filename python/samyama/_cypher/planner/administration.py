@@ -33,6 +33,8 @@ def plan_administration(context: Context, command: ast.Command) -> p.Operator:
         ],
         database=lowering.lower(fields["name"]) if names_database else None,
         wait_seconds=lowering.optional(fields.pop("wait_seconds", None)),
+        is_seeded="seed" in fields or "copy_of" in fields,
+        sets_topology="primaries" in fields and fields["mode"].startswith("alter"),
     )
     # DropAccount of the kind `user` calls admin.DropUser.
     name = type(command).__name__.replace("Account", fields.pop("kind", "").title())

@@ -28,6 +28,9 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its seed id, and whether seeding is still in progress (until its access mode is next set).
     seed: str | None = None
     seeding: bool | None = None
+    #: The member that held the seed, and the memory that the other hosts reserve until they have loaded it.
+    seed_node: int | None = None
+    seed_memory_bytes: int | None = None
     #: Whether the seed, which begins in the memory of one node, has yet to reach a quorum of the primaries.
     unreplicated: bool | None = None
     #: While unreplicated, the group of the database that it is a copy of.

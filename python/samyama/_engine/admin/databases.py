@@ -14,6 +14,7 @@ from samyama._engine.admin.command import (
     nodes,
     verb_of,
 )
+from samyama._engine.admin.seeds import SeedAdmission
 from samyama._engine.procedures import Context
 
 NOT_FOUND = (codes.DATABASE_NOT_FOUND, "22N51")
@@ -100,11 +101,8 @@ def _copy(
     homes = [DEFAULT_DATABASE, *(user.get("home", "") for user in nodes(context, "User"))]
     is_home = source in (cluster.resolve(home.lower()) for home in homes)
     context.run(_COPY_DENIALS, graphs=[source] + ["HOME"] * is_home, name=operation.name)
-    copy = cluster.databases[operation.name]
-    copy.initial_members, copy.source_group = [], cluster.databases[source].group
-    cluster.place()
-    hosts = copy.primaries + copy.secondaries
-    copy.seed = context.call("engine.seedFrom", source, as_of, hosts)[0]["seed"]
+    cluster.databases[operation.name].source_group = cluster.databases[source].group
+    SeedAdmission(context, operation, cluster).admit_copy(source, as_of)
 
 
 def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: list[str]) -> None:
@@ -136,6 +134,7 @@ def define_database(
     secondaries: int = 0,
     is_read_only: bool | None = None,
     seed: str | None = None,
+    seed_memory_bytes: int = 0,
     uuid: str | None = None,
     capture_mode: str | None = None,
     default_isolation: str | None = None,
@@ -186,6 +185,8 @@ def define_database(
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)
     if copy_of is not None:
         _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
+    if seed is not None:
+        SeedAdmission(context, operation, cluster).admit_upload(seed_memory_bytes)
     if seed is not None or copy_of is not None:
         # No write may be acknowledged while there is only one replica.
         database.read_only = database.seeding = database.unreplicated = True

@@ -41,6 +41,8 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     replicas: dict[int, DatabaseStatus]
     #: Why replicas are quarantined.
     quarantined: dict[int, str]
+    #: Whether its seed has yet to reach a quorum of the primaries.
+    is_unreplicated: bool = False
     lost_seed: str | None = None
 
     @property
@@ -111,6 +113,7 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
             primaries=placement.primaries,
             secondaries=placement.secondaries,
             preferred_leader=placement.preferred_leader,
+            is_unreplicated=placement.name in newest.unreplicated,
             lost_seed=placement.lost_seed,
             replicas={
                 s.id: entry

@@ -224,6 +224,12 @@ def _databases(state: ClusterState) -> Iterator[Finding]:
         if not database.is_stopped:
             yield from _leadership(database, responding)
             yield from _replicas(database, responding)
+        elif database.is_unreplicated:
+            yield Finding(
+                severity="warning",
+                text=f"database {database.name} was stopped before it was copied to its primaries",
+                advice=f"run START DATABASE {database.name} WAIT, or drop it",
+            )
 
 
 def _contents(database: DatabaseState) -> Iterator[Finding]:
@@ -254,6 +260,12 @@ def _contents(database: DatabaseState) -> Iterator[Finding]:
             )
 
 
+_ELECTION_ADVICE = (
+    "an election takes a second, and opening a large database longer; if this persists,"
+    " check the nodes' logs, and that they can reach each other's peer ports (listen.peer)"
+)
+
+
 def _leadership(database: DatabaseState, responding: set[int]) -> Iterator[Finding]:
     name, leader, voters = database.name, database.leader, database.voters
     serving = [node for node in voters if node in database.replicas]
@@ -263,16 +275,13 @@ def _leadership(database: DatabaseState, responding: set[int]) -> Iterator[Findi
         can_promote = (
             name != SYSTEM_DATABASE and bool(database.replicas) and not database.has_quorum
         )
+        restart = f"restart node {' and '.join(down)}"
+        restart += f"; if that is impossible, see `samyama cluster promote {name}`" * can_promote
         yield Finding(
             severity="critical",
             text=f"database {name} has no leader with a quorum, so writes fail;"
             f" {len(serving)} of its {len(voters)} primaries serve it",
-            advice=f"restart node {' and '.join(down)}"
-            + f"; if that is impossible, see `samyama cluster promote {name}`" * can_promote
-            if down
-            else database.lost_seed
-            or "an election takes a second, and opening a large database longer; if this persists,"
-            " check the nodes' logs, and that they can reach each other's peer ports (listen.peer)",
+            advice=database.lost_seed or (restart if down else _ELECTION_ADVICE),
         )
         return
     for node, replica in database.replicas.items():

@@ -96,8 +96,11 @@ class Seeder:
             for member, error in self.down.items()
         ]
 
-    def check_memory(self, seed: Seed, hosts: Container[int] | None = None) -> None:
-        """Raise Rejected unless these members, or all, can load a seed while their other databases keep growing."""
+    def check_memory(self, seed: Seed, hosts: Container[int] | None = None) -> int:
+        """Raise Rejected unless these members, or all, can load a seed while their other databases keep growing.
+
+        Returns the bytes it needs, for the option ``seedMemoryBytes``, with which CREATE DATABASE checks again.
+        """
         needed_bytes = LoadedGraph.estimate_memory(seed.chunks())
         short = [
             f"node {status.id} can spare {status.seed_bytes_max / 1e6:,.0f} MB"
@@ -109,6 +112,7 @@ class Seeder:
                 f"the database needs about {needed_bytes / 1e6:,.0f} MB of memory, but {', and '.join(short)}."
                 " Nothing was changed. Raise limits.memory_bytes_max, stop a database, or use another cluster"
             )
+        return needed_bytes
 
     def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
         """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
@@ -130,6 +134,11 @@ class Seeder:
         """Return whether any member has a database with this content."""
         statuses = self._statuses().values()
         return any(status.for_database(name).fingerprint == fingerprint for status in statuses)
+
+    def has_lost(self, group: int | None) -> bool:
+        """Return whether the seed of a database was lost, so that it will never have data."""
+        entries = (entry for status in self._statuses().values() for entry in status.placements)
+        return any(entry.group == group and entry.lost_seed for entry in entries)
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""

@@ -32,28 +32,31 @@ pub fn has_voting_quorum(record: &DatabaseRecord, members: &[(MemberId, bool)]) 
     2 * primaries.iter().filter(|node| members.contains(&(**node, true))).count() > primaries.len()
 }
 
-/// Returns an error message if every member confirms that it lacks the initial data of a database.
+/// Returns an error message if neither the member that had a database's seed nor any reachable one has its data.
 pub fn lost_seed(record: &DatabaseRecord, cluster: &RaftStatus, reports: &Reports) -> Option<&'static str> {
     let lacks_data = |node| {
-        reports.0.get(&node).is_some_and(|report| match report.replicas.get(&record.group) {
+        let Some(report) = reports.0.get(&node) else { return record.seed_node != Some(node) };
+        let has_seed = report.seeds.unclaimed.iter().any(|id| **id == *record.seed);
+        match report.replicas.get(&record.group) {
             Some(replica) => replica.is_empty,
-            None => report.is_loaded && !report.seeds.has_unclaimed && !record.desired.includes(node),
-        })
+            None => report.is_loaded && !has_seed && !record.desired.includes(node),
+        }
     };
     (record.is_unreplicated && cluster.members.iter().all(|member| lacks_data(member.id))).then_some(
-        "its initial data was lost before it was persisted: drop it, and repeat the copy, import or restore",
+        "its initial data was lost before it was persisted: repeat the restore, or drop it and repeat the copy or \
+         import",
     )
 }
 
 /// Describes how a running database falls short of its desired placement, if it does. An unreachable or
 /// quarantined node only counts if it is needed as a new voter.
-pub fn pending_reason(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
+pub fn pending_reason(record: &DatabaseRecord, reports: &Reports, sets_topology: bool) -> Option<String> {
     let group = record.group;
     let DesiredGroup { primaries, secondaries, .. } = &record.desired;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
     let is_voter = |node: &&MemberId| members.contains(&(**node, true));
     // Like any new database, a copy is complete without a minority that is down.
-    let is_replicated_copy = !record.seed.is_empty() && has_voting_quorum(record, members);
+    let is_replicated_copy = !sets_topology && !record.seed.is_empty() && has_voting_quorum(record, members);
     let is_needed = |node: &&MemberId| !is_replicated_copy || reports.0.contains_key(node);
     if let Some(node) = primaries.iter().filter(is_needed).find(|node| !is_voter(node)) {
         return Some(format!("node {node} is not a primary yet"));

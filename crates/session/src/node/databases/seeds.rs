@@ -44,8 +44,8 @@ impl Seeds {
         self.0.lock().contains_key(id)
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.0.lock().is_empty()
+    pub fn ids(&self) -> Vec<String> {
+        self.0.lock().keys().cloned().collect()
     }
 
     pub fn take(&self, id: &str) -> Option<View> {

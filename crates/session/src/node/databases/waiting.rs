@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use samyama_exec::plan::Administration;
 use samyama_raft::replicas::{ReplicaStatus, Reports};
 use samyama_raft::{GroupId, MemberId};
 use samyama_replica::catalog::DatabaseRecord;
@@ -23,6 +24,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 pub struct WaitTarget {
     pub name: Arc<str>,
     timeout: Duration,
+    is_seeded: bool,
+    sets_topology: bool,
     /// The group that had this name before the command, and its voters.
     before: Option<(GroupId, Vec<MemberId>)>,
 }
@@ -30,8 +33,14 @@ pub struct WaitTarget {
 impl WaitTarget {
     /// Must be called before the command takes effect, because the voters of a dropped database are no longer
     /// known.
-    pub fn new(node_context: &NodeContext, name: Arc<str>, timeout: Duration) -> Self {
-        WaitTarget { before: voters(node_context, &name), name, timeout }
+    pub fn new(
+        node_context: &NodeContext,
+        command: &Administration,
+        name: Arc<str>,
+        timeout: Duration,
+    ) -> Self {
+        let Administration { is_seeded, sets_topology, .. } = *command;
+        WaitTarget { before: voters(node_context, &name), name, timeout, is_seeded, sets_topology }
     }
 }
 
@@ -99,11 +108,12 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
     let is_open = node_context.databases().iter().any(|open| *open.name == *name);
     let has_logs = matches!(node_context.system().raft, Consensus::Raft(_));
     let catalog = node_context.catalog();
-    if let Some(record) = catalog.databases.get(name)
-        && record.is_unreplicated
-        && !record.desired.is_stopped
-    {
+    let record = catalog.databases.get(name);
+    if let Some(record) = record.filter(|record| record.is_unreplicated && !record.desired.is_stopped) {
         return seeding_state(node_context, record);
+    }
+    if target.is_seeded && record.is_none_or(|record| record.is_unreplicated) {
+        return WaitState::Failed("it was stopped or dropped before it was copied to its primaries".into());
     }
     let reports = match (node_context.replicas(), &lookup) {
         (_, DatabaseLookup::Missing) if is_open => {
@@ -129,9 +139,9 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
     {
         return WaitState::Pending(reason);
     }
-    match catalog.databases.get(name) {
+    match record {
         Some(record) if record.is_composite() => WaitState::Done,
-        Some(record) if !record.desired.is_stopped => running_state(record, &reports),
+        Some(record) if !record.desired.is_stopped => running_state(record, &reports, target.sets_topology),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
             let is_closing =
@@ -168,14 +178,14 @@ fn seeding_state(node_context: &NodeContext, record: &DatabaseRecord) -> WaitSta
     if let Some(reason) = placement::lost_seed(record, &node_context.cluster_status(), &reports) {
         return WaitState::Failed(reason.into());
     }
-    match running_state(record, &reports) {
+    match running_state(record, &reports, false) {
         failed @ WaitState::Failed(_) => failed,
         _ => WaitState::Pending("it is still being copied to its primaries".into()),
     }
 }
 
-fn running_state(record: &DatabaseRecord, reports: &Reports) -> WaitState {
-    let Some(pending) = placement::pending_reason(record, reports) else {
+fn running_state(record: &DatabaseRecord, reports: &Reports, sets_topology: bool) -> WaitState {
+    let Some(pending) = placement::pending_reason(record, reports, sets_topology) else {
         if let Some(node) = reports.writing_leader(record.group).filter(|_| record.is_read_only) {
             return WaitState::Pending(format!("node {node} may still commit a write"));
         }

@@ -13,9 +13,15 @@ from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.quorum import is_quorum
 from samyama._client.admin import list_members
 from samyama._client.client import Client
+from samyama._client.session import Transaction
+from samyama._engine.admin.cluster import DatabaseNode
 from samyama._ops.cluster.change import Members
 from samyama._ops.cluster.databases import DatabaseState, by_database
+from samyama._ops.cluster.state import ClusterState
+from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.create import create_backup
+from samyama._transfer.backup.cluster.download import download_catalog
+from samyama._transfer.backup.cluster.guard import require_unchanged
 from samyama._transfer.backup.cluster.restore import Restore
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, SamyamaError
@@ -28,33 +34,36 @@ class Promotion:
 
     def __init__(self, members: Members, name: str) -> None:
         self._members, self._name = members, name
-        database = self._lost_database()
-        self._lost = [id for id in database.voters if id not in database.replicas]
+        database, self._lost = self._lost_database()
         self.node, self.replica = max(
             database.replicas.items(), key=lambda item: item[1].transaction_number
         )
 
-    def _lost_database(self) -> DatabaseState:
+    def _lost_database(self) -> tuple[DatabaseState, set[int]]:
+        """Return the database, and the hosts whose replicas are given up."""
         name, state = self._name, self._members.wait_for(lambda state, _: state)
         database = next((entry for entry in by_database(state) if entry.name == name), None)
         if database is None or database.is_stopped:
             raise Rejected(
                 f"there is no running database `{name}`; a stopped one needs START DATABASE"
             )
-        # A primary that responds, and is not quarantined, is still opening its replica.
-        if is_quorum(state.addresses.keys() - database.quarantined.keys(), database.voters):
+        if database.is_unreplicated:
             raise Rejected(
-                f"a majority of the primaries of `{name}` is up, so it recovers without losing data"
-                " once they can reach their peers. To give up on one, stop its process first"
+                f"`{name}` has not reached its primaries, so it has accepted no writes:"
+                " drop it, and repeat the copy, import or restore"
             )
+        _require_no_quorum(database, state)
+        hosts, survivors = _hosts(database), _survivors(database, state)
         if not database.replicas:
             raise Rejected(
-                f"no reachable member has a replica of `{name}`: drop it, and restore a backup"
+                f"node {min(hosts & survivors)} has not opened `{name}` yet: retry, and see its log if this persists"
+                if hosts & survivors
+                else f"no reachable member has a replica of `{name}`: drop it, and restore a backup"
             )
-        return database
+        return database, hosts - survivors
 
     def describe_loss(self) -> str:
-        lost, number = " and ".join(map(str, self._lost)), self.replica.transaction_number
+        lost, number = " or ".join(map(str, sorted(self._lost))), self.replica.transaction_number
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
             f"Any later transaction that only node {lost} has will be LOST. If that node returns, its replica"
@@ -65,22 +74,67 @@ class Promotion:
 
     def run(self, client: Client, backup: Path, progress: Progress, timeout_s: float) -> list[str]:
         """Save the replica in the new directory ``backup``, and restore it from there. Returns the report."""
-        name, survivors = self._name, self._lost_database().replicas
-        if survivors.get(self.node) is None or survivors[self.node].group != self.replica.group:
-            raise Rejected(f"`{name}` has changed meanwhile, and was not replaced")
-        lost = {member.id for member in list_members(client)} - survivors.keys()
+        name, (before, lost) = self._name, self._lost_database()
+        if lost - self._lost:
+            raise Rejected(
+                f"node {min(lost - self._lost)} has failed meanwhile, so `{name}` was not replaced"
+            )
+        members = sorted(list_members(client), key=lambda member: member.id not in before.replicas)
+        survivors = _survivors(before, self._members.wait_for(lambda state, _: state))
+        # A member that is down must not block the backup, unless it is a host that was expected to survive.
+        lost |= {member.id for member in members} - survivors - _hosts(before)
+
+        def same_database(catalog: Catalog, *, is_stopped: bool) -> DatabaseNode:
+            found = catalog.databases.get(name)
+            if not found or (found.group, found.stopped) != (self.replica.group, is_stopped):
+                raise Rejected(f"`{name}` has changed meanwhile, and was not replaced")
+            return found
+
+        def switch(verb: str) -> None:
+            current = same_database(
+                download_catalog(members, timeout_s), is_stopped=verb == "START"
+            )
+            with client.session(database=SYSTEM_DATABASE) as session:
+                session.execute_write(_run_if_unchanged, f"{verb} DATABASE $name", current)
+
         # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
         # stopped database also has the entries whose commit its survivors were not told of.
-        client.execute_query("STOP DATABASE $name", name=name, database_=SYSTEM_DATABASE)
+        switch("STOP")
         try:
             saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost)
+            same_database(saved.catalog, is_stopped=True)
+            # A primary that has returned may have acknowledged writes that the backup lacks.
+            _require_no_quorum(before, self._members.wait_for(lambda state, _: state))
             (restore := Restore(saved, client, progress, timeout_s)).replace(name)
         except BaseException:
             with suppress(SamyamaError):
-                client.execute_query("START DATABASE $name", name=name, database_=SYSTEM_DATABASE)
+                switch("START")
             raise
         number = saved.graphs[name].transaction_number
         return [
             f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
             *restore.notes,
         ]
+
+
+def _hosts(database: DatabaseState) -> set[int]:
+    members = (member.id for member in database.members)
+    return {*database.primaries, *database.secondaries, *members, *database.replicas}
+
+
+def _survivors(database: DatabaseState, state: ClusterState) -> set[int]:
+    """A member that responds without serving its replica may still be opening it."""
+    return state.addresses.keys() - database.quarantined.keys()
+
+
+def _require_no_quorum(database: DatabaseState, state: ClusterState) -> None:
+    if is_quorum(_survivors(database, state), database.voters):
+        raise Rejected(
+            f"a majority of the primaries of `{database.name}` is up, so it recovers without losing data"
+            " once they can reach their peers. To give up on one, stop its process first"
+        )
+
+
+def _run_if_unchanged(transaction: Transaction, command: str, database: DatabaseNode) -> None:
+    require_unchanged(transaction, database)
+    transaction.run(command, name=database.name).consume()

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from msgspec.structs import replace
+
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.client import Client
 from samyama._client.session import Transaction
@@ -30,6 +32,7 @@ from samyama._transfer.backup.cluster.commands import (
 )
 from samyama._transfer.backup.cluster.directory import BackupDirectory
 from samyama._transfer.backup.cluster.download import download_catalog
+from samyama._transfer.backup.cluster.guard import require_unchanged
 from samyama._transfer.cypher_sink import NotEmpty, require_empty
 from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, SamyamaError
@@ -69,7 +72,7 @@ class Restore:
         self._dry_run_catalog(saved, current, unfinished)
         with self._report_unfinished():
             if DEFAULT_DATABASE in current.databases.keys() - unfinished:
-                self._drop_default()
+                self._drop_default(current.databases[DEFAULT_DATABASE])
             self._commit(access_revocations())
             # Placement balances by count, so large databases are only spread out if they are created first.
             for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
@@ -102,20 +105,27 @@ class Restore:
         current = self._current_catalog()
         if any(alias["name"] == name for alias in current.aliases):
             raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
-        if name in current.databases and not self._is_unfinished(current.databases[name], seed):
-            raise Rejected(_exists_error(current.databases[name]))
+        old = current.databases.get(name)
+        is_lost = old is not None and self._seeder.has_lost(old.group)
+        if old and not (is_lost or self._is_unfinished(old, seed)):
+            raise Rejected(_exists_error(old))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
         denied, skipped = denials(
             [self._saved, *self._backup.other_catalogs], current, source, name
         )
         with self._report_unfinished():
-            if name not in current.databases:
+            if old is None or is_lost:
                 is_free = all(
                     database.uuid != saved.uuid for database in current.databases.values()
                 )
-                self._check_memory(name, saved, seed, current)
-                create = self._upload(name, saved, seed, keeps_uuid=is_free and name == source)
-                self._commit([create, *((denial, {}) for denial in denied)])
+                needed_bytes = self._check_memory(name, saved, seed, without(current, [name]))
+                create = self._upload(
+                    name, saved, seed, needed_bytes, keeps_uuid=is_free and name == source
+                )
+                commands = (
+                    replacement_commands(self._current_catalog(), name, create) if old else [create]
+                )
+                self._commit([*commands, *((denial, {}) for denial in denied)], unchanged=old)
             self._finish(name, saved, seed)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
@@ -130,15 +140,15 @@ class Restore:
         with self._report_unfinished(
             f"`samyama restore {self._backup.location} --to URI --database {name}`"
         ):
-            self._commit(commands)
+            self._commit(commands, unchanged=saved)
             self._finish(name, saved, seed)
 
-    def _check_memory(self, name: str, saved: DatabaseNode, seed: Seed, current: Catalog) -> None:
+    def _check_memory(self, name: str, saved: DatabaseNode, seed: Seed, current: Catalog) -> int:
         """The hosts of a database that is being replaced have shown that it fits."""
         self._progress(f"{name}: estimating its memory")
         old = current.databases.get(name, DatabaseNode(name))
         new = self._future_placement(self._fit_topology(name, saved), current)
-        self._seeder.check_memory(
+        return self._seeder.check_memory(
             seed, {*new.primaries, *new.secondaries} - {*old.primaries, *old.secondaries}
         )
 
@@ -200,32 +210,35 @@ class Restore:
         except NotEmpty as error:
             raise _not_new_error(f"`{DEFAULT_DATABASE}`: {error}") from None
 
-    def _drop_default(self) -> None:
+    def _drop_default(self, database: DatabaseNode) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
-        self._has_changed = True
+        name, frozen = {"name": database.name}, replace(database, read_only=True)
         # Without WAIT, a commit in progress could be acknowledged after the check.
-        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
+        self._commit([("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name)], unchanged=database)
         try:
             self._check_default_is_empty()
         except Rejected:
-            self._run_system("ALTER DATABASE $name SET ACCESS READ WRITE", name=DEFAULT_DATABASE)
+            self._commit([("ALTER DATABASE $name SET ACCESS READ WRITE", name)], unchanged=frozen)
             self._has_changed = False
             raise
-        self._run_system("DROP DATABASE $name", name=DEFAULT_DATABASE)
+        self._commit([("DROP DATABASE $name", name)], unchanged=frozen)
 
-    def _upload(self, name: str, saved: DatabaseNode, seed: Seed, *, keeps_uuid: bool) -> Command:
+    def _upload(
+        self, name: str, saved: DatabaseNode, seed: Seed, needed_bytes: int = 0, *, keeps_uuid: bool
+    ) -> Command:
         """Send a seed to a future host, so that no other member needs memory for it. Returns its command."""
         new, down = self._fit_topology(name, saved), {member.id for member in self._seeder.down}
         placement = self._future_placement(new, self._current_catalog())
         host = min({*placement.primaries} - down, default=None)
         id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"), host)
-        options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
+        options = "seed: $seed, seedMemoryBytes: $bytes, txLogEnrichment: $mode, defaultIsolation: $isolation"
         options += ", uuid: $uuid" * keeps_uuid
         language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
         statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{options}}}"
         parameters = {
             "name": name,
             "seed": id,
+            "bytes": needed_bytes,
             "uuid": saved.uuid,
             "mode": saved.tx_log_enrichment or "OFF",
             "isolation": saved.default_isolation or "serializable",
@@ -270,13 +283,18 @@ class Restore:
 
     @contextmanager
     def _transaction(
-        self, commands: Iterable[Command], privileges: set[str] | None
+        self,
+        commands: Iterable[Command],
+        privileges: set[str] | None,
+        unchanged: DatabaseNode | None = None,
     ) -> Iterator[Transaction]:
         """Run commands. If ``privileges`` are given, raise Rejected unless the cluster then has exactly these."""
         with (
             self._client.session(database=SYSTEM_DATABASE) as session,
             session.begin_transaction() as transaction,
         ):
+            if unchanged:
+                require_unchanged(transaction, unchanged)
             for statement, parameters in commands:
                 transaction.run(statement, parameters).consume()
             if privileges is not None:
@@ -285,8 +303,14 @@ class Restore:
                     raise Rejected(f"this privilege cannot be restored: {min(different)}")
             yield transaction
 
-    def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
-        with self._transaction(commands, privileges) as transaction:
+    def _commit(
+        self,
+        commands: Iterable[Command],
+        privileges: set[str] | None = None,
+        *,
+        unchanged: DatabaseNode | None = None,
+    ) -> None:
+        with self._transaction(commands, privileges, unchanged) as transaction:
             self._has_changed = True
             transaction.commit()
 
@@ -296,7 +320,7 @@ class Restore:
         try:
             yield
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
-            if not self._has_changed or isinstance(error, Unfinished):
+            if not self._has_changed:
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
