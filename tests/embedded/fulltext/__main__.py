@@ -13,7 +13,15 @@ from collections import Counter
 from typing import Any
 
 from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
-from tests.embedded.fulltext.searches import RECORDED, SEARCH, digest, is_fuzzy, queries, setup
+from tests.embedded.fulltext.searches import (
+    DEFAULT_ANALYZER,
+    RECORDED,
+    SEARCH,
+    digest,
+    is_fuzzy,
+    queries,
+    setup,
+)
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -21,10 +29,10 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 SEARCHES, RECORDED_SEARCHES = 1_000, 300
 
 
-def _results(address: str, seed: int) -> dict[str, list[Any] | None]:
+def _results(address: str, seed: int, analyzer: str) -> dict[str, list[Any] | None]:
     results: dict[str, list[Any] | None] = {}
     with BoltConnection(address, timeout_s=300) as connection:
-        for statement in setup(seed):
+        for statement in setup(seed, analyzer):
             connection.run(*statement)
         for text in queries(seed, SEARCHES):
             try:
@@ -51,10 +59,12 @@ def _agreement(ours: list[Any] | None, theirs: list[Any] | None) -> dict[str, bo
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.embedded.fulltext", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    seed, same = parser.parse_args().seed, Counter[str]()
+    parser.add_argument("--analyzer", default=DEFAULT_ANALYZER)
+    arguments = parser.parse_args()
+    seed, analyzer, same = arguments.seed, arguments.analyzer, Counter[str]()
     with Cluster(1) as cluster, Neo4j(version=CURRENT) as neo4j:
         ours, theirs = (
-            _results(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
+            _results(address, seed, analyzer) for address in (cluster.nodes[0].bolt, neo4j.address)
         )
     mismatches = 0
     for text, rows in theirs.items():
@@ -63,7 +73,7 @@ def main() -> int:
         if not (agreement["nodes"] if is_fuzzy(text) else all(agreement.values())):
             mismatches += 1
             print(f"{text}\n  here {digest(ours[text])}, in Neo4j {digest(rows)}")
-    if seed == 0:
+    if (seed, analyzer) == (0, DEFAULT_ANALYZER):
         lines = [
             json.dumps([text, digest(rows)], ensure_ascii=False) + "\n"
             for text, rows in theirs.items()

@@ -9,11 +9,12 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-__all__ = ["RECORDED", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
+__all__ = ["DEFAULT_ANALYZER", "RECORDED", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
 
 #: Neo4j's recorded results for seed 0.
 RECORDED = Path(__file__).with_name("neo4j.jsonl")
 SEARCH = "CALL db.index.fulltext.queryNodes('texts', $text) YIELD node, score RETURN node.id, score"
+DEFAULT_ANALYZER = "standard-no-stop-words"
 _WORDS = Path(__file__).with_name("words.txt").read_text("utf-8").split()
 _WEIGHTS = [1 / (4 + rank) for rank in range(len(_WORDS))]
 
@@ -41,11 +42,14 @@ def _documents(seed: int) -> list[dict[str, Any]]:
     ]
 
 
-def setup(seed: int) -> Iterator[tuple[str, dict[str, Any]]]:
+def setup(seed: int, analyzer: str = DEFAULT_ANALYZER) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield the statements that create the documents: half of them before the index, and half afterwards."""
     create, documents = "UNWIND $texts AS text CREATE (n:Text) SET n = text", _documents(seed)
     yield create, {"texts": documents[:200]}
-    yield "CREATE FULLTEXT INDEX texts FOR (n:Text) ON EACH [n.title, n.body]", {}
+    yield (
+        "CREATE FULLTEXT INDEX texts FOR (n:Text) ON EACH [n.title, n.body] OPTIONS $options",
+        {"options": {"indexConfig": {"fulltext.analyzer": analyzer}}},
+    )
     yield "CALL db.awaitIndexes()", {}
     yield create, {"texts": documents[200:]}
 

@@ -1,6 +1,7 @@
 //! Full-text analyzers, which turn text into terms. They are named as in Neo4j.
 //!
-//! A language analyzer removes stop words and applies that language's Snowball stemmer.
+//! A language analyzer removes stop words and stems. Those in [`super::languages`] match Lucene, and the others
+//! use Snowball.
 
 use std::sync::LazyLock;
 
@@ -8,6 +9,7 @@ use frostem::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
 use unicode_normalization::UnicodeNormalization;
 
+use super::languages::{self, Language};
 use super::tokenizer;
 
 pub const DEFAULT_ANALYZER: &str = "standard-no-stop-words";
@@ -26,22 +28,19 @@ static CJK_STOP_WORDS: LazyLock<Vec<&str>> = LazyLock::new(|| {
     ENGLISH_STOP_WORDS.iter().copied().filter(|word| *word != "an").chain(["s", "t", "www"]).collect()
 });
 
-/// The articles and pronouns that French and Italian join to the next word with an apostrophe.
+/// The articles and pronouns that Italian joins to the next word with an apostrophe.
 const ELIDED: &[&str] = &[
-    "agl", "all", "c", "coll", "d", "dagl", "dall", "degl", "dell", "gl", "j", "jusqu", "l", "lorsqu", "m",
-    "n", "negl", "nell", "puisqu", "qu", "quoiqu", "s", "sugl", "sull", "t", "un", "v",
+    "agl", "all", "c", "coll", "d", "dagl", "dall", "degl", "dell", "gl", "l", "m", "negl", "nell", "s",
+    "sugl", "sull", "t", "un", "v",
 ];
 
 /// The name, the ISO 639-1 code and the stemmer of each language.
-const LANGUAGES: [(&str, &str, Algorithm); 19] = [
+const LANGUAGES: [(&str, &str, Algorithm); 15] = [
     ("arabic", "ar", Algorithm::Arabic),
     ("brazilian", "pt", Algorithm::Portuguese),
     ("danish", "da", Algorithm::Danish),
     ("dutch", "nl", Algorithm::Dutch),
-    ("english", "en", Algorithm::English),
     ("finnish", "fi", Algorithm::Finnish),
-    ("french", "fr", Algorithm::French),
-    ("german", "de", Algorithm::German),
     ("greek", "el", Algorithm::Greek),
     ("hungarian", "hu", Algorithm::Hungarian),
     ("italian", "it", Algorithm::Italian),
@@ -49,7 +48,6 @@ const LANGUAGES: [(&str, &str, Algorithm); 19] = [
     ("portuguese", "pt", Algorithm::Portuguese),
     ("romanian", "ro", Algorithm::Romanian),
     ("russian", "ru", Algorithm::Russian),
-    ("spanish", "es", Algorithm::Spanish),
     ("swedish", "sv", Algorithm::Swedish),
     ("tamil", "ta", Algorithm::Tamil),
     ("turkish", "tr", Algorithm::Turkish),
@@ -65,6 +63,7 @@ enum Method {
     Folding,
     Bigrams,
     Stemming(Algorithm),
+    Lucene(Language),
 }
 
 pub struct Analyzer {
@@ -77,6 +76,10 @@ pub struct Analyzer {
 static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
     let plain = [
         ("keyword", &[][..], Method::Keyword),
+        ("english", ENGLISH_STOP_WORDS, Method::Lucene(Language::English)),
+        ("french", &languages::FRENCH_STOP_WORDS, Method::Lucene(Language::French)),
+        ("german", &languages::GERMAN_STOP_WORDS, Method::Lucene(Language::German)),
+        ("spanish", &languages::SPANISH_STOP_WORDS, Method::Lucene(Language::Spanish)),
         ("cjk", &CJK_STOP_WORDS, Method::Bigrams),
         ("simple", &[], Method::Letters),
         ("standard", ENGLISH_STOP_WORDS, Method::Standard),
@@ -86,10 +89,8 @@ static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
         ("unicode_whitespace", &[], Method::UnicodeWhitespace),
         ("whitespace", &[], Method::Whitespace),
     ];
-    let languages = LANGUAGES.map(|(name, code, algorithm)| {
-        let stop_words = if code == "en" { ENGLISH_STOP_WORDS } else { stop_words::get(code) };
-        (name, stop_words, Method::Stemming(algorithm))
-    });
+    let languages =
+        LANGUAGES.map(|(name, code, algorithm)| (name, stop_words::get(code), Method::Stemming(algorithm)));
     let all = plain.into_iter().chain(languages).map(|(name, stop_words, method)| Analyzer {
         name,
         stop_words,
@@ -126,15 +127,25 @@ impl Analyzer {
             Method::Bigrams => "Bigrams for Chinese, Japanese and Korean; lowercases other words".into(),
             Method::Standard => "Splits on Unicode word boundaries and lowercases".into(),
             Method::Folding => "Splits on Unicode word boundaries, lowercases and removes accents".into(),
+            Method::Lucene(language) => format!("Stems {language:?} words"),
             Method::Stemming(language) => format!("Stems {language:?} words"),
         };
         let stop_words = if self.stop_words.is_empty() { "" } else { ", without stop words" };
         format!("{words}{stop_words}.{}", if self.name == DEFAULT_ANALYZER { " The default." } else { "" })
     }
 
-    /// Applies case and accent folding without tokenizing or stemming. Used for wildcards, fuzzy terms and
-    /// range bounds.
-    pub fn normalize(&self, text: &str) -> String {
+    /// Normalizes a wildcard, a fuzzy term or a range bound, which are neither tokenized nor stemmed.
+    pub fn normalize_pattern(&self, text: &str) -> String {
+        let text = self.normalize(text);
+        match self.method {
+            Method::Lucene(language @ Language::French) => language.without_clitics(&text).to_owned(),
+            Method::Lucene(Language::German) => languages::without_umlauts(&text),
+            _ => text,
+        }
+    }
+
+    /// Applies case and accent folding.
+    fn normalize(&self, text: &str) -> String {
         // Map characters one to one, as Java does: İ becomes i.
         let lower = |text: &str| {
             text.chars().filter_map(|character| character.to_lowercase().next()).collect::<String>()
@@ -145,7 +156,7 @@ impl Analyzer {
                 lower(&text.nfc().collect::<String>().replace('I', "ı").replace('İ', "i").replace('’', "'"))
             }
             _ if text.is_ascii() => text.to_ascii_lowercase(),
-            Method::Letters | Method::Standard => lower(text),
+            Method::Letters | Method::Standard | Method::Lucene(_) => lower(text),
             Method::Bigrams => lower(&normalize_width(text)),
             Method::Folding => fold(&lower(text)),
             Method::Stemming(_) => text.replace('İ', "i").to_lowercase().replace('’', "'").nfc().collect(),
@@ -172,7 +183,9 @@ impl Analyzer {
                 .split(|character: char| !character.is_alphabetic())
                 .for_each(|run| tokenizer::split_long(run, token)),
             Method::Bigrams => tokenizer::bigrams(&normalize_width(text), token),
-            Method::Standard | Method::Folding | Method::Stemming(_) => tokenizer::standard(text, token),
+            Method::Standard | Method::Folding | Method::Stemming(_) | Method::Lucene(_) => {
+                tokenizer::standard(text, token)
+            }
         }
         position
     }
@@ -180,12 +193,16 @@ impl Analyzer {
     /// Returns None for a stop word.
     fn word(&self, token: &str) -> Option<String> {
         let word = self.normalize(token);
+        if let Method::Lucene(language) = self.method {
+            let word = language.without_clitics(&word);
+            return (!self.stop_set.contains(word)).then(|| language.stem(word));
+        }
         let Method::Stemming(language) = self.method else {
             return (!self.stop_set.contains(word.as_str())).then_some(word);
         };
         let word = match (language, word.split_once('\'')) {
-            (Algorithm::French | Algorithm::Italian, Some((first, rest))) if ELIDED.contains(&first) => rest,
-            (Algorithm::English, Some((first, "s"))) | (Algorithm::Turkish, Some((first, _))) => first,
+            (Algorithm::Italian, Some((first, rest))) if ELIDED.contains(&first) => rest,
+            (Algorithm::Turkish, Some((first, _))) => first,
             _ => &word,
         };
         (!self.stop_set.contains(word)).then(|| stem(language, word))
@@ -272,7 +289,7 @@ mod tests {
             ("dutch", "de boeken", "boek"),
             ("english", "it’s the Running", "runs"),
             ("finnish", "ja talossa", "talo"),
-            ("french", "de l’École", "e\u{301}coles"),
+            ("french", "de l’École", "écoles"),
             ("german", "die Häuser", "Haus"),
             ("greek", "και ΑΝΘΡΩΠΟΣ", "ανθρώπων"),
             ("hungarian", "a házban", "ház"),

@@ -5,6 +5,7 @@
 
 mod analyzer;
 pub(crate) mod inverted;
+mod languages;
 pub(crate) mod postings;
 mod tokenizer;
 

@@ -262,7 +262,7 @@ impl<'a> Parser<'a> {
             (self.phrase(text, slop)?, boost)
         } else if let Some(text) = self.enclosed('/')? {
             (
-                Some(FieldQuery::Pattern(TermPattern::from_regex(&self.analyzer.normalize(text))?)),
+                Some(FieldQuery::Pattern(TermPattern::from_regex(&self.analyzer.normalize_pattern(text))?)),
                 self.suffixes()?.1,
             )
         } else {
@@ -272,11 +272,13 @@ impl<'a> Parser<'a> {
                     return Ok((Some(Query::All), boost));
                 }
                 (_, boost) if has_wildcards(word) => (
-                    Some(FieldQuery::Pattern(TermPattern::from_wildcards(&self.analyzer.normalize(word)))),
+                    Some(FieldQuery::Pattern(TermPattern::from_wildcards(
+                        &self.analyzer.normalize_pattern(word),
+                    ))),
                     boost,
                 ),
                 (Some(distance), boost) => {
-                    let term = self.analyzer.normalize(&unescape(word)?);
+                    let term = self.analyzer.normalize_pattern(&unescape(word)?);
                     (Some(FieldQuery::Fuzzy { edits: parse_edits(distance, &term)?, term }), boost)
                 }
                 (None, boost) => return Ok((boolean(self.terms(&field, word)?), boost)),
@@ -319,8 +321,10 @@ impl<'a> Parser<'a> {
             .ok_or_else(|| syntax_error(RANGE_FORM))?;
         Ok(FieldQuery::Range([(lower, opening), (upper, closing)].map(|(word, bracket)| match word {
             None => Bound::Unbounded,
-            Some(word) if matches!(bracket, "[" | "]") => Bound::Included(self.analyzer.normalize(&word)),
-            Some(word) => Bound::Excluded(self.analyzer.normalize(&word)),
+            Some(word) if matches!(bracket, "[" | "]") => {
+                Bound::Included(self.analyzer.normalize_pattern(&word))
+            }
+            Some(word) => Bound::Excluded(self.analyzer.normalize_pattern(&word)),
         })))
     }
 
