@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from itertools import product
 
+import pytest
+
 import samyama
 
 NODES = (
@@ -40,3 +42,29 @@ def test_a_seek_sees_the_index_as_of_its_start() -> None:
         ):
             query = f"MATCH {pattern} WHERE {condition} SET n.x = n.x {change} RETURN count(DISTINCT n), count(*)"
             assert [*database.execute(query).fetch_all()[0]] == [3_000, 3_000], query
+
+
+@pytest.mark.parametrize("pattern", ["(n:%s)", "()-[n:%s]->()"])
+@pytest.mark.parametrize("keys", ["n.x", "n.g, n.x", "n.g, n.x, n.i"])
+def test_the_order_survives_equalities_and_later_clauses(pattern: str, keys: str) -> None:
+    tails = (
+        "RETURN n.x ORDER BY n.x %s LIMIT 70",
+        "RETURN DISTINCT n.x ORDER BY n.x %s LIMIT 3",
+        "WITH n ORDER BY n.x %s WHERE n.i <> 7 UNWIND [1, 2] AS y RETURN n.x LIMIT 9",
+        "CALL (n) { RETURN n.g AS g } RETURN n.x, g ORDER BY n.x %s SKIP 1 LIMIT 3",
+    )
+    with samyama.open() as database:
+        for name in "AB":
+            database.execute(f"""
+                UNWIND range(0, 1499) AS i CREATE {pattern % name}
+                SET n = {{i: i, g: [0, 1, [1]][i % 3], x: [i / 9, 's' + i / 9][i % 2]}}""")
+        database.execute(f"CREATE INDEX FOR {pattern % 'A'} ON ({keys})").consume()
+        for group, bounds, tail, order in product(
+            (1, [1]), ("> 5", "<= 90", "STARTS WITH 's1'"), tails, ("ASC", "DESC")
+        ):
+            query = f"PROFILE MATCH {pattern} WHERE n.g = $g AND n.x {bounds} AND n.i >= 0 {tail % order}"
+            indexed, plain = (database.execute(query % name, g=group) for name in "AB")
+            assert indexed.fetch_all() == plain.fetch_all(), query
+            assert ("scending" in str(indexed.consume().profile)) != (
+                "STARTS" in bounds and order == "DESC"
+            ), query

@@ -173,14 +173,50 @@ def _render(rng: Random, spec: _QuerySpec) -> str:
     return rng.choice(forms) % (text + spec.tail)
 
 
+def _ordered_spellings(rng: Random) -> list[str]:
+    """Returns queries for the first rows in index order. A relationship has the `at` of its start node."""
+    order, bound = rng.choice(("ASC", "DESC")), rng.choice(("> #i", "IS NOT NULL"))
+    node, step = f"MATCH (a:@L) WHERE a.at {bound}", "(a)-[:@T]->(b)"
+    first = f"ORDER BY x {order} LIMIT 5"
+    others = [
+        f"MATCH ()-[r:@T]->() WHERE r.at {bound} RETURN r.at AS x {first}",
+        f"MATCH ()-[r:@T]->() WITH r.at AS x WITH x WHERE x {bound} RETURN x {first}",
+        f"{node} CALL (a) {{ MATCH {step} RETURN b }} RETURN a.at AS x {first}",
+        f"{node} UNWIND [{step} | b] AS n RETURN a.at AS x {first}",
+        f"{node} MATCH (a)-[:@T*1..1]->(b) RETURN a.at AS x {first}",
+        f"{node} MATCH {step} OPTIONAL MATCH (b)-[:NEW]->() RETURN a.at AS x {first}",
+        f"{node} WITH a ORDER BY a.at {order} MATCH {step} RETURN a.at AS x LIMIT 5",
+    ]
+    return [f"{node} MATCH {step} RETURN a.at AS x {first}", *rng.sample(others, len(others))]
+
+
+def _join_spellings(rng: Random) -> list[str]:
+    """Returns queries whose only selective predicate comes after a clause boundary."""
+    start = rng.choice(("(a:@L)", "(:@L)-[:@T]->(a:@L)"))
+    end = f"-[:@T]->(b:@L WHERE {rng.choice(_ONE_NODE[:3]).replace('@', 'b')})"
+    boundaries = [
+        "MATCH (a)",
+        "WITH * MATCH (a)",
+        "WITH a AS c MATCH (c)",
+        "WITH a, a.k AS k WITH a WHERE k >= #0 MATCH (a)",
+    ]
+    others = [
+        f"MATCH {start} {boundary}{end}" for boundary in rng.sample(boundaries, len(boundaries))
+    ]
+    return [f"{text} RETURN count(b) AS x" for text in (f"MATCH (a){end} MATCH {start}", *others)]
+
+
 def draw_family(seed: int, size: int = 3) -> list[Statement]:
     """Return up to ``size`` equivalent queries, for graphs of at least 200 nodes."""
     rng = Random(seed)
     shape = rng.choice([*SHAPES.values()])
     spec, sampled = _draw_spec(rng, shape), {"i": rng.randrange(200), "j": rng.randrange(200)}
     family = {}
-    for _ in range(size):
-        text = _render(rng, spec).replace("@L", shape.label).replace("@T", shape.label.upper())
+    spellings = rng.choice((None, None, None, None, _ordered_spellings, _join_spellings))
+    for template in (
+        spellings(rng)[:size] if spellings else [_render(rng, spec) for _ in range(size)]
+    ):
+        text = template.replace("@L", shape.label).replace("@T", shape.label.upper())
         text = re.sub(r"#([ij])", lambda match: f"#{sampled[match[1]]}", text)
         sign = rng.choice(("", "$n"))
         family[text.replace("#", sign)] = {

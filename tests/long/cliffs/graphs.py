@@ -40,11 +40,13 @@ class Shape:
         for first in range(0, len(pairs), BATCH_ROWS):
             yield (
                 f"UNWIND $pairs AS p MATCH (a:{label} {{id: p[0]}}), (b:{label} {{id: p[1]}}) "
-                f"CREATE (a)-[:{label.upper()} {{w: (p[0] + p[1]) % 10, open: p[0] + p[1] < 12}}]->(b)",
+                f"CREATE (a)-[:{label.upper()} "
+                "{w: (p[0] + p[1]) % 10, open: p[0] + p[1] < 12, at: a.at}]->(b)",
                 {"pairs": pairs[first : first + BATCH_ROWS]},
             )
         for kind, key in (("RANGE", "at"), ("RANGE", "g"), ("TEXT", "name"), ("POINT", "place")):
             yield f"CREATE {kind} INDEX FOR (n:{label}) ON (n.{key})", {}
+        yield f"CREATE INDEX FOR ()-[r:{label.upper()}]-() ON (r.at)", {}
         yield "CALL db.awaitIndexes(3600)", {}
 
 

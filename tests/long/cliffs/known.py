@@ -90,6 +90,12 @@ KNOWN = {
     "greatest_before": Cliff(
         f"{_IDS} MATCH (n:Table) WHERE n.at < i * 20 RETURN i, max(n.at)", 2_000
     ),
+    "ordered_relationships": Cliff(
+        "MATCH ()-[r:CHAIN]->() WHERE r.at > 9 RETURN r.at ORDER BY r.at LIMIT 5", 100
+    ),
+    "join_across_with": Cliff(
+        "MATCH (a:Chain) WITH * MATCH (a)<-[:CHAIN]-(:Chain {id: 7}) RETURN a.id", 50
+    ),
     "few_distinct": Cliff("MATCH (n:Table) WHERE n.g IN $rare RETURN count(n)", 100),
     "distance": Cliff(
         f"{_IDS} MATCH (n:Table) WHERE point.distance(n.place, point({{x: i, y: 500}})) < 9 RETURN count(n)",

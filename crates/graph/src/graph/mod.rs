@@ -460,7 +460,7 @@ impl Graph {
     }
 
     /// Like [`Graph::index_seek`], but returns only the first `count` entities (at least 1). `descending`
-    /// returns the last ones, and requires a single-key index and a bounds-only range.
+    /// returns the last ones, and supports only equalities, and bounds on the next key.
     pub fn first_in_index(
         &self,
         index: IndexId,

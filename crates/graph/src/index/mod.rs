@@ -263,18 +263,23 @@ impl Index {
         });
     }
 
-    /// Like `seek`, in descending order. Requires a bounds-only range on a single key.
+    /// Like `seek`, in descending order. Supports only equalities, and bounds on the next key.
     pub(crate) fn seek_back(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let [lower, upper] = [&range.lower, &range.upper].map(|bound| match bound {
             Bound::Included(value) | Bound::Excluded(value) => Some(Equivalent(value.clone())),
             Bound::Unbounded => None,
         });
         // Null sorts after all other values.
-        self.entries.scan_back(&[upper.unwrap_or_default()], |key, id| {
-            match range_position(&key[0].0, range) {
-                RangePosition::Inside => visit(id),
-                _ => key >= lower.as_slice(),
-            }
+        let depth = range.equal.len();
+        let mut start: Vec<_> = range.equal.iter().cloned().map(Equivalent).chain(upper).collect();
+        start.resize_with(self.definition.keys.len(), Equivalent::default);
+        if range.equal.iter().any(never_equal) {
+            return;
+        }
+        self.entries.scan_back(&start, |key, id| match range_position(&key[depth].0, range) {
+            _ if key[..depth] != start[..depth] => false,
+            RangePosition::Inside => visit(id),
+            _ => key[depth..] >= *lower.as_slice(),
         });
     }
 

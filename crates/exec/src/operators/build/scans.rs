@@ -85,6 +85,7 @@ impl OperatorBuilder<'_> {
             keys: o.keys.as_slice().into(),
             predicates,
             cursor: IndexCursor::default(),
+            descending: o.descending,
             reversed: None,
             input: self.build(&o.input)?,
         }))

@@ -120,6 +120,9 @@ impl Target {
                 graph.index_seek(index, range, out);
                 let candidates = out.split_off(before);
                 out.extend(candidates.into_iter().filter(|id| satisfies(&self.values(graph, *id), range)));
+                if descending {
+                    out[before..].reverse();
+                }
             } else {
                 graph.first_in_index(index, range, descending, count - before, out);
             }
@@ -153,7 +156,7 @@ impl Target {
                 range.equal.first().is_some_and(|expected| order(expected, &values[0]).is_lt())
             });
             if ranges.get(at).is_some_and(|range| satisfies(&values, range)) {
-                found.push((values.swap_remove(0), id));
+                found.push((values.swap_remove(ranges[at].equal.len().min(self.keys.len() - 1)), id));
             }
         }
         if self.descending.is_some() || ranges.len() > 1 {

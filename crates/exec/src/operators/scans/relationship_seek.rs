@@ -23,6 +23,7 @@ pub(crate) struct RelationshipIndexSeek {
     pub(crate) direction: PatternDirection,
     pub(crate) keys: Arc<[Arc<str>]>,
     pub(crate) predicates: Predicates,
+    pub(crate) descending: Option<bool>,
     pub(crate) cursor: IndexCursor,
     /// The last relationship, if it has yet to be returned with its endpoints swapped.
     pub(crate) reversed: Option<RelationshipId>,
@@ -40,7 +41,7 @@ impl RelationshipIndexSeek {
             });
         }
         let graph = context.graph();
-        self.cursor.open(ranges, None, context, || {
+        self.cursor.open(ranges, self.descending, context, || {
             let type_id = graph.relationship_type(&self.type_name)?;
             Some((EntityKind::Relationship(type_id), key_ids(&self.keys, graph)?))
         })

@@ -4,17 +4,17 @@
 twenty nodes, however many are in the range.
 
 The sort stays in the plan, marked as presorted on its first key. It stops when it has enough rows and that key changes.
-This is correct because an index has the same order as ORDER BY, and because filters, projections and expansions keep
-the order of their input.
+This is correct because an index has the same order as ORDER BY, and because the operators in between keep
+the order of their input. A sort on that key alone is removed if its LIMIT comes in a later clause.
 
-A lone ``min`` or ``max`` of the property reads the index in the same way, up to the first row. A label scan becomes an
-index scan if nodes without the property do not matter.
+A lone ``min`` or ``max`` of the property reads the index in the same way, up to the first row. A scan becomes an
+index scan if entities without the property do not matter.
 
 The rule does not apply
 
 - without a LIMIT,
-- if the first sort key is not the indexed property,
-- to an index on several properties,
+- if the first sort key is not the first indexed property without an equality,
+- to a prefix in descending order,
 - if the seek runs for several rows, because the order restarts for each.
 """
 
@@ -32,27 +32,44 @@ from samyama._cypher.planner.slots import is_volatile, slots_read, slots_written
 __all__ = ["apply"]
 
 
+_Seek = p.NodeIndexSeek | p.RelationshipIndexSeek
+_Simple = p.Projection | p.Filter | p.Expand
+_Nested = (
+    p.VarLengthExpand | p.Repeat | p.Unwind | p.Apply | p.SemiApply | p.OptionalApply | p.Distinct
+)
+
+
 def apply(operator: Any, context: Context) -> Any:
     """Returns the new operator, or None if the rule does not apply."""
     if isinstance(operator, p.Aggregation):
-        return _rewrite_min_max(operator, context.catalog)
+        return _rewrite_min_max(operator, context)
+    if isinstance(operator, p.Sort) and operator.limit is None:
+        return None
     return _rewrite_sort(operator, context)
 
 
-def _rewrite_sort(operator: p.Operator, context: Context) -> p.Operator | None:
+def _keeps_order(operator: p.Operator, context: Context) -> bool:
+    """Stopping early must not skip the side effects of a nested plan."""
+    has_effects = context.writes or context.has_external_call
+    return isinstance(operator, _Simple) or (isinstance(operator, _Nested) and not has_effects)
+
+
+def _rewrite_sort(operator: Any, context: Context) -> Any:
     """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
-    if isinstance(operator, p.Limit | p.Skip | p.Projection):
+    if isinstance(operator, p.Limit | p.Skip) or _keeps_order(operator, context):
         below = _rewrite_sort(operator.input, context)
         return below and replace(operator, input=below)
-    if not isinstance(operator, p.Sort) or operator.limit is None or operator.presorted:
+    if not isinstance(operator, p.Sort) or operator.presorted:
         return None
     below = _use_index_order(
-        operator.input, operator.keys[0], operator.descending[0], context.catalog, skips_nulls=False
+        operator.input, operator.keys[0], operator.descending[0], context, skips_nulls=False
     )
+    if operator.limit is None:
+        return below if len(operator.keys) == 1 and not context.writes else None
     return below and replace(operator, input=below, presorted=True)
 
 
-def _rewrite_min_max(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
+def _rewrite_min_max(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
     """Returns the aggregation with only the first row of each seek, or None if the rule does not apply."""
     if [aggregate.function for aggregate in aggregation.aggregates] not in (["min"], ["max"]):
         return None
@@ -67,7 +84,7 @@ def _rewrite_min_max(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator
         inner,
         extreme.arguments[0],
         extreme.function == "max",
-        catalog,
+        context,
         skips_nulls=not aggregation.keys,
     )
     return ordered and replace(aggregation, input=p.Apply(outer, p.Limit(ordered, p.Literal(1))))
@@ -75,38 +92,58 @@ def _rewrite_min_max(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator
 
 def _split(operator: p.Operator) -> tuple[p.Operator, p.Operator]:
     """Returns the input of the nearest seek or scan, and the operators from there up with an Argument in its place."""
-    if isinstance(operator, p.NodeIndexSeek | p.NodeByLabelScan):
+    if isinstance(operator, _Seek | p.NodeByLabelScan | p.RelationshipScan):
         return operator.input, replace(operator, input=p.Argument())
-    if not isinstance(operator, p.Projection | p.Filter | p.Expand):
+    if not isinstance(operator, _Simple):
         return operator, p.Argument()
     outer, inner = _split(operator.input)
     return outer, replace(operator, input=inner)
 
 
+def _as_index_scan(operator: Any, key: str, catalog: Catalog) -> Any:
+    """Returns a scan of the range index on ``key`` in place of a label or type scan, if there is one."""
+    indexed = [
+        (index.entity, index.label)
+        for index in catalog.indexes
+        if (index.keys, index.kind) == ([key], "range")
+    ]
+    match operator:
+        case p.NodeByLabelScan(ids=None) if ("node", operator.label) in indexed:
+            return p.NodeIndexSeek(operator.input, operator.slot, operator.label, [key])
+        case p.RelationshipScan(types=[name], ids=None) if ("relationship", name) in indexed:
+            slots = operator.relationship, operator.start, operator.end
+            return p.RelationshipIndexSeek(operator.input, *slots, name, operator.direction, [key])
+    return operator
+
+
+def _has_order(seek: _Seek, key: p.Expression, descending: bool) -> bool:
+    entity = p.Slot(seek.slot if isinstance(seek, p.NodeIndexSeek) else seek.relationship)
+    return (
+        [key] == [p.Property(entity, name) for name in seek.keys[len(seek.equal) :][:1]]
+        and seek.descending in (None, descending)
+        and not any((seek.in_list, seek.fragment, seek.area, descending and seek.prefix))
+        and not is_volatile([bound for bound in (seek.lower, seek.upper) if bound is not None])
+    )
+
+
 def _use_index_order(
-    operator: Any, key: p.Expression, descending: bool, catalog: Catalog, *, skips_nulls: bool
-) -> p.Operator | None:
+    operator: Any, key: p.Expression, descending: bool, context: Context, *, skips_nulls: bool
+) -> Any:
     """Returns the operator with its rows in the order of ``key``, or None if no index gives that order."""
-    if isinstance(operator, p.NodeByLabelScan) and isinstance(key, p.Property) and skips_nulls:
-        expected = ("node", operator.label, [key.key], "range")
-        if any(
-            (index.entity, index.label, index.keys, index.kind) == expected
-            for index in catalog.indexes
-        ):
-            operator = p.NodeIndexSeek(operator.input, operator.slot, operator.label, [key.key])
-    if isinstance(operator, p.NodeIndexSeek):
-        others = (
-            operator.equal,
-            operator.in_list,
-            operator.prefix,
-            operator.fragment,
-            operator.area,
-        )
-        bounds = [bound for bound in (operator.lower, operator.upper) if bound is not None]
-        fits = [key] == [p.Property(p.Slot(operator.slot), name) for name in operator.keys]
-        if fits and not any(others) and not is_volatile(bounds) and _is_one_row(operator.input):
-            return replace(operator, descending=descending)
-    if not isinstance(operator, p.Projection | p.Filter | p.Expand):
+    if isinstance(key, p.Property) and skips_nulls:
+        operator = _as_index_scan(operator, key.key, context.catalog)
+    if (
+        isinstance(operator, _Seek)
+        and _has_order(operator, key, descending)
+        and _is_one_row(operator.input)
+    ):
+        return replace(operator, descending=descending)
+    if isinstance(operator, p.Sort) and (operator.keys[0], operator.descending[0]) == (
+        key,
+        descending,
+    ):
+        return _rewrite_sort(operator, context)
+    if not _keeps_order(operator, context):
         return None
     if (
         isinstance(operator, p.Projection)
@@ -117,11 +154,13 @@ def _use_index_order(
     skips_nulls |= isinstance(operator, p.Filter) and operator.predicate == p.Unary(
         "is_not_null", key
     )
-    below = _use_index_order(operator.input, key, descending, catalog, skips_nulls=skips_nulls)
+    below = _use_index_order(operator.input, key, descending, context, skips_nulls=skips_nulls)
     return below and replace(operator, input=below)
 
 
 def _is_one_row(operator: p.Operator) -> bool:
-    while isinstance(operator, p.Projection):
+    while isinstance(operator, p.Projection | p.Filter):
         operator = operator.input
-    return isinstance(operator, p.Argument)
+    return isinstance(operator, p.Argument) or (
+        isinstance(operator, p.Aggregation) and not operator.keys
+    )
