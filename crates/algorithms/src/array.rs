@@ -1,5 +1,7 @@
 //! An array of values: one for each node, for each relationship, or for each row of a result.
 
+use std::ops::Add;
+
 use samyama_exec::expression::value_bytes;
 use samyama_graph::Value;
 
@@ -9,7 +11,7 @@ pub const NO_INTEGER: i64 = i64::MIN;
 pub enum Array {
     Integers(Vec<i64>),
     Floats(Vec<f64>),
-    /// Contiguous vectors of `dimension` floats. `dimension` is nonzero.
+    /// Contiguous vectors of `dimension` floats. `dimension` is nonzero. A missing vector is all NaN.
     Embeddings {
         dimension: usize,
         coordinates: Vec<f32>,
@@ -59,6 +61,9 @@ impl Array {
             Self::Floats(items) => Value::Float(items[index]),
             Self::Embeddings { dimension, coordinates } => {
                 let vector = &coordinates[index * dimension..][..*dimension];
+                if vector.iter().all(|x| x.is_nan()) {
+                    return Value::Null;
+                }
                 vector.iter().map(|x| Value::Float((*x).into())).collect::<Vec<_>>().into()
             }
             Self::Values(items) => items[index].clone(),
@@ -146,4 +151,22 @@ impl Array {
 
 fn numbers_are_integers(list: &Value) -> bool {
     matches!(list, Value::List(items) if items.iter().all(|item| matches!(item, Value::Integer(_))))
+}
+
+/// Uses several accumulators so that the compiler can vectorize the loop.
+#[inline]
+pub(crate) fn sum_of<T: Copy + Default + Add<Output = T>>(
+    left: &[T],
+    right: &[T],
+    term: impl Fn(T, T) -> T,
+) -> T {
+    const LANES: usize = 8;
+    let ((left_chunks, left_rest), (right_chunks, right_rest)) =
+        (left.as_chunks::<LANES>(), right.as_chunks::<LANES>());
+    let mut sums = [T::default(); LANES];
+    for (a, b) in left_chunks.iter().zip(right_chunks) {
+        (0..LANES).for_each(|lane| sums[lane] = sums[lane] + term(a[lane], b[lane]));
+    }
+    let rest = left_rest.iter().zip(right_rest).map(|(a, b)| term(*a, *b));
+    sums.into_iter().chain(rest).fold(T::default(), T::add)
 }

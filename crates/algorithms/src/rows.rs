@@ -87,7 +87,8 @@ impl RowCursor for PathRows {
         };
         let [index, source, target] = [index as i64, source, target].map(Value::Integer);
         Ok(Some(vec![if is_traversal {
-            vec![source, nodes, path]
+            // A random walk has no column for its source.
+            vec![source, nodes, path].split_off(3 - context.declaration().columns.len())
         } else {
             vec![index, source, target, Value::Float(total), nodes, costs, path]
         }]))

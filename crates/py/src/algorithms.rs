@@ -15,10 +15,10 @@ use samyama_algorithms::{AlgorithmOperation, Array, Computation, OPERATIONS, Ope
 use samyama_base::allocator::untracked;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
-use samyama_graph::{NodeId, Value};
+use samyama_graph::Value;
 use samyama_session::node::resources::SessionState;
 use samyama_session::procedures::may_terminate;
-use samyama_session::run::relay::{is_on_leader, leader_state};
+use samyama_session::run::relay::{await_committed, is_on_leader, leader_state};
 use samyama_session::shares::memory::Charge;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
@@ -153,8 +153,7 @@ pub enum AlgorithmRequest {
     IsOnLeader,
     MayTerminate(String),
     IsYielded(String),
-    /// The argument is an array of node ids in ascending order.
-    HasNewNodes(Operand),
+    AwaitCommitted,
     Compute {
         operation: &'static AlgorithmOperation,
         operands: Vec<Operand>,
@@ -163,11 +162,7 @@ pub enum AlgorithmRequest {
         progress: Arc<TaskProgress>,
     },
     Emit(Box<dyn RowCursor>),
-    /// The first `id_columns` columns contain node ids.
-    Batch {
-        table: TableRows,
-        id_columns: usize,
-    },
+    Batch(TableRows),
 }
 
 pub enum AlgorithmReply {
@@ -207,7 +202,7 @@ impl AlgorithmRequest {
             "IsOnLeader" => Self::IsOnLeader,
             "MayTerminate" => Self::MayTerminate(field("user")?.extract()?),
             "IsYielded" => Self::IsYielded(field("column")?.extract()?),
-            "HasNewNodes" => Self::HasNewNodes(to_operand(&field("ids")?)?),
+            "AwaitCommitted" => Self::AwaitCommitted,
             "Compute" => {
                 let input = field("operation")?;
                 let name = input.get_type().name()?;
@@ -229,7 +224,7 @@ impl AlgorithmRequest {
                 field("is_traversal")?.extract()?,
                 field("are_stored")?.extract()?,
             ))),
-            "TakeBatch" => Self::Batch { table: table(None)?, id_columns: field("id_columns")?.extract()? },
+            "TakeBatch" => Self::Batch(table(None)?),
             name => return Err(PyTypeError::new_err(format!("unknown request {name}"))),
         })
     }
@@ -246,23 +241,14 @@ impl AlgorithmRequest {
             Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(session, context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(session, context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
-            Self::HasNewNodes(ids) => {
-                let last_and_first = ids.read::<&[i64]>("ids")?.last().zip(context.first_created_node());
-                let has_new = last_and_first.is_some_and(|(last, first)| *last >= first.0.cast_signed());
-                AlgorithmReply::Value(has_new.into())
+            Self::AwaitCommitted => {
+                await_committed(session, context).map(|()| AlgorithmReply::Value(Value::Null))?
             }
             Self::Emit(rows) => return Ok(AlgorithmStep::Rows(rows)),
-            Self::Batch { mut table, id_columns } => {
+            Self::Batch(mut table) => {
                 let batch = table.take(WRITE_BATCH_VALUES);
                 let count = AlgorithmReply::Value(Value::Integer(batch.len() as i64));
-                let is_node = |id| context.graph_for(samyama_exec::Read::Node(id)).node_exists(id);
-                let exists =
-                    |id: &Value| matches!(id, Value::Integer(id) if is_node(NodeId(id.cast_unsigned())));
-                let rows: Vec<Value> = batch
-                    .into_iter()
-                    .filter(|row| row.iter().take(id_columns).all(exists))
-                    .map(Value::from)
-                    .collect();
+                let rows: Vec<Value> = batch.into_iter().map(Value::from).collect();
                 AlgorithmReply::List(vec![
                     AlgorithmReply::Opaque(Opaque::new(&rows.into(), &Arc::default())),
                     count,

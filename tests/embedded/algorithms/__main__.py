@@ -10,7 +10,13 @@ from pathlib import Path
 
 import click
 from tests.embedded.against_neo4j.neo4j import Neo4j
-from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted_graph
+from tests.embedded.algorithms.planted import (
+    communities,
+    link_accuracy,
+    load_planted,
+    modularity,
+    planted_graph,
+)
 from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 from samyama.testing import Cluster
@@ -19,7 +25,7 @@ from samyama.testing.bolt import BoltConnection
 RECORDED = Path(__file__).with_name("gds.jsonl")
 #: The graph whose results ``test_algorithms.py`` compares without Java.
 RECORDED_SEED, RECORDED_NODES = 1, 12
-MODULARITY_RATIO_MIN = 0.99
+QUALITY_RATIO_MIN = 0.99
 _UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
 
 
@@ -42,7 +48,7 @@ def query_functions() -> Iterator[tuple[RunQuery, RunQuery]]:
 @click.option("--graphs", default=20, help="The number of generated graphs.")
 @click.option("--record", is_flag=True, help="Record GDS's results for `make test`.")
 def main(graphs: int, *, record: bool) -> None:
-    """Check that deterministic algorithms match GDS, and that community detection approaches its modularity."""
+    """Check that deterministic algorithms match GDS, and that the others approach its quality."""
     compared = mismatches = 0
     with query_functions() as sides:
         for seed in range(RECORDED_SEED, RECORDED_SEED + graphs):
@@ -60,12 +66,12 @@ def main(graphs: int, *, record: bool) -> None:
                     click.echo(f"graph {seed}: {statement}\n  here {actual}\n  GDS  {expected}")
         click.echo(f"{compared} results on {graphs} graphs, {mismatches} differ")
         ratios = [
-            ratio for mixing in (0.1, 0.3, 0.5, 0.7) for ratio in _modularity_ratios(sides, mixing)
+            ratio for mixing in (0.1, 0.3, 0.5, 0.7) for ratio in _quality_ratios(sides, mixing)
         ]
-    sys.exit(mismatches > 0 or min(ratios) < MODULARITY_RATIO_MIN)
+    sys.exit(mismatches > 0 or min(ratios) < QUALITY_RATIO_MIN)
 
 
-def _modularity_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Iterator[float]:
+def _quality_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Iterator[float]:
     edges, graph = planted_graph(3_000, 20_000, 1, mixing), f"planted {mixing}"
     for run_query in sides:
         run_query("MATCH (n) DETACH DELETE n", {})
@@ -78,6 +84,9 @@ def _modularity_ratios(sides: tuple[RunQuery, RunQuery], mixing: float) -> Itera
         )
         click.echo(f"{name}, {mixing:.0%} between groups: modularity {ours:.4f}, GDS {theirs:.4f}")
         yield ours / theirs
+    ours, theirs = (link_accuracy(run_query, edges, graph) for run_query in sides)
+    click.echo(f"node2vec, {mixing:.0%} between groups: link accuracy {ours:.3f}, GDS {theirs:.3f}")
+    yield ours / theirs
 
 
 if __name__ == "__main__":

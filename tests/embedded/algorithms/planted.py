@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 from tests.embedded.algorithms.queries import RunQuery
 
-__all__ = ["communities", "load_planted", "modularity", "planted_graph"]
+__all__ = ["communities", "link_accuracy", "load_planted", "modularity", "planted_graph"]
 
 _BATCH_ROWS = 20_000
 _GROUP_NODES = 50
@@ -68,3 +68,15 @@ def modularity(edges: Sequence[Sequence[int]], membership: Mapping[int, int]) ->
     return inside / len(edges) - sum(
         (volume / (2 * len(edges))) ** 2 for volume in volumes.values()
     )
+
+
+def link_accuracy(run_query: RunQuery, edges: list[list[int]], graph: str) -> float:
+    """Return how often node2vec places a node closer to a neighbor than to a random node."""
+    query = """
+        CALL gds.node2vec.stream($graph, {embeddingDimension: 32, walkLength: 20, randomSeed: 1})
+        YIELD nodeId, embedding RETURN embedding ORDER BY gds.util.asNode(nodeId).k"""
+    vectors = np.array(run_query(query, {"graph": graph}))[:, 0]
+    vectors /= np.linalg.norm(vectors, axis=1, keepdims=True)
+    nodes, neighbors = vectors[np.transpose(edges)]
+    others = np.random.default_rng(1).choice(vectors, len(edges))
+    return float(np.mean((nodes * (neighbors - others)).sum(1) > 0))

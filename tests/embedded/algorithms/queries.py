@@ -11,6 +11,8 @@ from collections.abc import Callable, Iterator
 from random import Random
 from typing import Any
 
+from tests.embedded.algorithms import incomplete_data
+
 __all__ = ["RunQuery", "results", "differs", "load"]
 
 #: Runs a statement with parameters, and returns its rows.
@@ -281,6 +283,7 @@ def results(run_query: RunQuery) -> Iterator[tuple[str, Any]]:
         *_similarities(),
         *_catalog(),
         *_missing_values(),
+        *incomplete_data.statements(),
     ):
         yield statement, run_query(statement, {})
 
@@ -292,5 +295,7 @@ def differs(ours: Any, theirs: Any) -> bool:
     if isinstance(ours, list) and isinstance(theirs, list):
         return len(ours) != len(theirs) or any(map(differs, ours, theirs))
     if isinstance(ours, float) and isinstance(theirs, float):
-        return not math.isclose(ours, theirs, rel_tol=2e-6, abs_tol=1e-9)
+        return repr(ours) != repr(theirs) and not math.isclose(
+            ours, theirs, rel_tol=2e-6, abs_tol=1e-9
+        )
     return type(ours) is not type(theirs) or bool(ours != theirs)

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 import json
-import threading
 from collections import defaultdict
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+import neo4j
 import networkx as nx
 import numpy as np
 import pytest
 from tests.embedded.algorithms.__main__ import RECORDED, RECORDED_NODES, RECORDED_SEED
-from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted_graph
+from tests.embedded.algorithms.planted import (
+    communities,
+    link_accuracy,
+    load_planted,
+    modularity,
+    planted_graph,
+)
 from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 import samyama
@@ -22,6 +27,7 @@ from samyama._engine.gds.modes import mode_configs
 from samyama._engine.gds.procedures import ALGORITHMS
 from samyama._engine.procedures import built_in
 from samyama.errors import SamyamaError
+from samyama.testing.bolt import BoltConnection
 
 #: More than two chunks of parallel work.
 NODES = 4_500
@@ -32,15 +38,15 @@ CONFIGS: dict[str, dict[str, Any]] = {
     "leiden": {"randomSeed": 1},
     "fastRP": {"embeddingDimension": 8, "randomSeed": 1},
     "knn": {"nodeProperties": "k", "randomSeed": 1},
+    "knn.filtered": {"nodeProperties": "k", "randomSeed": 1},
+    "node2vec": {"embeddingDimension": 4, "walkLength": 3, "walksPerNode": 1, "randomSeed": 1},
+    "randomWalk": {"walkLength": 2, "walksPerNode": 1, "randomSeed": 1},
+    "scaleProperties": {"nodeProperties": "k", "scaler": "Mean"},
     "shortestPath.dijkstra": {"targetNode": 1},
     "shortestPath.yens": {"targetNode": 1, "k": 3},
     "shortestPath.astar": {"targetNode": 1, "latitudeProperty": "k", "longitudeProperty": "k"},
 }
 PROJECT = "CALL gds.graph.project('g', {N: {properties: 'k'}}, {R: {orientation: 'UNDIRECTED'}})"
-
-
-class Written(samyama.Row):
-    written: int
 
 
 def query_function(db: samyama.Database) -> RunQuery:
@@ -245,53 +251,116 @@ def test_estimates_accept_relationship_counts_beyond_32_bits(run_query: RunQuery
 def test_a_projection_holds_no_reusable_id(project_query: str) -> None:
     """The projection outlives a statement that fails, and the next nodes get the ids that this statement has used."""
     with samyama.open() as db:
-        with pytest.raises(SamyamaError, match="nodes that this statement has created"):
+        with pytest.raises(SamyamaError, match="only committed data"):
             db.execute(f"CREATE (:Draft) WITH 1 AS one {project_query}").consume()
-        with db.session() as session, session.begin_transaction() as transaction:
-            transaction.run("CREATE (:Draft)").consume()
-            assert transaction.run(f"CREATE (:Other) WITH 1 AS one {project_query}").value() == [1]
-            transaction.rollback()
-        db.execute("CREATE (:Account {score: 100})").consume()
-        db.execute("CALL gds.degree.write('g', {writeProperty: 'score'})").consume()
-        assert db.execute("MATCH (n) RETURN n.score").value() == [100]
+        with db.session() as session:
+            (transaction := session.begin_transaction()).run("CREATE (:Draft)").consume()
+            with pytest.raises(SamyamaError, match="only committed data"):
+                transaction.run(project_query).consume()
+        db.execute("CREATE (:Draft)")
+        assert db.execute_query(project_query).records[0][0] == 1
+
+
+def test_write_mode_follows_a_match_and_commits_independently() -> None:
+    write = """
+        MATCH (n:N) WHERE n.k < 2 CALL gds.spanningTree.write('g',
+          {sourceNode: n, writeProperty: 'w', writeRelationshipType: 'T'}) YIELD relationshipsWritten
+        RETURN n.k, relationshipsWritten ORDER BY n.k"""
+    with (
+        samyama.open() as db,
+        neo4j.GraphDatabase.driver(db.serve().uri) as driver,
+        driver.session() as session,
+    ):
+        load_planted(query_function(db), 3, [[0, 1], [1, 2]])
+        driver.execute_query(PROJECT)
+        with samyama.connect(db.serve().uri) as remote:
+            for client in (db, driver, remote):
+                assert [list(row) for row in client.execute_query(write).records] == [
+                    [0, 2],
+                    [1, 2],
+                ]
+        (transaction := session.begin_transaction()).run(write).consume()
+        transaction.run("MATCH (n) SET n.locked = true").consume()
+        with pytest.raises(neo4j.exceptions.Neo4jError, match="cannot follow other statements"):
+            transaction.run(write).consume()
+        assert db.execute("MATCH (n)-[:T]->() RETURN count(*), count(n.locked)").values() == [
+            [16, 0]
+        ]
 
 
 @pytest.mark.parametrize(
-    "call",
-    [
-        "gds.degree.write(test.later('g'), {writeProperty: 'd'}) YIELD nodePropertiesWritten",
-        "gds.allShortestPaths.dijkstra.write(test.later('g'), {sourceNode: 0, writeRelationshipType: 'P'})"
-        " YIELD relationshipsWritten",
-        "test.write(test.later('g'))",
-    ],
+    ("weight", "back", "outward"), [(1, 0.5, 4), (1, 1e6, 1e6), (1e-6, 1e-6, 1)]
 )
-def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) -> None:
-    """Such a node may differ from the projected one, if a new leader reused its id."""
-    started, is_committed = threading.Event(), threading.Event()
+def test_the_steps_of_a_walk_follow_its_weights_and_factors(
+    weight: float, back: float, outward: float
+) -> None:
+    with samyama.open() as db:
+        db.execute(
+            """
+            UNWIND [[0, 1, 1], [0, 2, 0], [1, 0, $weight], [1, 2, 2], [1, 3, 3]] AS row
+            RETURN gds.graph.project('g', row[0], row[1], {relationshipProperties: {w: row[2]}})""",
+            weight=weight,
+        ).consume()
+        keys = {"sourceNodes": 0, "walkLength": 3, "walksPerNode": 5_000, "randomSeed": 1}
+        keys |= {"relationshipWeightProperty": "w", "returnFactor": back, "inOutFactor": outward}
+        ends = db.execute(
+            "CALL gds.randomWalk.stream('g', $keys) YIELD nodeIds RETURN nodeIds[2]", keys=keys
+        ).value()
+    odds = np.array([weight / back, 0, 2, 3 / outward])
+    assert np.bincount(ends, minlength=4) / len(ends) == pytest.approx(odds / odds.sum(), abs=0.03)
 
-    @samyama.function("test.later")
-    def later(name: str) -> str:
-        started.set()
-        assert is_committed.wait(60)
-        return name
 
-    @samyama.procedure("test.write", mode="WRITE", commits=True)
-    def write(context: samyama.ProcedureContext, name: str) -> Iterator[Written]:
-        yield Written(context.projection(name).write("d", [1, 1, 1]))
+def test_node2vec_places_neighbors_close_to_each_other(run_query: RunQuery) -> None:
+    assert link_accuracy(run_query, EDGES, "g") > 0.85
 
-    with samyama.open() as db, db.session() as session, ThreadPoolExecutor() as threads:
-        db.register(later)
-        db.register(write)
-        db.execute("CREATE (:Old)-[:R]->(:Old {last: true})").consume()
-        transaction = session.begin_transaction()
-        transaction.run("MATCH (n {last: true}) CREATE (n)-[:R]->(:New)").consume()
-        transaction.run("CALL gds.graph.project('g', '*', '*')").consume()
-        running = threads.submit(lambda: db.execute(f"CALL {call}").value())
-        assert started.wait(60), running.result()
-        transaction.commit()
-        is_committed.set()
-        assert running.result() == [2]
-        assert db.execute("MATCH (n:New) RETURN n.d, COUNT { (n)--() }").values() == [[None, 1]]
+
+def test_the_filtered_search_finds_the_nearest_targets(run_query: RunQuery) -> None:
+    query = """
+        CALL gds.knn.filtered.stream('g', {nodeProperties: 'k', topK: 1, randomSeed: 1,
+          sourceNodeFilter: range(1, 4000, 4), targetNodeFilter: range(0, 4000, 4)})
+        YIELD node1, node2 RETURN node1 - node2, count(*)"""
+    assert run_query(query, {}) == [[1, 1_000]]
+
+
+def test_a_topological_sort_omits_what_a_cycle_reaches() -> None:
+    with samyama.open() as db:
+        load_planted(query_function(db), 5, [[4, 3], [3, 2], [2, 1], [1, 2], [1, 0]])
+        assert db.execute("CALL gds.dag.topologicalSort.stream({})").value() == [4, 3]
+
+
+@pytest.mark.parametrize(("dtype", "item_bytes"), [("float32", 4), ("float64", 24)])
+def test_embeddings_keep_their_precision_and_are_estimated(dtype: str, item_bytes: int) -> None:
+    vectors, nodes = (
+        np.random.default_rng(1).random((300, 768), dtype),
+        "{N: {properties: 'v'}}, '*'",
+    )
+    with samyama.open() as db:
+        db.execute("UNWIND $vectors + [null] AS v CREATE (:N {v: v})", vectors=vectors)
+        db.execute(f"CALL gds.graph.project('g', {nodes})").consume()
+        for call in (f"project.estimate({nodes}) YIELD bytesMax", "list() YIELD sizeInBytes"):
+            assert db.execute(f"CALL gds.graph.{call}").value() == pytest.approx(
+                [item_bytes * vectors.size], rel=0.1
+            )
+        streamed = db.execute(
+            "CALL gds.graph.nodeProperty.stream('g', 'v') YIELD propertyValue"
+        ).value()
+    assert streamed == [*vectors.tolist(), None]
+
+
+def test_a_retry_replays_virtual_entities() -> None:
+    query = """
+        MATCH (a {k: 0}) CREATE () WITH a, apoc.create.vNode(['V'], {x: 1}) AS v
+        CALL gds.bfs.stream('g', {sourceNode: a}) YIELD path RETURN path, v, apoc.create.vRelationship(a, 'T', {}, v)"""
+    with samyama.open() as db:
+        load_planted(query_function(db), 2, [[0, 1]])
+        db.execute(PROJECT).consume()
+        with BoltConnection(db.serve().uri.removeprefix("bolt://")) as client:
+            first, retry = (
+                client.run(query, tx_metadata={"samyama.idempotency_key": "once"}).rows
+                for _ in range(2)
+            )
+        assert None not in first[0]
+        assert (retry, db.execute("RETURN COUNT { () }").value()) == (first, [3])
 
 
 def test_a_write_skips_deleted_nodes() -> None:
@@ -327,6 +396,13 @@ def test_a_write_skips_deleted_nodes() -> None:
             " targetNodeProperties: {x: 0.5}})",
             "a float cannot represent",
         ),
+        ("CALL gds.graph.filter('h', 'g', 'n.absent > 1', '*')", "got `n.absent`"),
+        ("CALL gds.graph.filter('h', 'g', '*', 'n:N')", "r:Name"),
+        ("CALL gds.graph.project.rows('h', [[1, 2]], true)", "was not created by"),
+        (
+            "CALL gds.knn.filtered.stats('g', {nodeProperties: 'k', sourceNodeFilter: 'M'})",
+            "missing",
+        ),
         ("RETURN gds.graph.project('h', 'text')", "must be a node"),
         (
             "RETURN gds.graph.project('h', 1, 2, {relationshipType: apoc.text.repeat('x', 1001)})",
@@ -345,6 +421,10 @@ def test_the_memory_of_an_algorithm_does_not_count_towards_the_limit_of_its_quer
         for _ in range(20):
             db.execute("UNWIND range(1, 1000) AS i CREATE (:N)-[:R]->(:N)")
         db.execute("CALL gds.graph.project('g', 'N', {R: {orientation: 'UNDIRECTED'}})").consume()
+        project = """
+            MATCH (a)-->(b) UNWIND range(1, 10) AS w
+            RETURN gds.graph.project('rows', a, b, {relationshipProperties: {w: w}}).relationshipCount"""
+        assert db.execute(project).value() == [200_000]
         for name in ("louvain", "leiden"):
             assert db.execute(f"CALL gds.{name}.stats('g') YIELD communityCount").value() == [
                 20_000

@@ -1,7 +1,10 @@
 //! Path finding. Sources and targets are positions.
 
 pub mod dijkstra;
+pub mod spanning_tree;
+pub mod topological;
 pub mod traversal;
+pub mod walks;
 pub mod yen;
 
 use std::cmp::Ordering;

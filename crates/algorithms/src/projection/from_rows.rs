@@ -7,7 +7,8 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::excerpt;
-use samyama_graph::{Map, Value};
+use samyama_exec::expression::functions::gds_projection::{NODE_RECORD, RELATIONSHIP_RECORD, SHAPE_RECORD};
+use samyama_graph::{Map, Value, decode_value};
 
 use super::{check_node_count, node_property_array, relationship_weight};
 use crate::array::Array;
@@ -19,6 +20,8 @@ use crate::transform::relationships::{ParallelMerge, RelationshipArrays, Relatio
 const ALL: &str = "__ALL__";
 /// Memory per entry, covering both the builder's arrays and the final ones.
 const ENTRY_BYTES: usize = 96;
+/// A decoded record takes at most this many times its encoded size.
+const DECODING_FACTOR: usize = 48;
 pub const NAMES_MAX: usize = 1_000;
 const NAME_BYTES_MAX: usize = 1_000;
 
@@ -52,43 +55,37 @@ type ProjectionOutput = (
 
 input! {
     pub struct ReadRows<'a> {
-        /// Lists of a source id, a target id and a GDS `dataConfig`.
+        /// The chunks of [`samyama_exec::expression::functions::gds_projection`].
         rows: &'a Value,
         undirected: Vec<&'a str>,
     }
 }
 
 pub fn from_aggregation(input: ReadRows<'_>, job: &Computation<'_>) -> Result<ProjectionOutput, ExecError> {
-    const KEYS: [&str; 6] = [
-        "sourceNodeLabels",
-        "sourceNodeProperties",
-        "targetNodeLabels",
-        "targetNodeProperties",
-        "relationshipType",
-        "relationshipProperties",
-    ];
-    let (mut projection, empty) = (RowProjection::default(), Map::new());
-    for row in items_of(input.rows) {
-        let (source, target, data) = match items_of(row) {
-            [source, target, Value::Map(data)] => (source, target, &**data),
-            [source, target, Value::Null] => (source, target, &empty),
-            _ => {
-                return Err(
-                    job.failed("expected a source, a target and a `dataConfig` (a map or null) in each row")
-                );
+    let malformed = || job.failed("`rows` was not created by the function gds.graph.project");
+    let (mut projection, mut shape, mut longest) =
+        (RowProjection::default(), (Value::Null, Arc::default()), 0);
+    for chunk in items_of(input.rows) {
+        let Value::Bytes(bytes) = chunk else { return Err(malformed()) };
+        job.grow_by(DECODING_FACTOR * bytes.len().saturating_sub(longest))?;
+        longest = longest.max(bytes.len());
+        let mut rest = &bytes[..];
+        while let Some(&tag) = rest.split_off_first() {
+            match (tag, items_of(&decode_value(&mut rest).map_err(|_| malformed())?)) {
+                (NODE_RECORD, [id, labels, properties]) => {
+                    projection.add_node(id, labels, map_of(properties, job)?, job)?
+                }
+                (SHAPE_RECORD, [type_name, Value::Map(keys)]) => {
+                    shape = (type_name.clone(), Arc::clone(keys))
+                }
+                (RELATIONSHIP_RECORD, [Value::Integer(source), Value::Integer(target), values @ ..])
+                    if [source, target].iter().all(|id| projection.nodes.contains_key(id)) =>
+                {
+                    let properties = shape.1.iter().map(|(key, _)| key).zip(values);
+                    projection.add_relationship((*source, *target), &shape.0, properties, job)?;
+                }
+                _ => return Err(malformed()),
             }
-        };
-        if let Some((key, _)) = data.iter().find(|(key, _)| !KEYS.contains(&&***key)) {
-            return Err(
-                job.failed(&format!("`dataConfig` has no key `{key}`. Valid keys are {}", KEYS.join(", ")))
-            );
-        }
-        let [source_labels, source_properties, target_labels, target_properties, type_name, properties] =
-            KEYS.map(|key| data.get(key).unwrap_or(&Value::Null));
-        let source = projection.add_node(source, source_labels, map_of(source_properties, job)?, job)?;
-        if !target.is_null() {
-            let target = projection.add_node(target, target_labels, map_of(target_properties, job)?, job)?;
-            projection.add_relationship((source, target), type_name, map_of(properties, job)?, job)?;
         }
     }
     projection.finish(&input.undirected, job)
@@ -113,12 +110,12 @@ pub fn from_queries(
     let take = |row: &mut Map, column| row.remove(column).unwrap_or_default();
     each_row(input.node_query, &parameters, job, |mut row, job| {
         let (id, labels) = (take(&mut row, "id"), take(&mut row, "labels"));
-        projection.add_node(&id, &labels, Some(&row), job).map(drop)
+        projection.add_node(&id, &labels, Some(&row), job)
     })?;
     each_row(input.relationship_query, &parameters, job, |mut row, job| {
         let ends = (id_of(&take(&mut row, "source"), job)?, id_of(&take(&mut row, "target"), job)?);
         match [ends.0, ends.1].into_iter().find(|id| !projection.nodes.contains_key(id)) {
-            None => projection.add_relationship(ends, &take(&mut row, "type"), Some(&row), job),
+            None => projection.add_relationship(ends, &take(&mut row, "type"), row.iter(), job),
             Some(id) if validates => Err(job.failed(&format!(
                 "a relationship references node {id}, which is not projected. `validateRelationships: \
                  false` skips it"
@@ -199,12 +196,12 @@ impl RowProjection {
         labels: &Value,
         properties: Option<&Map>,
         job: &Computation<'_>,
-    ) -> Result<i64, ExecError> {
+    ) -> Result<(), ExecError> {
         job.step(0)?;
         let id = id_of(id, job)?;
         let is_described = !labels.is_null() || properties.is_some();
         match self.nodes.get(&id) {
-            Some(was_described) if *was_described || !is_described => return Ok(id),
+            Some(was_described) if *was_described || !is_described => return Ok(()),
             _ => self.nodes.insert(id, is_described),
         };
         let labels = if let Value::List(items) = labels { items } else { std::slice::from_ref(labels) };
@@ -215,19 +212,19 @@ impl RowProjection {
             job.grow(value)?;
             entry_of(&mut self.properties, key, job)?.push((id, value.clone()));
         }
-        job.grow_by(ENTRY_BYTES * (1 + labels.len() + properties.map_or(0, Map::len))).map(|()| id)
+        job.grow_by(ENTRY_BYTES * (1 + labels.len() + properties.map_or(0, Map::len)))
     }
 
-    fn add_relationship(
+    fn add_relationship<'v>(
         &mut self,
         ends: (i64, i64),
         type_name: &Value,
-        properties: Option<&Map>,
+        properties: impl Iterator<Item = (&'v Arc<str>, &'v Value)>,
         job: &Computation<'_>,
     ) -> Result<(), ExecError> {
         job.step(0)?;
         let rows = entry_of(&mut self.types, &name_of(type_name, job)?, job)?;
-        for (key, value) in properties.into_iter().flat_map(Map::iter) {
+        for (key, value) in properties {
             let weights = entry_of(&mut rows.properties, key, job)?;
             job.grow_by(2 * size_of::<f64>() * (rows.ends.len() + 1 - weights.len()))?;
             weights.resize(rows.ends.len(), f64::NAN);
@@ -268,7 +265,7 @@ impl RowProjection {
                 .iter()
                 .filter(|(_, members)| members.iter().any(|position| is_set[*position as usize]));
             let owners = owners.map(|(name, _)| Arc::clone(name)).collect();
-            let values = node_property_array(&key, values, job)?;
+            let values = node_property_array(&key, ids.len(), |position| values[position].clone(), job)?;
             properties.push((key, values, owners));
         }
         let mut types = Vec::new();

@@ -57,19 +57,20 @@ input! {
 
 pub fn node_property(input: ReadNodeProperty<'_>, job: &Computation<'_>) -> Result<Array, ExecError> {
     let (graph, ids) = (job.context.graph(), input.ids);
-    let mut values = vec![Value::Null; ids.len()];
-    for (positions, key, default) in input.sources {
-        let key = graph.property_key(key);
-        for &position in positions {
-            let id = NodeId(ids[position as usize] as u64);
-            let stored = key.map(|key| graph.node_property(id, key)).filter(|value| !value.is_null());
-            job.step(if let Some(Value::List(items)) = &stored { items.len() } else { 0 })?;
-            job.grow(stored.as_ref().unwrap_or(default))?;
-            let value = &mut values[position as usize];
-            *value = stored.unwrap_or_else(|| if value.is_null() { default.clone() } else { value.clone() });
-        }
-    }
-    node_property_array(input.name, values, job)
+    let keys: Vec<_> = input.sources.iter().map(|(_, key, _)| graph.property_key(key)).collect();
+    let value_at = |position: usize| {
+        let has_node = |positions: &[i64]| {
+            positions.len() == ids.len() || positions.binary_search(&(position as i64)).is_ok()
+        };
+        let sources = input.sources.iter().zip(&keys).filter(|((positions, ..), _)| has_node(positions));
+        let stored = sources
+            .clone()
+            .rev()
+            .filter_map(|(_, key)| Some(graph.node_property(NodeId(ids[position] as u64), (*key)?)));
+        let defaults = sources.map(|((.., default), _)| (*default).clone());
+        stored.chain(defaults).find(|value| !value.is_null()).unwrap_or_default()
+    };
+    node_property_array(input.name, ids.len(), value_at, job)
 }
 
 /// Finds the position of a node by its id.

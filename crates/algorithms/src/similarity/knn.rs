@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 use samyama_exec::ExecError;
 
 use super::metrics::ComparedProperty;
-use super::{ScoredNode, SimilarPairs, pairs};
+use super::{ScoredNode, SimilarPairs, pairs, selection};
 use crate::array::Array;
 use crate::computation::Computation;
 use crate::operands::input;
@@ -18,12 +18,15 @@ use crate::operands::input;
 const CHUNK_NODES: usize = 32;
 /// Shorter lists get stuck in local optima, so a small `top_k` takes a prefix of a longer list.
 const LIST_LENGTH_MIN: usize = 10;
+/// With at most this many sources or targets, comparing all pairs is cheaper than the search.
+const EXHAUSTIVE_NODES_MAX: usize = 500;
 
 /// A node's best neighbors so far, best first. The flag marks those whose own neighbors are unexplored.
 type NeighborList = Vec<(ScoredNode, bool)>;
 
 /// Per-thread scratch space and counters.
-struct KnnWorker {
+struct KnnWorker<'a> {
+    is_target: &'a [bool],
     /// For each node, the last node that was compared with it in this round.
     compared_with: Vec<u32>,
     /// The nodes that the current one is about to be compared with.
@@ -37,6 +40,9 @@ input! {
         count: usize,
         /// Names with their values and metrics.
         properties: Vec<(&'a str, &'a Array, &'a str)>,
+        /// The positions that can be the first and the second node of a pair. None means all.
+        sources: Option<&'a [i64]>,
+        targets: Option<&'a [i64]>,
         top_k: usize,
         cutoff: f64,
         rounds: usize,
@@ -53,9 +59,15 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
     let compare = |(name, values, metric)| ComparedProperty::new(name, values, metric, job);
     let properties = input.properties.into_iter().map(compare).collect::<Result<Vec<_>, _>>()?;
     let (count, top_k, rounds) = (input.count, input.top_k, input.rounds);
-    let length = top_k.max(LIST_LENGTH_MIN).min(count.saturating_sub(1));
+    let [is_source, is_target] = [input.sources, input.targets].map(|positions| selection(positions, count));
+    let targets: Vec<_> = (0..count).filter(|node| is_target[*node]).collect();
+    let is_exhaustive = targets.len().min(input.sources.map_or(count, <[_]>::len)) <= EXHAUSTIVE_NODES_MAX;
+    // The search moves through the lists of the targets, so they need theirs too.
+    let has_list = |node: usize| is_source[node] || is_target[node] && !is_exhaustive;
+    let chunk_nodes = if is_exhaustive { 1 } else { CHUNK_NODES };
+    let length = top_k.max(LIST_LENGTH_MIN).min(targets.len());
     let samples = (2.0 * length as f64 * input.sample_rate).ceil() as usize;
-    let (seed, random_joins) = (input.seed as u64, input.random_joins.min(count));
+    let (seed, random_joins) = (input.seed as u64, input.random_joins.min(targets.len()));
     let mut lists = vec![NeighborList::new(); count];
     let (mut round, mut comparisons, mut has_converged) = (0, 0, false);
     // An initial round fills the lists with random nodes.
@@ -66,18 +78,23 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
         };
         let links = sampled_links(&mut lists, samples, &mut random_for(count));
         let new_worker = || KnnWorker {
+            is_target: &is_target,
             compared_with: vec![u32::MAX; count],
             candidates: Vec::new(),
             comparisons: 0,
             changes: 0,
         };
-        let workers = job.in_parallel(&mut lists, CHUNK_NODES, new_worker, |worker, first, chunk| {
-            for (list, node) in chunk.iter_mut().zip(first..) {
+        let workers = job.in_parallel(&mut lists, chunk_nodes, new_worker, |worker, first, chunk| {
+            for (list, node) in chunk.iter_mut().zip(first..).filter(|(_, node)| has_list(*node)) {
                 let mut random = random_for(node);
+                let mut random_target = || targets[random.random_range(0..targets.len())];
                 let existing = list.iter().map(|(existing, _)| existing.node as usize).chain([node]);
                 existing.for_each(|existing| worker.compared_with[existing] = node as u32);
-                while list.len() < length {
-                    worker.offer(node, random.random_range(0..count));
+                if is_exhaustive && round == 0 {
+                    targets.iter().for_each(|target| worker.offer(node, *target));
+                }
+                while list.len() < length.min(targets.len() - usize::from(is_target[node])) {
+                    worker.offer(node, random_target());
                     worker.compare(node, list, length, &properties);
                 }
                 for &(middle, is_new) in &links[node] {
@@ -87,20 +104,24 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
                         worker.offer(node, other as usize);
                     }
                 }
-                (0..random_joins).for_each(|_| worker.offer(node, random.random_range(0..count)));
+                (0..random_joins).for_each(|_| worker.offer(node, random_target()));
                 worker.compare(node, list, length, &properties);
             }
         })?;
         comparisons += workers.iter().map(|worker| worker.comparisons).sum::<usize>();
         let changes = workers.iter().map(|worker| worker.changes).sum::<usize>();
-        has_converged = round > 0 && changes as f64 <= input.delta_threshold * (count * length) as f64;
+        has_converged = round > 0
+            && changes as f64 <= input.delta_threshold * lists.iter().map(Vec::len).sum::<usize>() as f64;
         round += 1;
     }
     let cutoff = input.cutoff;
-    let best = |list: NeighborList| {
-        list.into_iter().take(top_k).map(|(other, _)| other).filter(move |other| other.similarity >= cutoff)
+    let best = |(list, is_source): (NeighborList, bool)| {
+        list.into_iter()
+            .take(if is_source { top_k } else { 0 })
+            .map(|(other, _)| other)
+            .filter(move |other| other.similarity >= cutoff)
     };
-    Ok((pairs(lists.into_iter().map(best), 0), round - 1, comparisons, has_converged))
+    Ok((pairs(lists.into_iter().zip(is_source).map(best), 0), round - 1, comparisons, has_converged))
 }
 
 /// Returns each node's neighbors plus up to `samples` reverse neighbors, and clears the flags.
@@ -127,11 +148,13 @@ fn sampled_links(
     links
 }
 
-impl KnnWorker {
+impl KnnWorker<'_> {
     /// Adds `other` as a candidate unless it was already considered for this node.
     #[inline]
     fn offer(&mut self, node: usize, other: usize) {
-        if std::mem::replace(&mut self.compared_with[other], node as u32) != node as u32 {
+        if self.is_target[other]
+            && std::mem::replace(&mut self.compared_with[other], node as u32) != node as u32
+        {
             self.candidates.push(other as u32);
         }
     }

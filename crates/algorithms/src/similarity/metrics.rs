@@ -2,7 +2,7 @@
 
 use samyama_exec::ExecError;
 
-use crate::array::Array;
+use crate::array::{Array, sum_of};
 use crate::computation::Computation;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -44,7 +44,9 @@ impl ComparedProperty {
             job.grow_by(2 * size_of_val(vector))?;
             let length_differs =
                 vector.is_empty() || offsets.get(1).is_some_and(|first| *first != vector.len());
-            if vector.iter().any(|number| !number.is_finite()) || (!is_set && length_differs) {
+            // As in GDS, a missing number is similar to nothing.
+            let is_list = !matches!(values, Array::Integers(_) | Array::Floats(_));
+            if (is_list && vector.iter().any(|number| !number.is_finite())) || (!is_set && length_differs) {
                 return Err(
                     job.failed(&format!("each node needs `{name}`, with finite numbers and the same length"))
                 );
@@ -100,19 +102,6 @@ impl ComparedProperty {
         };
         if similarity.is_nan() { 0.0 } else { similarity.clamp(0.0, 1.0) }
     }
-}
-
-/// Uses several accumulators so that the compiler can vectorize the loop.
-#[inline]
-fn sum_of(left: &[f64], right: &[f64], term: impl Fn(f64, f64) -> f64) -> f64 {
-    const LANES: usize = 8;
-    let ((left_chunks, left_rest), (right_chunks, right_rest)) =
-        (left.as_chunks::<LANES>(), right.as_chunks::<LANES>());
-    let mut sums = [0.0; LANES];
-    for (a, b) in left_chunks.iter().zip(right_chunks) {
-        (0..LANES).for_each(|lane| sums[lane] += term(a[lane], b[lane]));
-    }
-    left_rest.iter().zip(right_rest).fold(sums.iter().sum(), |sum, (a, b)| sum + term(*a, *b))
 }
 
 fn common_count(mut left: &[f64], mut right: &[f64]) -> f64 {

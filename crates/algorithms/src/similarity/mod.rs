@@ -19,6 +19,13 @@ impl ScoredNode {
     }
 }
 
+/// Returns a flag for each node. None selects all.
+fn selection(positions: Option<&[i64]>, count: usize) -> Vec<bool> {
+    let mut is_selected = vec![positions.is_none(); count];
+    positions.into_iter().flatten().for_each(|position| is_selected[*position as usize] = true);
+    is_selected
+}
+
 /// The positions of both nodes of each pair, and its similarity.
 type SimilarPairs = (Vec<u32>, Vec<u32>, Vec<f64>);
 

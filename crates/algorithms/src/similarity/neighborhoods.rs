@@ -2,7 +2,7 @@
 
 use samyama_exec::ExecError;
 
-use super::{ScoredNode, SimilarPairs, pairs};
+use super::{ScoredNode, SimilarPairs, pairs, selection};
 use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
 use crate::operands::input;
@@ -15,6 +15,9 @@ input! {
         graph: Topology<'a>,
         metric: &'a str,
         cutoff: f64,
+        /// The positions that can be the first and the second node of a pair. None means all.
+        sources: Option<&'a [i64]>,
+        targets: Option<&'a [i64]>,
         top_k: usize,
         top_n: usize,
         degree_min: usize,
@@ -46,6 +49,10 @@ pub fn node_similarity(
     let sizes: Vec<f64> = (0..count)
         .map(|node| if degrees.contains(&graph.adjacency.degree(node)) { size(node) } else { f64::NAN })
         .collect();
+    let [is_source, is_target] = [input.sources, input.targets].map(|positions| {
+        let selected = selection(positions, count).into_iter().zip(&sizes);
+        selected.map(|(is_selected, size)| is_selected && !size.is_nan()).collect::<Vec<_>>()
+    });
     let similarity = |common: f64, left: f64, right: f64| {
         common
             / if is_cosine {
@@ -63,7 +70,7 @@ pub fn node_similarity(
         CHUNK_NODES,
         new_state,
         |(common, found): &mut (Vec<f64>, Vec<ScoredNode>), first, chunk| {
-            for (list, node) in chunk.iter_mut().zip(first..).filter(|(_, node)| !sizes[*node].is_nan()) {
+            for (list, node) in chunk.iter_mut().zip(first..).filter(|(_, node)| is_source[*node]) {
                 found.clear();
                 for (target, weight) in graph.edges(node) {
                     for (other, other_weight) in incoming.edges(target) {
@@ -75,7 +82,7 @@ pub fn node_similarity(
                     }
                 }
                 // Only this cutoff admits nodes with no common neighbor, and the first few suffice.
-                let unrelated = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
+                let unrelated = (0..count).filter(|other| common[*other] == 0.0 && is_target[*other]);
                 let limit = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
                 found.extend(
                     unrelated.take(limit).map(|other| ScoredNode { node: other as u32, similarity: 0.0 }),
@@ -85,7 +92,7 @@ pub fn node_similarity(
                     other.similarity = similarity(shared, sizes[node], sizes[other.node as usize]);
                     other.node as usize != node
                         && other.similarity >= cutoff
-                        && !sizes[other.node as usize].is_nan()
+                        && is_target[other.node as usize]
                 });
                 if found.len() > top_k {
                     found.select_nth_unstable_by(top_k, ScoredNode::best_first);
@@ -96,6 +103,6 @@ pub fn node_similarity(
             }
         },
     )?;
-    let compared = sizes.iter().filter(|size| !size.is_nan()).count();
+    let compared = is_source.iter().filter(|is_source| **is_source).count();
     Ok((pairs(lists.into_iter().map(Vec::into_iter), input.top_n), compared))
 }

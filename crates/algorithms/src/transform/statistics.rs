@@ -1,11 +1,11 @@
-//! Summarizes and rescales the results of an algorithm.
+//! Summarizes the results of an algorithm.
 
 use rustc_hash::FxHashMap;
 
 use crate::array::Array;
 use crate::operands::{OutputList, input};
 
-fn mean_and_deviation(values: &[f64]) -> (f64, f64) {
+pub(super) fn mean_and_deviation(values: &[f64]) -> (f64, f64) {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     (mean, (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / values.len() as f64).sqrt())
 }
@@ -26,33 +26,6 @@ pub fn distribution(input: Distribution<'_>) -> (f64, f64, OutputList<f64>) {
     values.sort_unstable_by(f64::total_cmp);
     let rank = |fraction: f64| ((fraction * values.len() as f64).round() as usize).clamp(1, values.len());
     (sum, deviation, input.fractions.iter().map(|fraction| values[rank(*fraction) - 1]).collect())
-}
-
-input! {
-    pub struct Scale<'a> {
-        values: &'a [f64],
-        scaler: &'a str,
-    }
-}
-
-pub fn scale(input: Scale<'_>) -> Vec<f64> {
-    let values = input.values;
-    let (mean, deviation) = mean_and_deviation(values);
-    let min = values.iter().copied().fold(f64::INFINITY, f64::min);
-    let max = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
-    let (shift, divisor) = match input.scaler {
-        "LOG" => return values.iter().map(|value| value.ln()).collect(),
-        "MINMAX" => (min, max - min),
-        "MAX" => (0.0, max.abs().max(min.abs())),
-        "MEAN" => (mean, max - min),
-        "STDSCORE" => (mean, deviation),
-        "CENTER" => (mean, 1.0),
-        "L1NORM" => (0.0, values.iter().map(|value| value.abs()).sum()),
-        "L2NORM" => (0.0, values.iter().map(|value| value * value).sum::<f64>().sqrt()),
-        _ => (0.0, 1.0),
-    };
-    let scaled = |value: &f64| if divisor < 1e-15 { 0.0 } else { (value - shift) / divisor };
-    values.iter().map(scaled).collect()
 }
 
 input! {
@@ -92,12 +65,6 @@ mod tests {
         };
         assert_eq!(compute(vec![9, 2, 4, 4, 4, 5, 5, 7]), (40.0, 2.0, [2.0, 4.0, 9.0].into()));
         assert_eq!(compute(vec![]), (0.0, 0.0, [0.0; 3].into()));
-    }
-
-    #[test]
-    fn scaling_equal_values_does_not_divide_by_zero() {
-        assert_eq!(scale(Scale { values: &[1.0, 2.0, 5.0], scaler: "MINMAX" }), [0.0, 0.25, 1.0]);
-        assert_eq!(scale(Scale { values: &[3.0, 3.0], scaler: "MINMAX" }), [0.0, 0.0]);
     }
 
     #[test]

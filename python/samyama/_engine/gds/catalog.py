@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from samyama._engine.gds.configuration import JobConfig
 from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
 from samyama._engine.gds.projection import Projection
-from samyama._engine.gds.requests import DescribeCaller, HasNewNodes, MayTerminate
+from samyama._engine.gds.requests import AwaitCommitted, DescribeCaller, MayTerminate
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Caller", "Entry", "Job"]
@@ -98,14 +98,11 @@ class Caller:
     def add(self, name: str, projection: Projection) -> None:
         """Stores a projection. It survives even if the statement later fails or is retried.
 
-        The ids of nodes created by a failed attempt are reused, so the projection must not contain them.
+        It must hold only committed nodes, because the id of any other can be reused.
         """
         self.check_new(name)
-        if projection.are_stored and self.engine.context.send(HasNewNodes(projection.ids)):
-            raise ProcedureError(
-                f"`{name}` would have nodes that this statement has created. Create them in one statement,"
-                " and project them in the next"
-            )
+        if projection.are_stored:
+            self.engine.context.send(AwaitCommitted())
         entry = Entry(name, projection, self.user, self._scope)
         if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
             raise ProcedureError(f"A graph with name '{name}' already exists.")

@@ -20,6 +20,7 @@ __all__ = [
     "NodeId",
     "NonNegative",
     "Positive",
+    "as_list",
     "as_map",
     "parse_names",
     "read",
@@ -100,6 +101,10 @@ def read(config: Map | None, kind: type[K]) -> K:
 def as_map(*parts: Config) -> dict[str, Any]:
     """Returns the configuration with its defaults, for the column ``configuration``."""
     return {key: value for part in parts for key, value in msgspec.to_builtins(part).items()}
+
+
+def as_list(nodes: int | list[int]) -> list[int]:
+    return nodes if isinstance(nodes, list) else [nodes]
 
 
 def parse_names(config: object, what: str) -> list[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Iterable
 from typing import TypeVar
 
 from msgspec.structs import astuple
@@ -49,6 +50,9 @@ class Engine:
         memory_bytes = values.memory_bytes * positions.count // max(values.count, 1)
         return self.compute(ops.Gather(values=values, positions=positions), memory_bytes)
 
+    def array(self, numbers: Iterable[float]) -> Array:
+        return self.compute(ops.FromNumbers(numbers=tuple(numbers)))
+
     def is_yielded(self, column: str) -> bool:
         """Returns whether the statement uses a column."""
         return self.context.send(IsYielded(column))
@@ -57,16 +61,14 @@ class Engine:
         """Emits one row per array index. Columns that are not arrays are constant."""
         self.context.send(EmitTable(columns, first, end))
 
-    def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
+    def commit(self, query: str, *columns: Array) -> int:
         """Runs a query for batches of rows, each in its own transaction, and returns the sum of its results.
 
-        The query gets ``$rows``, each with node ids and then values, and returns one count. A row is skipped unless
-        the calling statement sees all its nodes. A projection can have the id of a node that was never committed, and
-        a later leader gives that id to another node. The id of a committed node is never reused.
+        The query gets ``$rows``, each with a value of every column, and returns one count.
         """
         first = written = 0
-        while first < ids[0].count:
-            rows, count = self.context.send(TakeBatch((*ids, *values), first, len(ids)))
+        while first < columns[0].count:
+            rows, count = self.context.send(TakeBatch(columns, first))
             outcome = self.context.commit(query, rows=rows)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} ({written} were written before.)")

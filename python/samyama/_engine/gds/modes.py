@@ -129,7 +129,7 @@ def _estimate(
     else:
         counted, (size, _) = _native(caller, graph, SizeConfig, JobConfig)
         counted.override_counts(size)
-        projection_bytes = counted.memory_bytes
+        projection_bytes = counted.estimate_bytes()
     nodes, relationships = counted.node_count, counted.relationship_count
     threads = min(caller.engine.threads, job.concurrency or caller.engine.threads)
     size_bytes = projection_bytes + algorithm.memory_bytes(Size(nodes, relationships, threads))

@@ -36,6 +36,11 @@ AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
 _NEUTRAL_ELEMENTS = {"SUM": 0.0, "MIN": math.inf, "MAX": -math.inf}
 #: A long list default counts as several properties.
 _PROPERTIES_MAX = 2_000
+_SAMPLE_NODES = 1_000
+
+
+def _label_test(name: str) -> str:
+    return "" if name == "*" else f":{quoted_name(name)}"
 
 
 def choice(config: str, choices: tuple[str, ...], what: str) -> str:
@@ -207,7 +212,7 @@ class NativeProjection:
             )
 
     def _count(self, pattern: str, name: str) -> int:
-        query = f"MATCH {pattern.format('' if name == '*' else ':' + quoted_name(name))} RETURN count(*) AS count"
+        query = f"MATCH {pattern.format(_label_test(name))} RETURN count(*) AS count"
         return int(self._engine.context.run(query)[0]["count"])
 
     def _check_names(self) -> None:
@@ -245,15 +250,31 @@ class NativeProjection:
             4 + 8 * len(self._types[name].properties)
         )
 
-    @property
-    def memory_bytes(self) -> int:
-        """Excludes list elements."""
+    def estimate_bytes(self) -> int:
         properties = len({name for spec in self._labels.values() for name in spec.properties})
-        return (
-            self._nodes_bytes()
-            + 48 * properties * self.node_count
-            + sum(map(self._relationships_bytes, self._types))
+        total = self._nodes_bytes() + 48 * properties * self.node_count
+        for spec, count in zip(self._labels.values(), self._label_counts, strict=False):
+            total += sum(
+                count * self._sample_bytes(spec.label, mapping)
+                for mapping in spec.properties.values()
+            )
+        return total + sum(map(self._relationships_bytes, self._types))
+
+    def _sample_bytes(self, label: str, mapping: _NodePropertyConfig) -> int:
+        """Returns the mean size of a projected value, which for a list depends on its length and precision."""
+        query = f"""
+            MATCH (n{_label_test(label)}) WHERE n[$key] IS NOT NULL OR $default IS NOT NULL
+            RETURN id(n) AS id LIMIT {_SAMPLE_NODES}"""
+        rows = self._engine.context.run(query, key=mapping.property, default=mapping.default_value)
+        ids, positions = (
+            self._engine.array(row["id"] for row in rows),
+            self._engine.array(range(len(rows))),
         )
+        sources = ((positions, mapping.property, mapping.default_value),)
+        sample = self._engine.compute(
+            ops.ReadNodeProperty(ids=ids, name=mapping.property, sources=sources)
+        )
+        return sample.memory_bytes // max(1, len(rows))
 
     def describe(self) -> dict[str, Any]:
         return {

@@ -157,6 +157,8 @@ class NodeSimilarity(Operation[tuple[tuple[Array, Array, Array], int]], kw_only=
     graph: tuple[Array, Array | None]
     metric: str
     cutoff: float
+    sources: Array | None = None
+    targets: Array | None = None
     top_k: int
     top_n: int
     degree_min: int
@@ -166,6 +168,8 @@ class NodeSimilarity(Operation[tuple[tuple[Array, Array, Array], int]], kw_only=
 class Knn(Operation[tuple[tuple[Array, Array, Array], int, int, bool]], kw_only=True):
     count: int
     properties: tuple[tuple[str, Array, str], ...]
+    sources: Array | None = None
+    targets: Array | None = None
     top_k: int
     cutoff: float
     rounds: int
@@ -185,6 +189,70 @@ class FastRp(Operation[Array], kw_only=True):
     normalization_strength: float
     feature_dimension: int
     features: tuple[Array, ...]
+
+
+class Node2Vec(Operation[tuple[Array, tuple[float, ...]]], kw_only=True):
+    walks: tuple[tuple[Array, Array], tuple[Array | None, int, int], tuple[float, float], int]
+    visits: Array
+    dimension: int
+    is_normalized: bool
+    reach: int
+    negative_samples: int
+    negative_exponent: float
+    positive_factor: float
+    learning_rates: tuple[float, ...]
+
+
+class SpanningTree(Operation[tuple[Array, Array, Array]], kw_only=True):
+    graph: tuple[Array, Array | None]
+    source: int
+    is_maximum: bool
+
+
+class TopologicalSort(Operation[tuple[Array, Array]], kw_only=True):
+    adjacency: Array
+
+
+class CumulativeWeights(Operation[Array], kw_only=True):
+    graph: tuple[Array, Array | None]
+
+
+class RandomWalks(Operation[tuple[Array, Array, Array, Array]], kw_only=True):
+    walks: tuple[tuple[Array, Array], tuple[Array | None, int, int], tuple[float, float], int]
+    first: int
+    end: int
+
+
+class CountVisits(Operation[Array], kw_only=True):
+    walks: tuple[tuple[Array, Array], tuple[Array | None, int, int], tuple[float, float], int]
+
+
+class ScaleProperties(Operation[tuple[Array, tuple[tuple[tuple[float, float, float, float], ...], ...]]], kw_only=True):
+    count: int
+    properties: tuple[tuple[str, Array], ...]
+    scaler: str
+    offset: float
+
+
+class FromNumbers(Operation[Array], kw_only=True):
+    numbers: tuple[object, ...]
+
+
+class Combine(Operation[Array], kw_only=True):
+    count: int
+    left: Array
+    operator: str
+    right: Array
+
+
+class FilterRelationships(Operation[tuple[Array, Array]], kw_only=True):
+    adjacency: Array
+    positions: Array
+    mask: Array
+
+
+class MaskPositions(Operation[Array], kw_only=True):
+    mask: Array
 
 
 class Edges(Operation[tuple[Array, Array]], kw_only=True):

@@ -8,17 +8,14 @@ import msgspec
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted
-from samyama._engine.gds.configuration import Name, NodeId, Positive
+from samyama._engine.gds.configuration import Name, NodeId, Positive, as_list
 from samyama._engine.gds.engine import Array
+from samyama._engine.gds.native import choice
 from samyama._engine.gds.projection import Subgraph
-from samyama._engine.gds.results import PathResult, TraversalResult
+from samyama._engine.gds.results import PathResult, TraversalResult, TreeResult
 from samyama._engine.procedures import ProcedureError
 
 __all__ = ["ALGORITHMS", "SingleSource"]
-
-
-def _as_list(nodes: int | list[int]) -> list[int]:
-    return nodes if isinstance(nodes, list) else [nodes]
 
 
 def _source(graph: Subgraph, node: int) -> int:
@@ -72,7 +69,7 @@ class Dijkstra(SingleSource, kw_only=True):
     target_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
 
     def run(self, graph: Subgraph) -> Outcome:
-        targets = _as_list(self.target_nodes)
+        targets = as_list(self.target_nodes)
         if (self.target_node is None) != bool(targets):
             raise ProcedureError(
                 "One of `targetNodes` or `targetNode` configuration parameters must be provided"
@@ -134,7 +131,7 @@ class Bfs(Algorithm, kw_only=True):
         operation = ops.Traverse(
             graph=self.topology(graph),
             source=_source(graph, self.source_node),
-            targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
+            targets=graph.find(as_list(self.target_nodes), "targetNodes"),
             depth_max=None if self.max_depth < 0 else self.max_depth,
             is_depth_first=isinstance(self, Dfs),
         )
@@ -148,4 +145,33 @@ class Dfs(Bfs, kw_only=True):
     NAME = "dfs"
 
 
-ALGORITHMS = (SingleSource, DeltaStepping, Dijkstra, AStar, Yens, Bfs, Dfs)
+class SpanningTree(Weighted, kw_only=True):
+    """Prim: the tree of minimum or maximum weight that connects the component of one node."""
+
+    NAME, RESULT, BYTES = "spanningTree", TreeResult, (96, 16, 0)
+    STREAM = "nodeId :: INTEGER, parentId :: INTEGER, weight :: FLOAT"
+    STATISTICS = "effectiveNodeCount :: INTEGER, totalWeight :: FLOAT"
+
+    source_node: NodeId
+    objective: str = "minimum"
+
+    def run(self, graph: Subgraph) -> Outcome:
+        graph.require_undirected()
+        operation = ops.SpanningTree(
+            graph=self.topology(graph),
+            source=_source(graph, self.source_node),
+            is_maximum=choice(self.objective, ("MINIMUM", "MAXIMUM"), "objective") == "MAXIMUM",
+        )
+        *ends, weights = self.compute(graph, operation)
+        return Outcome(
+            TreeResult(graph, ends, weights, self.source_node),
+            lambda: {
+                "effectiveNodeCount": weights.count + 1,
+                "totalWeight": graph.engine.compute(ops.Distribution(values=weights, fractions=()))[
+                    0
+                ],
+            },
+        )
+
+
+ALGORITHMS = (SingleSource, DeltaStepping, Dijkstra, AStar, Yens, Bfs, Dfs, SpanningTree)

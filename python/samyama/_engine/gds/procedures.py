@@ -16,7 +16,9 @@ from samyama._engine.gds import (
     embedding,
     paths,
     project,
+    scaling,
     similarity,
+    walks,
 )
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Size
@@ -34,6 +36,8 @@ ALGORITHMS: tuple[type[Algorithm], ...] = (
     *paths.ALGORITHMS,
     *similarity.ALGORITHMS,
     *embedding.ALGORITHMS,
+    *walks.ALGORITHMS,
+    *scaling.ALGORITHMS,
 )
 _BAR_CHARACTERS = 10
 
@@ -72,6 +76,27 @@ def all_pairs(caller: Caller, name: object, config: Map) -> None:
                 costs,
                 first=int(topology[1] is None),
             )
+
+
+class _SortConfig(Config, kw_only=True):
+    compute_max_distance_from_source: bool = False
+
+
+@gds(
+    "gds.dag.topologicalSort.stream(graphName :: ANY, configuration = {} :: MAP)"
+    " :: (nodeId :: INTEGER, maxDistanceFromSource :: FLOAT)"
+)
+def topological_sort(caller: Caller, name: object, config: Map) -> None:
+    """The nodes that no cycle reaches, each after all nodes that point to it."""
+    conf, selection, job = read_all(config, _SortConfig, SubgraphConfig, JobConfig)
+    with caller.job("topologicalSort", job):
+        engine, graph = caller.engine, subgraph_of(caller, name, selection)
+        order, depths = engine.compute(
+            ops.TopologicalSort(adjacency=graph.topology()[0]), 40 * graph.node_count
+        )
+    engine.emit(
+        engine.gather(graph.ids, order), depths if conf.compute_max_distance_from_source else None
+    )
 
 
 @gds(

@@ -12,6 +12,7 @@ from samyama._engine.gds.catalog import Caller, Entry
 from samyama._engine.gds.configuration import Config, JobConfig, Name, as_map, parse_names, read_all
 from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, format_size, gds
 from samyama._engine.gds.distribution import distribution
+from samyama._engine.gds.filtering import filter_projection
 from samyama._engine.gds.native import NativeConfig, NativeProjection, SizeConfig
 from samyama._engine.gds.projection import (
     NodeProperty,
@@ -71,7 +72,9 @@ def estimate(caller: Caller, nodes: object, relationships: object, config: Map) 
     _, conf, size = read_all(config, JobConfig, NativeConfig, SizeConfig)
     native = NativeProjection(caller.engine, nodes, relationships, conf)
     native.override_counts(size)
-    yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
+    yield estimate_row(
+        caller, native.estimate_bytes(), native.node_count, native.relationship_count
+    )
 
 
 def _from_rows(
@@ -111,7 +114,7 @@ class _RowConfig(Config, kw_only=True):
 def project_rows(
     caller: Caller, name: str, _: None, are_stored: bool, config: Map
 ) -> Iterator[Map]:
-    """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
+    """Implements the aggregating function gds.graph.project, which encodes `rows`."""
     (job, conf), stopwatch = read_all(config, JobConfig, _RowConfig), Stopwatch()
     caller.check_new(name)
     undirected = conf.undirected_relationship_types
@@ -128,8 +131,32 @@ def project_rows(
     }
 
 
-class _QueryConfig(Config, kw_only=True):
+class _Parameters(Config, kw_only=True):
     parameters: dict[str, Any] = field(default_factory=dict)
+
+
+@gds(
+    "gds.graph.filter(graphName :: STRING, fromGraphName :: STRING, nodeFilter :: STRING,"
+    " relationshipFilter :: STRING, configuration = {} :: MAP)"
+    f" :: (fromGraphName :: STRING, nodeFilter :: STRING, relationshipFilter :: STRING, {_PROJECT_COLUMNS})"
+)
+def filter_graph(
+    caller: Caller, name: str, source: str, nodes: str, relationships: str, config: Map
+) -> Iterator[Map]:
+    """Copy the part of a projection that satisfies predicates such as `n:Person AND n.age > 30` and `r.weight > $w`."""
+    (job, conf), stopwatch = read_all(config, JobConfig, _Parameters), Stopwatch()
+    caller.check_new(name)
+    with caller.job("Filtering", job):
+        graph = Subgraph(caller.engine, caller.get(source), "*", "*")
+        projection = filter_projection(graph, nodes, relationships, conf.parameters)
+    yield {
+        "fromGraphName": source,
+        **projection.configuration,
+        **_register(caller, name, projection, stopwatch),
+    }
+
+
+class _QueryConfig(_Parameters, kw_only=True):
     validate_relationships: bool = True
 
 

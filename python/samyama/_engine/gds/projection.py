@@ -175,6 +175,19 @@ class Subgraph:
         )
         return adjacency, weights
 
+    def label_mask(self, label: str) -> Array:
+        """Returns 1 for each node that has a label, and 0 for the others."""
+        engine, count = self.engine, self.projection.ids.count
+        if (members := self.projection.labels.get(label)) is None:
+            raise ProcedureError(f"the node label `{label[:100]}` is missing from the graph")
+        spread = engine.compute(
+            ops.Scatter(values=members, positions=members, count=count), 8 * count
+        )
+        mask = engine.compute(
+            ops.Combine(count=count, left=spread, operator=">=", right=engine.array([0]))
+        )
+        return engine.gather(mask, self.positions)
+
     def require_undirected(self) -> None:
         if directed := [name for name, rels in self.types.items() if not rels.is_undirected]:
             raise ProcedureError(

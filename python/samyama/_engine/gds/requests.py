@@ -12,12 +12,12 @@ from samyama._engine.procedures.requests import Request
 
 __all__ = [
     "Array",
+    "AwaitCommitted",
     "Compute",
     "DescribeCaller",
     "EmitPaths",
     "EmitTable",
     "Forest",
-    "HasNewNodes",
     "IsOnLeader",
     "IsYielded",
     "MayTerminate",
@@ -59,10 +59,8 @@ class IsYielded(Request[bool]):
     column: str
 
 
-class HasNewNodes(Request[bool]):
-    """Returns whether the calling statement created any of these sorted ids."""
-
-    ids: Array
+class AwaitCommitted(Request[None]):
+    """Waits until all that the statement sees is committed. Fails if its own transaction has changes."""
 
 
 class EmitTable(Request[None]):
@@ -78,8 +76,7 @@ class EmitPaths(Request[None]):
 
 
 class TakeBatch(Request[tuple[object, int]]):
-    """Returns an opaque list of rows, and how many rows were consumed for it."""
+    """Returns an opaque list of rows, and its length."""
 
     columns: tuple[Array, ...]
     first: int
-    id_columns: int

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass
 from typing import Any, ClassVar
 
 from samyama._base.escaping import quoted_name
@@ -25,6 +25,8 @@ __all__ = [
     "PathResult",
     "Result",
     "TraversalResult",
+    "TreeResult",
+    "WalkResult",
     "add_relationships",
     "write_node_property",
     "write_relationships",
@@ -36,7 +38,7 @@ def write_node_property(engine: Engine, ids: Array, key: str, values: Array) -> 
     query = f"""
         UNWIND $rows AS row WITH row WHERE row[1] = row[1]
         MATCH (n) WHERE id(n) = row[0] SET n.{quoted_name(key)} = row[1] RETURN count(*)"""
-    return engine.commit(query, (ids,), values)
+    return engine.commit(query, ids, values)
 
 
 def write_relationships(
@@ -47,7 +49,7 @@ def write_relationships(
     query = f"""
         UNWIND $rows AS row MATCH (a) WHERE id(a) = row[0] MATCH (b) WHERE id(b) = row[1]
         CREATE (a)-[:{quoted_name(type_name)} {{{entries}}}]->(b) RETURN count(*)"""
-    return engine.commit(query, (sources, targets), *properties.values())
+    return engine.commit(query, sources, targets, *properties.values())
 
 
 def add_relationships(
@@ -162,27 +164,27 @@ class _WritePairs(_WriteNodes, kw_only=True):
 
 @dataclass
 class PairResult:
-    """Pairs of nodes by their positions, each with a similarity."""
+    """Pairs of nodes by their positions, each with a similarity or weight."""
 
     CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutatePairs, "write": _WritePairs}
     COUNT: ClassVar[str] = "relationshipsWritten"
 
     graph: Subgraph
     ends: Sequence[Array]
-    similarities: Array
+    values: Array
 
     def _ids(self) -> list[Array]:
         return [self.graph.engine.gather(self.graph.ids, end) for end in self.ends]
 
     def stream(self) -> None:
-        self.graph.engine.emit(*self._ids(), self.similarities)
+        self.graph.engine.emit(*self._ids(), self.values)
 
     def mutate(self, conf: Any) -> int:
-        properties = {conf.mutate_property: self.similarities}
+        properties = {conf.mutate_property: self.values}
         return add_relationships(self.graph, conf.mutate_relationship_type, self.ends, properties)
 
     def write(self, conf: Any) -> int:
-        (sources, targets), properties = self._ids(), {conf.write_property: self.similarities}
+        (sources, targets), properties = self._ids(), {conf.write_property: self.values}
         return write_relationships(
             self.graph.engine, conf.write_relationship_type, sources, targets, properties
         )
@@ -238,6 +240,36 @@ class TraversalResult(PathResult):
 
     CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateType}
     IS_TRAVERSAL: ClassVar[bool] = True
+
+
+@dataclass
+class TreeResult(PairResult):
+    """Relationships from parents to children. The root is streamed as its own parent."""
+
+    root_id: int
+
+    def stream(self) -> None:
+        engine, (parents, children) = self.graph.engine, self._ids()
+        engine.emit(engine.array([self.root_id]), self.root_id, 0.0)
+        engine.emit(children, parents, self.values)
+
+
+@dataclass
+class WalkResult(NodeResult):
+    """Random walks, which are computed on demand. ``mutate`` stores how often they visit each node."""
+
+    CONFIGS: ClassVar[Mapping[str, type[Config]]] = {"mutate": _MutateNodes}
+
+    _: KW_ONLY
+    batches: Iterator[Forest]
+    count_visits: Callable[[], Array]
+
+    def stream(self) -> None:
+        for forest in self.batches:
+            TraversalResult(self.graph, forest).stream()
+
+    def mutate(self, conf: Any) -> int:
+        return NodeResult(self.graph, {"": self.count_visits()}).mutate(conf)
 
 
 Result = NodeResult | PairResult | PathResult

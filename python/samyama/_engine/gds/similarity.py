@@ -8,7 +8,7 @@ import msgspec
 
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Size, Weighted, seed_or_random
-from samyama._engine.gds.configuration import Count, Fraction, Name, Positive
+from samyama._engine.gds.configuration import Count, Fraction, Name, NodeId, Positive, as_list
 from samyama._engine.gds.distribution import distribution
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.native import choice
@@ -29,6 +29,17 @@ _METRICS = {
     "List of Integer": ("JACCARD", "OVERLAP"),
     "List of Float": ("COSINE", "EUCLIDEAN", "PEARSON"),
 }
+
+
+#: A label, or nodes. An empty list selects all.
+_NodeFilter = Name | NodeId | list[NodeId] | None
+
+
+def _select(graph: Subgraph, nodes: _NodeFilter, what: str) -> Array | None:
+    if isinstance(nodes, str):
+        return graph.engine.compute(ops.MaskPositions(mask=graph.label_mask(nodes)))
+    positions = () if nodes is None else graph.find(as_list(nodes), what)
+    return graph.engine.array(positions) if positions else None
 
 
 def _pair_outcome(
@@ -73,6 +84,9 @@ class NodeSimilarity(Weighted, kw_only=True):
         return super().memory_bytes(size) + _PAIR_BYTES * pairs
 
     def run(self, graph: Subgraph) -> Outcome:
+        return self.search(graph, None, None)
+
+    def search(self, graph: Subgraph, sources: _NodeFilter, targets: _NodeFilter) -> Outcome:
         self.similarity_metric = choice(
             self.similarity_metric, ("JACCARD", "OVERLAP", "COSINE"), "similarityMetric"
         )
@@ -80,6 +94,8 @@ class NodeSimilarity(Weighted, kw_only=True):
             raise ProcedureError("`useComponents` needs a `similarityCutoff` above 0")
         operation = ops.NodeSimilarity(
             graph=self.topology(graph),
+            sources=_select(graph, sources, "sourceNodeFilter"),
+            targets=_select(graph, targets, "targetNodeFilter"),
             metric=self.similarity_metric,
             cutoff=self.similarity_cutoff,
             top_k=self.top_k,
@@ -135,10 +151,15 @@ class Knn(Algorithm, kw_only=True):
         return tuple(found.values())
 
     def run(self, graph: Subgraph) -> Outcome:
+        return self.search(graph, None, None)
+
+    def search(self, graph: Subgraph, sources: _NodeFilter, targets: _NodeFilter) -> Outcome:
         self.initial_sampler = choice(self.initial_sampler, ("UNIFORM",), "initialSampler")
         operation = ops.Knn(
             count=graph.node_count,
             properties=self._properties(graph),
+            sources=_select(graph, sources, "sourceNodeFilter"),
+            targets=_select(graph, targets, "targetNodeFilter"),
             top_k=self.top_k,
             cutoff=self.similarity_cutoff,
             rounds=self.max_iterations,
@@ -158,4 +179,30 @@ class Knn(Algorithm, kw_only=True):
         return _pair_outcome(graph, arrays, nodesCompared=graph.node_count, **statistics)
 
 
-ALGORITHMS = (NodeSimilarity, Knn)
+class FilteredNodeSimilarity(NodeSimilarity, kw_only=True):
+    """Node similarity from `sourceNodeFilter` to `targetNodeFilter`, each of which is a label or nodes."""
+
+    NAME = "nodeSimilarity.filtered"
+
+    source_node_filter: _NodeFilter = None
+    target_node_filter: _NodeFilter = None
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.search(graph, self.source_node_filter, self.target_node_filter)
+
+
+class FilteredKnn(Knn, kw_only=True):
+    """K-nearest neighbors from `sourceNodeFilter` to `targetNodeFilter`, each of which is a label or nodes."""
+
+    NAME = "knn.filtered"
+
+    source_node_filter: _NodeFilter = None
+    target_node_filter: _NodeFilter = None
+    #: In GDS this guarantees ``top_k`` results for each source. Here that always holds.
+    seed_target_nodes: bool = False
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.search(graph, self.source_node_filter, self.target_node_filter)
+
+
+ALGORITHMS = (NodeSimilarity, FilteredNodeSimilarity, Knn, FilteredKnn)

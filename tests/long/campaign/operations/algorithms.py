@@ -85,6 +85,17 @@ def mutate_a_projection(run: Run) -> None:
 
 
 @operation()
+def filter_a_projection(run: Run) -> None:
+    database = run.pick(run.model.started())
+    number, batch = run.pick(database.known_batches().items())
+    walk = """
+        CALL gds.graph.filter(randomUUID(), $name, 'n.next > 0', '*') YIELD graphName
+        CALL gds.randomWalk.stream(graphName, {walkLength: 2, walksPerNode: 1}) YIELD nodeIds
+        WITH graphName, count(DISTINCT nodeIds) AS walks CALL gds.graph.drop(graphName) YIELD nodeCount RETURN walks"""
+    _expect_node_count(run, database, _project(run, database, number), batch, walk, DROP)
+
+
+@operation()
 def write_a_result(run: Run) -> None:
     """The id of a component is its seed, and that is the next version. So the model sees an ordinary update."""
     database = run.pick(run.model.writable())
@@ -92,7 +103,10 @@ def write_a_result(run: Run) -> None:
         batch for batch in database.known_batches().items() if batch[1].nodes <= WRITTEN_NODES_MAX
     )
     name, after = _project(run, database, number), replace(batch, version=batch.version + 1)
-    query = "CALL gds.wcc.write($name, {seedProperty: 'next', writeProperty: 'version'}) YIELD nodePropertiesWritten"
+    query = f"""
+        {run.pick(["", "MATCH (n:Item) WITH n LIMIT 1"])}
+        CALL gds.wcc.write($name, {{seedProperty: 'next', writeProperty: 'version'}})
+        YIELD nodePropertiesWritten RETURN nodePropertiesWritten"""
     # The procedure commits by itself, so after any error the values may have been written.
     write = Write(database, number, batch, after, query, {"name": name}, {"db": database.name})
     if (result := _call(run, query, name, **write.extra)) != [[batch.nodes]]:

@@ -7,6 +7,7 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use samyama_exec::ExecError;
 
+use super::{add_scaled, inverse_length};
 use crate::adjacency::Topology;
 use crate::array::Array;
 use crate::computation::Computation;
@@ -19,17 +20,6 @@ fn fill_sparsely(vector: &mut [f32], value: f32, random: &mut Xoshiro256PlusPlus
     vector
         .iter_mut()
         .for_each(|x| *x = [value, -value, 0.0, 0.0, 0.0, 0.0][random.random_range(0..6u32) as usize]);
-}
-
-fn add_scaled(sum: &mut [f32], vector: &[f32], factor: f32) {
-    sum.iter_mut().zip(vector).for_each(|(sum, x)| *sum += factor * x);
-}
-
-/// Returns the factor that normalizes a vector, or 0 if it has no direction.
-fn inverse_length(vector: &[f32]) -> f32 {
-    Some(1.0 / vector.iter().map(|x| x * x).sum::<f32>().sqrt())
-        .filter(|factor| factor.is_finite())
-        .unwrap_or(0.0)
 }
 
 input! {
