@@ -427,6 +427,8 @@ class Projection(Clause):
     where: Expr | None
     #: It was written as LET, whose items must be new variables.
     is_let: bool = False
+    #: The keys of GROUP BY, or True for ALL. The semantic analysis moves them into a preceding WITH.
+    group_by: list[Expr] | bool = False
 
 
 @dataclass(slots=True)
@@ -544,6 +546,8 @@ class Batches(Node):
     report: str | None = None
     #: How long a batch is retried after transient errors, before ``on_error`` applies.
     retry_seconds: Expr | None = None
+    #: Batches that share one of these values must not run concurrently. No batches do.
+    disjoint_by: list[Expr] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -684,6 +688,13 @@ class Show(Command):
 
 
 @dataclass(slots=True)
+class ShowClause(Clause):
+    """A SHOW or TERMINATE that runs for each row of a query. Its ``tail`` has at most ORDER BY, SKIP and LIMIT."""
+
+    command: Show
+
+
+@dataclass(slots=True)
 class Administration(Command):
     """A command that changes the database ``system``. Its fields are the arguments of its procedure."""
 
@@ -795,6 +806,8 @@ class DefineDatabase(Administration):
     wait_seconds: Expr | None = None
     #: The id of the new database's seed.
     seed: Expr | None = None
+    #: The memory that each host must be able to spare for the seed.
+    seed_memory_bytes: Expr | None = None
     #: The original UUID of a restored database.
     uuid: Expr | None = None
     #: The option ``txLogEnrichment``, which controls the change feed.

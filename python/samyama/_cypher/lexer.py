@@ -22,6 +22,7 @@ __all__ = [
     "EOF",
     "FLOAT",
     "INTEGER",
+    "INTERPOLATION",
     "NAME",
     "OPERATOR",
     "PARAMETER",
@@ -54,7 +55,8 @@ _SPACES = re.compile(_SPACE, re.DOTALL)
 _PATTERN = re.compile(
     r"""
     (?:
-      (?P<name>[^\W\d]\w*)
+      (?P<interpolated>[sS]['"])
+    | (?P<name>[^\W\d]\w*)
     | (?P<number>0[xX][0-9a-zA-Z_]* | 0[oO][0-9a-zA-Z_]*
         | (?:DIGITS\.DIGITS|\.DIGITS|DIGITS)(?:[eE][+-]?DIGITS)?(?:[a-zA-Z_]\w*)?)
     | (?P<quoted>`[^`]*(?>``[^`]*)*+`)
@@ -74,6 +76,11 @@ _PATTERN = re.compile(
 _ESCAPE = re.compile(
     r"\\(u[dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|.)", re.DOTALL
 )
+#: The operator that opens an interpolated string. Strings and expressions in braces follow it in turn.
+INTERPOLATION = 's"'
+_FRAGMENTS = {
+    quote: re.compile(rf"((?>[^{quote}{{}}\\]+|\\.)*+)([{quote}{{])", re.DOTALL) for quote in "'\""
+}
 _SURROGATES = range(0xD800, 0xE000)
 _SIMPLE = {
     "\\": "\\",
@@ -123,9 +130,21 @@ def tokenize(text: str) -> Tokens:
     is not closed.
     """
     tokens = Tokens(text)
+    # The quote of each open interpolated string, followed by the open braces of its current expression.
+    quotes: list[str] = []
+    at = _first_token_start(text, 0)
+    while (at := _scan(tokens, at, quotes)) < len(text):
+        at = _first_token_start(text, _add_fragment(tokens, at, quotes))
+    for _ in range(1 + LOOKAHEAD_MAX):
+        tokens.add(EOF, None, "", at, at)
+    return tokens
+
+
+def _scan(tokens: Tokens, at: int, quotes: list[str]) -> int:
+    """Adds tokens up to the text of an interpolated string, and returns its position."""
+    text = tokens.text
     kinds, values, uppers = tokens.kinds, tokens.values, tokens.uppers
     starts, ends = tokens.starts, tokens.ends
-    at = _first_token_start(text)
     for found in _PATTERN.finditer(text, at):
         group = found.lastindex
         lexeme = found[group]  # type: ignore[index]
@@ -142,17 +161,46 @@ def tokenize(text: str) -> Tokens:
             uppers.append(lexeme)
             starts.append(at)
             ends.append(end)
+            if quotes and lexeme == "{":
+                quotes.append(lexeme)
+            elif quotes and lexeme == "}":
+                quotes.pop()
+                if quotes[-1] != "{":
+                    return end
+        elif group == _INTERPOLATED_GROUP:
+            tokens.add(OPERATOR, lexeme, INTERPOLATION, at, end)
+            quotes.append(lexeme[1])
+            return end
         else:
             _READERS[group](tokens, lexeme, at, end)  # type: ignore[index]
         at = found.end()
-    for _ in range(1 + LOOKAHEAD_MAX):
-        tokens.add(EOF, None, "", at, at)
-    return tokens
+    return at
 
 
-def _first_token_start(text: str) -> int:
-    found = _SPACES.match(text)
-    return found.end() if found else 0
+def _add_fragment(tokens: Tokens, start: int, quotes: list[str]) -> int:
+    """Adds the text up to the next expression or the closing quote, and that delimiter. Returns their end."""
+    text = tokens.text
+    if not (found := _FRAGMENTS[quotes[-1]].match(text, start)):
+        raise CypherError(
+            text,
+            start,
+            "Unterminated interpolated string; write \\} for a literal brace",
+            e.UNCLOSED_STRING,
+        )
+    (fragment, delimiter), end = found.groups(), found.end()
+    fragment = _ESCAPE.sub(lambda escape: escape[1] if escape[1] in "{}" else escape[0], fragment)
+    tokens.add(STRING, _unescape(text, f"'{fragment}'", start - 1), "", start, end - 1)
+    tokens.add(OPERATOR, delimiter, delimiter, end - 1, end)
+    if delimiter == "{":
+        quotes.append(delimiter)
+    else:
+        quotes.pop()
+    return end
+
+
+def _first_token_start(text: str, at: int) -> int:
+    found = _SPACES.match(text, at)
+    return found.end() if found else at
 
 
 def _add_string(tokens: Tokens, lexeme: str, start: int, end: int) -> None:
@@ -267,6 +315,7 @@ def _unescape(text: str, lexeme: str, start: int, *, is_name: bool = False) -> s
 
 
 _NAME_GROUP, _OPERATOR_GROUP = _PATTERN.groupindex["name"], _PATTERN.groupindex["operator"]
+_INTERPOLATED_GROUP = _PATTERN.groupindex["interpolated"]
 _READERS = {
     _PATTERN.groupindex["number"]: _add_number,
     _PATTERN.groupindex["quoted"]: _add_quoted,

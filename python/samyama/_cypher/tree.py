@@ -141,10 +141,10 @@ CHAIN_MAX = 16
 
 
 def joined(operator: str, operands: list[ast.Expr]) -> ast.Expr:
-    """Joins at least two operands with AND, OR or XOR.
+    """Joins operands with AND, OR, XOR, or + for strings.
 
     A short chain is joined from the left. A chain of more than ``CHAIN_MAX`` operands is split into
-    halves, so that a thousand operands do not nest a thousand levels deep. The three operators are
+    halves, so that a thousand operands do not nest a thousand levels deep. These operators are
     associative, so the meaning is the same.
     """
     if len(operands) > CHAIN_MAX:

@@ -13,6 +13,7 @@ from samyama._cypher.lexer import (
     BAD_NUMBER,
     FLOAT,
     INTEGER,
+    INTERPOLATION,
     NAME,
     OPERATOR,
     PARAMETER,
@@ -178,9 +179,23 @@ class Atoms(Patterns, Types):
             return self._bracket()
         if self.is_op("{"):
             return self.map_literal()
+        if self.accept_op(INTERPOLATION):
+            return self._interpolation(start)
         if kind != QUOTED:
             self.fail_expected("an expression")
         return self._name_atom()
+
+    def _interpolation(self, start: int) -> ast.Expr:
+        """Parses ``s"a{x}b"``, which means ``'a' + toString(x) + 'b'``."""
+        parts = [self.atom()]
+        while self.accept_op("{"):
+            value = self.expression()
+            self.expect_op("}")
+            parts += [ast.Call(value.start, value.end, "toString", [value]), self.atom()]
+        self.at += 1
+        whole = joined("+", parts)
+        whole.start, whole.end = start, self.end()
+        return whole
 
     def _word_atom(self) -> ast.Expr | None:
         """Parses an expression that begins with one of ``ATOM_WORDS``. Returns None if the word is only a name."""

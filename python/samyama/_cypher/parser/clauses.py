@@ -129,9 +129,19 @@ class Clauses(Matching):
             self.accept_all()
         star = self.accept_op("*")
         items = self.comma_separated(self._item) if not star or self.accept_op(",") else []
+        group_by = self.accept_words("GROUP", "BY") and self._grouping_keys()
         order, skip, limit = self.order_skip_limit()
         where = self.expression() if not is_return and self.accept_word("WHERE") else None
-        return ast.Projection(0, 0, is_return, distinct, star, items, order, skip, limit, where)
+        return ast.Projection(
+            0, 0, is_return, distinct, star, items, order, skip, limit, where, group_by=group_by
+        )
+
+    def _grouping_keys(self) -> list[ast.Expr] | bool:
+        if self.is_op("(") and self.is_op(")", 1):
+            self.at += 2
+            return []
+        is_all = not self.is_op("(", 1) and self.accept_word("ALL")
+        return is_all or self.comma_separated(self.expression)
 
     def order_skip_limit(self) -> tuple[list[ast.SortItem], ast.Expr | None, ast.Expr | None]:
         """Parses ``ORDER BY``, ``SKIP`` and ``LIMIT``, each of which may be missing."""
@@ -339,10 +349,10 @@ class Clauses(Matching):
         )
 
     def _batches(self) -> ast.Batches:
-        """Parses ``IN [n CONCURRENT] TRANSACTIONS [OF n ROWS] [ON ERROR ...] [REPORT STATUS AS s]``."""
+        """Parses ``IN [n CONCURRENT] TRANSACTIONS``, followed by OF, DISJOINT BY, ON ERROR and REPORT STATUS."""
         start = self.start()
         self.expect_word("IN")
-        if not self.is_word("TRANSACTIONS"):
+        if is_concurrent := not self.is_word("TRANSACTIONS"):
             # The number is an upper limit, and the batches run sequentially.
             limit = None if self.is_word("CONCURRENT") else self.atom()
             if isinstance(limit, ast.Literal) and (type(limit.value) is not int or limit.value < 1):
@@ -359,6 +369,13 @@ class Clauses(Matching):
                     self.expect_word("ROWS")
             elif self.accept_words("ON", "ERROR"):
                 self._on_error(batches)
+            elif self.accept_words("DISJOINT", "BY"):
+                if not is_concurrent:
+                    self.fail("DISJOINT BY can only be used with CONCURRENT TRANSACTIONS")
+                if not (self.accept_word("AUTO") or self.accept_word("NONE")):
+                    self.expect_op("(")
+                    batches.disjoint_by += self.comma_separated(self.expression)
+                    self.expect_op(")")
             elif self.accept_word("REPORT"):
                 self.expect_word("STATUS", "AS")
                 batches.report = self.expect_name("a variable")

@@ -8,7 +8,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import EOF, PARAMETER
 from samyama._cypher.parser.databases import Databases
-from samyama._cypher.procedures.show import KINDS, SHOW_COMMANDS, show_target
+from samyama._cypher.procedures.show import KINDS, SHOW_COMMANDS, SYSTEM_COMMANDS, show_target
 
 __all__ = ["Commands"]
 
@@ -30,12 +30,41 @@ class Commands(Databases):
         command = self.database_command() or self.account_command()
         if command is not None:
             return command
+        first = self.at
+        if (show := self._show_or_terminate()) is None:
+            return None
+        while (clause := self.clause()) is not None:
+            show.tail.append(clause)
+        show.end = self.end()
+        is_composed = self.uppers[self.at] in ("UNION", "NEXT") or not all(
+            isinstance(clause, ast.Projection) for clause in show.tail
+        )
+        if is_composed and show.target not in SYSTEM_COMMANDS:
+            self.at = first
+            return None
+        return show
+
+    def clause(self) -> ast.Clause | None:
+        if (show := self._show_or_terminate()) is None:
+            return super().clause()
+        if show.target in SYSTEM_COMMANDS:
+            self.fail(
+                f"SHOW {show.what} reads the database `system`, and must begin its statement",
+                e.NOT_SUPPORTED,
+                show.start,
+            )
+        if show.yields is None:
+            self.fail(
+                "SHOW and TERMINATE need YIELD when they are combined with other clauses",
+                at=show.start,
+            )
+        return ast.ShowClause(show.start, show.end, show)
+
+    def _show_or_terminate(self) -> ast.Show | None:
         if self.is_word("SHOW"):
             shown = self.show_accounts()
             return self._show() if shown is None else self._finish_show(shown)
-        if self.is_word("TERMINATE"):
-            return self._terminate()
-        return None
+        return self._terminate() if self.is_word("TERMINATE") else None
 
     def _reject_server_commands(self) -> None:
         word = self.uppers[self.at]
@@ -257,7 +286,7 @@ class Commands(Databases):
         self.at -= 1
         return self._create_constraint()
 
-    def _show_aliases(self) -> ast.Command:
+    def _show_aliases(self) -> ast.Show:
         """Parses ``SHOW ALIASES [name] FOR DATABASES``."""
         start = self.start()
         self.at += 2
@@ -269,7 +298,7 @@ class Commands(Databases):
             self.expect_word("DATABASE")
         return self._finish_show(show)
 
-    def _show(self) -> ast.Command:
+    def _show(self) -> ast.Show:
         if self.is_word("ALIAS", 1) or self.is_word("ALIASES", 1):
             return self._show_aliases()
         start = self.start()
@@ -298,33 +327,33 @@ class Commands(Databases):
                     " impersonate that user, or SHOW USER name PRIVILEGES"
                 )
                 self.fail(message, e.NOT_SUPPORTED)
-        names = self._show_names() if SHOW_COMMANDS[target].takes_names else []
+        names = self._show_names(target) if SHOW_COMMANDS[target].takes_names else []
         return self._finish_show(
             ast.Show(start, 0, what, None, False, None, [], names, target, kinds)
         )
 
-    def _terminate(self) -> ast.Command:
+    def _terminate(self) -> ast.Show:
         start = self.start()
         self.expect_word("TERMINATE")
         if not (self.accept_word("TRANSACTION") or self.accept_word("TRANSACTIONS")):
             self.fail_expected("TRANSACTIONS")
         show = ast.Show(start, 0, "TERMINATED", None, False, None, [], target="TERMINATED")
-        show.names = self._show_names()
+        show.names = self._show_names(show.target)
         if not show.names:
             self.fail_expected("a transaction id as a string")
         return self._finish_show(show)
 
-    def _show_names(self) -> list[ast.Expr]:
+    def _show_names(self, target: str) -> list[ast.Expr]:
         """Parses the names after the command: one name, strings separated by commas, a parameter or a list."""
         if self.kinds[self.at] == EOF or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN", ";"):
             return []
-        if self.is_name():
+        if self.is_name() and target == "DATABASE":
             start, name = self.start(), self.expect_name()
             return [ast.Literal(start, self.end(), name)]
         return self.comma_separated(self.expression)
 
-    def _finish_show(self, show: ast.Show) -> ast.Command:
-        """Parses YIELD, WHERE and the clauses after them."""
+    def _finish_show(self, show: ast.Show) -> ast.Show:
+        """Parses YIELD and WHERE."""
         if self.accept_word("YIELD"):
             show.star, show.yields = self.yields()
             show.tail += self._tail()
@@ -335,8 +364,6 @@ class Commands(Databases):
                 show.tail[-1].where = where
             else:
                 show.where = where
-        while (clause := self.clause()) is not None:
-            show.tail.append(clause)
         show.end = self.end()
         return show
 

@@ -8,7 +8,7 @@ from typing import NoReturn, TypeVar
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError, Problem, did_you_mean
-from samyama._cypher.lexer import EOF, NAME, OPERATOR, QUOTED, TYPOGRAPHIC, Tokens
+from samyama._cypher.lexer import EOF, INTERPOLATION, NAME, OPERATOR, QUOTED, TYPOGRAPHIC, Tokens
 
 __all__ = ["CHAIN_MAX", "DEPTH_MAX", "Cursor"]
 
@@ -63,7 +63,7 @@ KEYWORDS = [
     "DROP",
 ]
 #: Operators with which an expression can begin.
-_FIRST_SET = ("(", "[", "{", "-", "+", "$")
+_FIRST_SET = ("(", "[", "{", "-", "+", "$", INTERPOLATION)
 #: Keywords that can directly follow an expression.
 _FOLLOW_SET = frozenset(
     [

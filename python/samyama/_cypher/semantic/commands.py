@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import did_you_mean
 from samyama._cypher.procedures import tables
 from samyama._cypher.procedures.show import SHOW_COMMANDS, ShowCommand
-from samyama._cypher.semantic.queries import Queries
 from samyama._cypher.semantic.scope import Scope
 from samyama._cypher.semantic.types import ANY
 from samyama._cypher.tree import walk
 
-__all__ = ["analyse_command"]
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.queries import Queries
+
+__all__ = ["analyse_command", "analyse_show"]
 
 #: Administration commands run with full access to ``system``, so no other expressions are allowed.
 CONSTANTS = (ast.Literal, ast.Parameter, ast.MapLiteral, ast.ListLiteral)
@@ -20,7 +24,7 @@ CONSTANTS = (ast.Literal, ast.Parameter, ast.MapLiteral, ast.ListLiteral)
 
 def analyse_command(queries: Queries, command: ast.Command) -> None:
     if isinstance(command, ast.Show):
-        _show(queries, command)
+        analyse_show(queries, command, Scope())
         return
     if isinstance(command, ast.Administration):
         for node in walk(command):
@@ -36,22 +40,25 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
             queries.expressions.value(value, Scope())
 
 
-def _show(queries: Queries, command: ast.Show) -> None:
+def analyse_show(queries: Queries, command: ast.Show, before: Scope) -> Scope:
     definition = SHOW_COMMANDS[command.target]
-    scope = Scope()
+    scope = before.copy()
     pairs = _yields(queries, command, definition)
     for _, variable in pairs:
         queries.analyser.declare(scope, variable, ANY, command)
     command.yields = [(column, scope.names[variable].name) for column, variable in pairs]
     command.star = False
-    for name in command.names:
-        queries.expressions.value(name, Scope())
+    with queries.analyser.aggregates("in SHOW"):
+        for name in command.names:
+            queries.expressions.value(name, before)
     # The WHERE and the ORDER BY of YIELD can also refer to a column by its name before AS.
-    renamed = {column: scope.names[name] for column, name in pairs if column not in scope.names}
+    renamed = {
+        column: scope.names[name] for column, name in pairs if column not in scope.names
+    } | before.outer
     if command.where is not None:
         with queries.analyser.aggregates("in WHERE"):
             queries.expressions.predicate(command.where, Scope(scope.names, renamed))
-    ended = False
+    ended, checked = False, list[ast.Clause]()
     for clause in command.tail:
         if ended:
             message = "No clause can follow RETURN"
@@ -60,9 +67,12 @@ def _show(queries: Queries, command: ast.Show) -> None:
             scope.outer = renamed
         if isinstance(clause, ast.Projection) and clause.is_return and clause.star:
             _expand_return_star(clause, [variable for _, variable in pairs], scope)
-        scope, _ = queries.clause(clause, scope)
-        scope.outer = {}
+        scope, _ = queries.clause(clause, queries.projections.group(clause, scope, checked))
+        checked.append(clause)
+        scope.outer = before.outer
         ended = isinstance(clause, ast.Projection) and clause.is_return
+    command.tail = checked
+    return scope
 
 
 def _expand_return_star(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:

@@ -14,6 +14,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
+from samyama._cypher.semantic.group_by import extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
 from samyama._cypher.semantic.types import INTEGER, Type
 from samyama._cypher.tree import pin_literals, signature, transform, walk
@@ -76,6 +77,14 @@ class Projections:
     def __init__(self, queries: Queries) -> None:
         self.analyser, self.expressions = queries.analyser, queries.expressions
 
+    def group(self, clause: ast.Clause, scope: Scope, checked: list[ast.Clause]) -> Scope:
+        """If a clause has GROUP BY, appends the equivalent WITH to ``checked``, and returns the scope after that."""
+        if not isinstance(clause, ast.Projection) or clause.group_by is False:
+            return scope
+        self._expand_star(clause, scope)
+        checked.append(grouping := extract_grouping(self.analyser, clause))
+        return self.project(grouping, scope)[0]
+
     def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
         """Checks a projection. Returns the scope after the clause and the columns, in order."""
         self._expand_star(clause, scope)
@@ -106,7 +115,9 @@ class Projections:
         for item, (_, symbol) in zip(clause.items, columns, strict=True):
             item.name = symbol.name
         reason = (
-            f"is not visible after the WITH{self.analyser.location(clause)}; add it to that WITH"
+            "must be a key of GROUP BY, or be used in an aggregate"
+            if clause.group_by
+            else f"is not visible after the WITH{self.analyser.location(clause)}; add it to that WITH"
         )
         return scope.after_projection(names, e.UNDEFINED_VARIABLE, reason), columns
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
+from samyama._cypher.semantic.commands import analyse_show
 from samyama._cypher.semantic.composition import Composition
 from samyama._cypher.semantic.expressions import Expressions
 from samyama._cypher.semantic.patterns import Patterns
@@ -86,6 +87,7 @@ class Queries:
                     message = "In EXISTS, COUNT or COLLECT, the parts of a composed query must end with RETURN"
                     self.analyser.fail(clause, e.NO_END, message)
                 continue
+            scope = self.projections.group(clause, scope, checked)
             scope, columns = self.clause(clause, scope, is_standalone=is_standalone, top=top)
             checked.append(clause)
             terminator = _terminator(clause)
@@ -136,6 +138,8 @@ class Queries:
                 return self.calls.call(clause, scope, is_standalone=is_standalone)
             case ast.CallSubquery():
                 return self.subqueries.call(clause, scope, top=top), []
+            case ast.ShowClause():
+                return analyse_show(self, clause.command, scope), []
             case ast.LoadCsv():
                 return self._load_csv(clause, scope), []
             case ast.Finish():

@@ -58,6 +58,7 @@ apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value that is not null.
 apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next; the last with null.
 apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next.
 apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without the elements of the second.
+apoc.coll.runningTotal | List | list :: LIST<ANY> | LIST<ANY> | Cumulative sums; null for an empty list.
 apoc.coll.sort | List | coll :: LIST<ANY> | LIST<ANY> | Sorted using ORDER BY ordering.
 apoc.coll.subtract | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements of the first list that are not in the second.
 apoc.coll.sum | List | coll :: LIST<ANY> | FLOAT | Sum of numbers; null for an empty list.
@@ -97,6 +98,7 @@ apoc.util.validatePredicate | Predicate | predicate :: BOOLEAN, message :: STRIN
 isEmpty | Predicate | input :: LIST<ANY>, MAP or STRING | BOOLEAN | Whether it has no elements.
 coalesce | Scalar | input :: ANY | ANY | The first value that is not null.
 apoc.any.property | Scalar | entity :: ANY, key :: STRING | ANY | A property of a node, relationship or map, including virtual entities. | LABELS, PROPERTIES, RELATIONSHIPS
+apoc.create.vNode | Scalar | labels :: LIST<STRING>, props = {} :: MAP | NODE | A virtual node, which is not stored in the graph. | ROW
 apoc.create.vRelationship | Scalar | from :: NODE, relType :: STRING, props :: MAP, to :: NODE | RELATIONSHIP | A virtual relationship, which is not stored in the graph. | ROW
 apoc.convert.fromJsonList | Scalar | list :: STRING | LIST<ANY> | Parses a JSON list.
 apoc.convert.fromJsonMap | Scalar | map :: STRING | MAP | Parses a JSON object.
@@ -141,6 +143,16 @@ point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, 
 point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
 point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Whether the point is inside the bounding box.
 apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Joins strings with a delimiter.
+gds.alpha.linkprediction.adamicAdar | Scalar | node1 :: NODE, node2 :: NODE, config = {} :: MAP | FLOAT | Sum of 1 / ln(degree) over the common neighbors. | RELATIONSHIPS
+gds.alpha.linkprediction.commonNeighbors | Scalar | node1 :: NODE, node2 :: NODE, config = {} :: MAP | FLOAT | Number of common neighbors. `config`: `relationshipQuery`, `direction`. | RELATIONSHIPS
+gds.alpha.linkprediction.preferentialAttachment | Scalar | node1 :: NODE, node2 :: NODE, config = {} :: MAP | FLOAT | Product of the degrees. | RELATIONSHIPS
+gds.alpha.linkprediction.resourceAllocation | Scalar | node1 :: NODE, node2 :: NODE, config = {} :: MAP | FLOAT | Sum of 1 / degree over the common neighbors. | RELATIONSHIPS
+gds.alpha.linkprediction.totalNeighbors | Scalar | node1 :: NODE, node2 :: NODE, config = {} :: MAP | FLOAT | Number of distinct neighbors of either node. | RELATIONSHIPS
+gds.similarity.cosine | Scalar | vector1 :: LIST<ANY> or VECTOR, vector2 :: LIST<ANY> or VECTOR | FLOAT | Cosine of the angle between two vectors.
+gds.similarity.euclideanDistance | Scalar | vector1 :: LIST<ANY> or VECTOR, vector2 :: LIST<ANY> or VECTOR | FLOAT | Euclidean distance between two vectors.
+gds.similarity.jaccard | Scalar | vector1 :: LIST<ANY>, vector2 :: LIST<ANY> | FLOAT | Size of the intersection, divided by the size of the union.
+gds.similarity.overlap | Scalar | vector1 :: LIST<ANY>, vector2 :: LIST<ANY> | FLOAT | Size of the intersection, divided by the size of the shorter list.
+gds.similarity.pearson | Scalar | vector1 :: LIST<ANY> or VECTOR, vector2 :: LIST<ANY> or VECTOR | FLOAT | Pearson's correlation, or 0 if a vector is constant.
 gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
 apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | Formats a number with a pattern such as `#,##0.00`, with the separators of a language such as `de`.
 apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | Parses a formatted number at the start of a string, or returns null.

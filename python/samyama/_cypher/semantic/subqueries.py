@@ -26,6 +26,9 @@ class Subqueries:
         """Checks a subquery and returns the scope after it."""
         if clause.batches is not None:
             self._check_batches(clause, top=top)
+            with self.analyser.aggregates("in DISJOINT BY"):
+                for resource in clause.batches.disjoint_by:
+                    self.queries.expressions.value(resource, scope)
         columns, scope_after = self.columns(clause, scope), scope.copy()
         for name, symbol in columns:
             if scope.find(name) is not None:

@@ -1,0 +1,97 @@
+"""Rewrites GROUP BY as a WITH that computes the keys and aggregates, followed by a projection of those."""
+
+from __future__ import annotations
+
+from typing import Any, cast
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
+from samyama._cypher.semantic.analyser import Analyser
+from samyama._cypher.tree import pin_literals, signature, transform, walk
+
+__all__ = ["extract_grouping"]
+
+
+def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
+    if not isinstance(clause.group_by, list):
+        return [item.expression for item in clause.items if not find_aggregate(item.expression)]
+    aliases = {item.name: item.expression for item in clause.items}
+    keys = [
+        aliases.get(key.name, key) if isinstance(key, ast.Variable) else key
+        for key in clause.group_by
+    ]
+    for aggregate in filter(None, map(find_aggregate, keys)):
+        analyser.fail(aggregate, e.MISPLACED_AGGREGATE, "An aggregate cannot be a key of GROUP BY")
+    return keys
+
+
+def _variables(root: ast.Node) -> set[str]:
+    return {node.name for node in walk(root) if isinstance(node, ast.Variable)}
+
+
+def _bound_by(node: ast.Expr) -> set[str]:
+    if isinstance(node, ast.Reduce):
+        return {node.variable, node.accumulator}
+    return {node.variable} if isinstance(node, ast.ListComprehension | ast.Quantifier) else set()
+
+
+class _Grouping:
+    def __init__(self, at: int, keys: list[ast.Expr]) -> None:
+        self._at = at
+        self.items: dict[Any, ast.Item] = {}
+        # The count makes the clause group its rows even if the query has no aggregate.
+        for expression in (*keys, ast.Call(at, at, "count", [], star=True)):
+            self._add(expression)
+
+    def _add(self, node: ast.Expr) -> None:
+        name = (
+            node.name if isinstance(node, ast.Variable) else f"\0group{self._at}.{len(self.items)}"
+        )
+        self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
+
+    def rewrite(self, root: ast.Expr, shadowed: set[str]) -> ast.Expr:
+        """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
+
+        def replace(node: ast.Node) -> ast.Node | None:
+            if not isinstance(node, ast.Expr):
+                return None
+            if is_aggregate(node) or (
+                signature(node) in self.items and not _variables(node) & shadowed
+            ):
+                self._add(node)
+                return ast.Variable(node.start, node.end, self.items[signature(node)].name)
+            if local := _bound_by(node) - shadowed:
+                return self.rewrite(node, shadowed | local)
+            return node if isinstance(node, ast.Subquery) else None
+
+        return cast("ast.Expr", transform(root, replace))
+
+
+def extract_grouping(analyser: Analyser, clause: ast.Projection) -> ast.Projection:
+    """Returns the WITH, and changes ``clause`` to use its columns."""
+    pin_literals(clause)
+    grouping = _Grouping(clause.start, _keys(analyser, clause))
+    for item in clause.items:
+        item.expression = grouping.rewrite(item.expression, set())
+    renamed = {
+        item.name
+        for item in clause.items
+        if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
+    }
+    for key in clause.order:
+        key.expression = grouping.rewrite(key.expression, renamed)
+    clause.where, clause.group_by = clause.where and grouping.rewrite(clause.where, renamed), False
+    return ast.Projection(
+        clause.start,
+        clause.end,
+        False,
+        False,
+        False,
+        [*grouping.items.values()],
+        [],
+        None,
+        None,
+        None,
+        group_by=True,
+    )
