@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{Action, Effect, Graph, IndexId, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Graph, IndexId, Map, NodeId, RelationshipId, Value};
 
 use crate::expression::transfer::export_map;
 use crate::expression::{Context, functions};
@@ -96,11 +96,8 @@ impl ProcedureContext for CallContext<'_, '_> {
         self.context.graph_with_index(index)
     }
 
-    fn first_created_node(&self) -> Option<NodeId> {
-        self.context.statement.effects.iter().find_map(|effect| match effect {
-            Effect::CreateNode { id, .. } => Some(*id),
-            _ => None,
-        })
+    fn has_changes(&self) -> bool {
+        !self.context.statement.effects.is_empty()
     }
 
     fn step(&mut self) -> Result<(), ExecError> {

@@ -164,6 +164,11 @@ fn is_deeper_than(value: &Value, depth_max: usize) -> bool {
         Value::VirtualRelationship(relationship) => {
             depth_max == 0 || is_deeper_than(&Value::Map(Arc::clone(&relationship.properties)), depth_max - 1)
         }
+        Value::Copied(copied) if let Some(properties) = copied.properties() => {
+            depth_max == 0 || is_deeper_than(&Value::Map(Arc::clone(properties)), depth_max - 1)
+        }
+        // The entities of a path have only storable properties.
+        Value::Copied(_) => depth_max < 3,
         _ => false,
     }
 }

@@ -154,7 +154,7 @@ def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
     if operator.upper is not None:
         texts.append(f"{key} <{'=' if operator.upper_included else ''} {_format(operator.upper)}")
     texts = texts or [f"{key} is not null"]
-    if isinstance(operator, p.NodeIndexSeek) and isinstance(operator.descending, bool):
+    if operator.descending is not None:
         texts.append("descending" if operator.descending else "ascending")
     return ", ".join(texts)
 

@@ -45,6 +45,8 @@ __all__ = [
 
 #: The version of the document. The executor rejects every other version.
 IR_VERSION = 1
+#: The aggregate that encodes the rows of a graph projection.
+PROJECT_GRAPH = "gds.graph.project"
 
 #: What a path may contain more than once: nodes, both nodes and relationships, or neither.
 PathMode = Lit["trail", "walk", "acyclic"]
@@ -377,7 +379,7 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     fragment: Expression | None = None
     #: The two corners of a box in which the value should lie, as a list. A filter must follow.
     area: Expression | None = None
-    #: If set, nodes are returned in key order. Requires a range or full scan of a single-key index.
+    #: If set, rows are ordered by the key after ``equal``. That key may have bounds, or a prefix if ascending.
     descending: bool | None = None
 
 
@@ -406,6 +408,7 @@ class RelationshipIndexSeek(Operator_, tag="RelationshipIndexSeek", frozen=True)
     fragment: Expression | None = None
     #: The two corners of a box in which the value should lie, as a list. A filter must follow.
     area: Expression | None = None
+    descending: bool | None = None
 
 
 class RelationshipScan(Operator_, tag="RelationshipScan", frozen=True):
@@ -632,7 +635,7 @@ class Aggregate(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One aggregate of an ``Aggregation``.
 
     ``function`` is one of
-    ``count_star count sum avg min max collect percentilecont percentiledisc stdev stdevp``.
+    ``count_star count sum avg min max collect percentilecont percentiledisc stdev stdevp``, or ``PROJECT_GRAPH``.
     """
 
     slot: int
@@ -1172,6 +1175,8 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     status: bool
     #: How long a batch is retried after transient errors, before ``on_error`` applies.
     retry_seconds: Expression | None = None
+    #: Whether ``outer`` runs once for each input row, so that it sees what was committed for the earlier ones.
+    per_row: bool = False
 
 
 class UsedGraph(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -1211,6 +1216,9 @@ class Administration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: The command's target database, and how long the session waits for the members to apply the change.
     database: Expression | None = None
     wait_seconds: Expression | None = None
+    #: Whether the wait fails unless the seed is replicated, and unless every primary votes.
+    is_seeded: bool = False
+    sets_topology: bool = False
 
 
 class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

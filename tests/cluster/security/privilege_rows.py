@@ -164,6 +164,7 @@ apoc.create.setProperties | ($node, ['v'], [[1.0, 0.0]])
 apoc.create.setProperty | ($node, 'v', [1.0, 0.0])
 apoc.create.setRelProperties | ($relationship, ['v'], [[1.0, 0.0]])
 apoc.create.setRelProperty | ($relationship, 'v', [1.0, 0.0])
+apoc.create.vNode | ([], {{}})
 apoc.create.vRelationship | ($node, 'R', {{}}, $node)
 apoc.cypher.doIt | ('RETURN 1', {{}})
 apoc.cypher.run | ('RETURN 1', {{}})
@@ -187,6 +188,7 @@ apoc.export.json.all | (null, {{stream: true}})
 apoc.export.json.data | ([$node], [], null, {{stream: true}})
 apoc.export.json.graph | ({{nodes: [], relationships: []}}, null, {{stream: true}})
 apoc.export.json.query | ('RETURN 1', null, {{stream: true}})
+apoc.help | ('help')
 apoc.import.csv | ([], [], {{}}) | LOAD ON ALL DATA
 apoc.import.graphml | ('file:///empty.graphml', {{}}) | LOAD ON ALL DATA
 apoc.import.json | ('file:///empty.json') | LOAD ON ALL DATA

@@ -60,6 +60,22 @@ def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
     assert administer(
         first, "CALL gds.graph.nodeProperties.write('shared', 'c') YIELD propertiesWritten"
     ).rows == [[3]]
+    with connect(first) as writer:
+        writer.begin()
+        assert (
+            writer.run(
+                "CALL gds.degree.write('shared', {writeProperty: 'd'}) YIELD nodePropertiesWritten"
+            ).value
+            == 3
+        )
+        bookmark = writer.commit()
+    assert read(
+        other,
+        "MATCH (n) RETURN sum(n.d)",
+        "",
+        bookmarks=[bookmark],
+        tx_metadata={"samyama.read": "stale"},
+    ) == [[3.0]]
     read(other, "CALL gds.graph.drop($name)", "shared")
     assert read(first, "RETURN gds.graph.exists($name)", "shared") == [[False]]
 

@@ -96,7 +96,8 @@ def test_every_function_runs() -> None:
                         db.execute(query).consume()
                 else:
                     actual = db.execute(query).single(strict=True)[0]
-                    assert count == 0 or actual in NULL_RESULTS, function.name
+                    is_node = function.name == "apoc.create.vNode"
+                    assert count == 0 or is_node or actual in NULL_RESULTS, function.name
 
 
 def test_every_apoc_name_is_compared_with_real_apoc() -> None:

@@ -45,8 +45,8 @@ pub struct Statement<'a> {
     pub touched_nodes: BTreeSet<NodeId>,
     /// The same for relationships.
     pub touched_relationships: BTreeSet<RelationshipId>,
-    /// The number of virtual relationships created so far.
-    pub virtual_relationships: u64,
+    /// The number of virtual entities created so far.
+    pub virtual_entities: u64,
     pub(crate) writes: bool,
     /// The nesting depth of procedure queries.
     pub(crate) depth: u32,

@@ -131,8 +131,8 @@ pub trait ProcedureContext {
     /// Returns the graph with an index installed, waiting if it is still populating. Records no read.
     fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError>;
 
-    /// Returns the lowest id of the nodes that this run of the statement has created. All older nodes have lower ids.
-    fn first_created_node(&self) -> Option<NodeId>;
+    /// Returns whether the calling statement has changed the graph.
+    fn has_changes(&self) -> bool;
 
     /// Counts a step of a loop, and calls [`Self::check`] periodically.
     fn step(&mut self) -> Result<(), ExecError>;

@@ -217,6 +217,7 @@ struct BatchedDocument {
     on_error: OnError,
     retry_seconds: Option<Expression>,
     status: bool,
+    per_row: bool,
 }
 
 /// The error policy of CALL { } IN TRANSACTIONS.
@@ -249,6 +250,8 @@ pub struct Batched {
     retry_seconds: Option<Expression>,
     /// Whether to append a column with the batch's status map.
     pub status: bool,
+    /// Whether `outer` runs once for each input row, so that it sees what was committed for the earlier ones.
+    pub per_row: bool,
 }
 
 /// Name of the parameter that passes rows from one plan to the next.
@@ -390,13 +393,13 @@ impl Plan {
     }
 
     fn batched_from(document: BatchedDocument, document_bytes: usize) -> Result<Batched, ExecError> {
-        let BatchedDocument { outer, inner, rows, on_error, retry_seconds, status } = document;
+        let BatchedDocument { outer, inner, rows, on_error, retry_seconds, status, per_row } = document;
         let outer = Arc::new(Self::from_document(outer, document_bytes)?);
         let inner = inner.map(|inner| Self::from_document(inner, document_bytes)).transpose()?.map(Arc::new);
         if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
             return Err(invalid_plan("the inner batch plan returns too few columns".to_owned()));
         }
-        Ok(Batched { outer, inner, rows, on_error, retry_seconds, status })
+        Ok(Batched { outer, inner, rows, on_error, retry_seconds, status, per_row })
     }
 
     /// Fails if a required parameter is missing.

@@ -137,7 +137,7 @@ pub struct NodeIndexSeek {
     /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter must recheck the
     /// rows.
     pub area: Option<Expression>,
-    /// If set, nodes are returned in key order. Valid only for range and full scans of a single-key index.
+    /// If set, rows are ordered by the key after `equal`. That key may have bounds, or a prefix if ascending.
     pub descending: Option<bool>,
 }
 
@@ -167,6 +167,8 @@ pub struct RelationshipIndexSeek {
     /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter must recheck the
     /// rows.
     pub area: Option<Expression>,
+    /// See [`NodeIndexSeek::descending`].
+    pub descending: Option<bool>,
 }
 
 /// For each input row, returns every relationship of the given types with its end nodes. An empty

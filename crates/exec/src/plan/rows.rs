@@ -50,6 +50,8 @@ pub enum AggregateFunction {
     PercentileDisc,
     StDev,
     StDevP,
+    #[serde(rename = "gds.graph.project")]
+    Project,
 }
 
 /// Groups the input rows by `keys` and computes the aggregates of each group.

@@ -80,13 +80,7 @@ impl Check {
                     o.area.is_some(),
                 ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
-                if o.descending.is_some()
-                    && (o.keys.len() != 1
-                        || !o.equal.is_empty()
-                        || !matches!(others, [false, _, false, false, false]))
-                {
-                    return Err(format!("{name} has an order, but no range on a single key"));
-                }
+                seek_order(name, o.descending, o.equal.len() < o.keys.len(), others)?;
                 self.slot(name, o.slot)
             }
             O::RelationshipIndexSeek(o) => {
@@ -98,6 +92,7 @@ impl Check {
                     o.area.is_some(),
                 ];
                 seek_shape(name, o.keys.len(), o.equal.len(), others)?;
+                seek_order(name, o.descending, o.equal.len() < o.keys.len(), others)?;
                 self.slots(name, &[o.relationship, o.start, o.end])
             }
             O::RelationshipScan(o) => self.slots(name, &[o.relationship, o.start, o.end]),
@@ -288,4 +283,20 @@ fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 5]) -> Resul
         return Err(format!("{name} has {} predicates for {keys} keys", equal + others));
     }
     Ok(())
+}
+
+/// `others` is the same as for [`seek_shape`].
+fn seek_order(
+    name: &str,
+    descending: Option<bool>,
+    has_free_key: bool,
+    others: [bool; 5],
+) -> Result<(), String> {
+    match (descending, others) {
+        (None, _) => Ok(()),
+        (Some(descending), [false, _, prefix, false, false]) if has_free_key && !(descending && prefix) => {
+            Ok(())
+        }
+        _ => Err(format!("{name} cannot return this lookup in order")),
+    }
 }

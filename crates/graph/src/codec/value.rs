@@ -9,8 +9,9 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use crate::limits::VALUE_DEPTH_MAX;
 use crate::{
-    CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, Map, NodeId, Path, PathStep, Point,
-    RelationshipId, Time, TypedVector, Value, VirtualRelationship, Zone,
+    CoordinateType, Copied, CopiedNode, CopiedRelationship, Date, DateTime, Duration, LocalDateTime,
+    LocalTime, Map, NodeId, Path, PathStep, Point, RelationshipId, Time, TypedVector, Value,
+    VirtualRelationship, Zone,
 };
 
 /// A list of at least this many floats, such as an embedding, is stored as f32 if that is lossless.
@@ -53,8 +54,7 @@ pub fn encode_value(value: &Value, out: &mut Vec<u8>) {
             encode_value(&Value::Map(Arc::clone(&relationship.properties)), out);
         }),
         Value::Path(path) => put_tagged(out, 11, |out| encode_path(path, out)),
-        // Only statements on composite databases have copies. These have no log, and copies cannot be stored.
-        Value::Copied(_) => encode_value(&Value::Null, out),
+        Value::Copied(copied) => put_tagged(out, 23, |out| encode_copied(copied, out)),
         Value::Date(x) => put_tagged(out, 12, |out| out.put_int(x.days)),
         Value::LocalTime(x) => put_tagged(out, 13, |out| out.put_uint(x.nanoseconds)),
         Value::Time(x) => put_tagged(out, 14, |out| {
@@ -98,6 +98,20 @@ fn encode_path(path: &Path, out: &mut Vec<u8>) {
         out.push(u8::from(step.forward));
         out.put_uint(step.node.0);
     }
+}
+
+fn encode_copied(copied: &Copied, out: &mut Vec<u8>) {
+    match copied {
+        Copied::Node(node) => out.put_borsh(&(0_u8, &node.graph, node.id, &node.labels)),
+        Copied::Relationship(CopiedRelationship { graph, id, start, end, type_name, .. }) => {
+            out.put_borsh(&(1_u8, graph, id, start, end, type_name))
+        }
+        Copied::Path(parts) => put_tagged(out, 2, |out| {
+            out.put_uint(parts.len() as u64);
+            parts.iter().for_each(|part| encode_copied(part, out));
+        }),
+    }
+    copied.properties().inspect(|properties| encode_value(&Value::Map(Arc::clone(properties)), out));
 }
 
 fn encode_date_time(x: &DateTime, out: &mut Vec<u8>) {
@@ -190,6 +204,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         }
         21 => decode_vector(bytes)?.into(),
         22 => Value::Uuid(bytes.take_slice(16)?.as_chunks().0[0]),
+        23 => decode_copied(bytes, depth)?.into(),
         tag => return malformed(format!("unknown value tag {tag}")),
     })
 }
@@ -207,10 +222,36 @@ fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship
     let id = bytes.take_int()?;
     let (start, end) = (NodeId(bytes.take_uint()?), NodeId(bytes.take_uint()?));
     let type_name = bytes.take_str()?.into();
-    let Value::Map(properties) = decode_at(bytes, depth + 1)? else {
-        return malformed("the properties of a virtual relationship are not a map".to_owned());
-    };
-    Ok(VirtualRelationship { id, start, end, type_name, properties })
+    Ok(VirtualRelationship { id, start, end, type_name, properties: decode_properties(bytes, depth)? })
+}
+
+fn decode_properties(bytes: &mut &[u8], depth: usize) -> Result<Arc<Map>, FormatError> {
+    match decode_at(bytes, depth + 1)? {
+        Value::Map(properties) => Ok(properties),
+        _ => malformed("the properties of a virtual entity are not a map".to_owned()),
+    }
+}
+
+fn decode_copied(bytes: &mut &[u8], depth: usize) -> Result<Copied, FormatError> {
+    Ok(match bytes.take_u8()? {
+        0 => {
+            let (graph, id, labels) = bytes.take_borsh()?;
+            Copied::Node(CopiedNode { graph, id, labels, properties: decode_properties(bytes, depth)? })
+        }
+        1 => {
+            let (graph, id, start, end, type_name) = bytes.take_borsh()?;
+            let properties = decode_properties(bytes, depth)?;
+            Copied::Relationship(CopiedRelationship { graph, id, start, end, type_name, properties })
+        }
+        2 => {
+            let parts = (0..bytes.take_count()?).map(|at| match bytes.first() {
+                Some(kind) if usize::from(*kind) == at % 2 => decode_copied(bytes, depth).map(Arc::new),
+                _ => malformed("a path does not alternate between nodes and relationships".to_owned()),
+            });
+            Copied::Path(parts.collect::<Result<_, _>>()?)
+        }
+        kind => return malformed(format!("unknown entity kind {kind}")),
+    })
 }
 
 fn take_i32(bytes: &mut &[u8]) -> Result<i32, FormatError> {

@@ -1,5 +1,5 @@
 //! Detached copies of nodes, relationships and paths, as a composite query receives from its constituents or
-//! a client from its server.
+//! a client from its server. Virtual nodes and the paths of graph algorithms have this form too.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

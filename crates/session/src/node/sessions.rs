@@ -78,6 +78,8 @@ struct ActiveTransaction {
     changes: Vec<AuditedChange>,
     /// The arguments of the first call of [`CurrentTransaction::pin_history_end`].
     history_end: Option<(u64, u64)>,
+    /// Whether an earlier statement has changed the graph on this node.
+    has_written: bool,
 }
 
 /// A transaction that may keep views of its database.
@@ -146,6 +148,14 @@ impl CurrentTransaction {
                 current.changes.push(change);
             }
         }
+    }
+
+    pub fn mark_written(&self) {
+        self.current.lock().iter_mut().for_each(|current| current.has_written = true);
+    }
+
+    pub fn has_written(&self) -> bool {
+        self.current.lock().as_ref().is_some_and(|current| current.has_written)
     }
 
     pub fn take_changes(&self) -> Vec<AuditedChange> {
@@ -343,6 +353,7 @@ impl SessionRegistry {
             is_terminated: false,
             changes: Vec::new(),
             history_end: None,
+            has_written: false,
         }
     }
 

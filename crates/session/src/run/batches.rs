@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::future::Either;
-use samyama_api::{Failure, codes, gql};
+use samyama_api::{Failure, codes};
 use samyama_base::clock::now_ns;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
@@ -101,15 +101,6 @@ pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
     failure.reporting_commit()
 }
 
-pub fn not_in_transaction() -> Failure {
-    Failure::new(
-        codes::TRANSACTION_START_FAILED,
-        gql::INVALID_TRANSACTION_STATE,
-        "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction: run it on the session \
-         (`session.run`, or `:auto` in a shell), not inside a transaction.",
-    )
-}
-
 /// The rows of a failed batch can become much wider when the subquery's columns are added.
 const PADDED_ROWS_PER_CHARGE: usize = 64;
 
@@ -168,22 +159,29 @@ impl ClientSession {
             let _charge = progress.charge.take();
             (progress.bytes, progress.keeps_rows) =
                 (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
-            let view = first_view.take();
-            let view = view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
-            let outer = self.outer_part(pending, &stage.outer, rows, progress);
-            match &stage.inner {
-                Some(inner) => self.run_stage(pending, (stage, inner), outer, view, progress).await?,
-                None if stage.outer.kind() == PlanKind::Read => {
-                    self.run_committing_call(pending, outer, view, progress).await?
+            let inputs = match rows {
+                Some(rows) if stage.per_row => rows.into_iter().map(|row| Some(vec![row])).collect(),
+                rows => vec![rows],
+            };
+            for rows in inputs {
+                let view = first_view.take();
+                let view =
+                    view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
+                let outer = self.outer_part(pending, &stage.outer, rows, progress);
+                match &stage.inner {
+                    Some(inner) => self.run_stage(pending, (stage, inner), outer, view, progress).await?,
+                    None if stage.outer.kind() == PlanKind::Read => {
+                        self.run_committing_call(pending, outer, view, progress).await?
+                    }
+                    None => match self.commit_batch(pending, Arc::new(outer), progress).await? {
+                        BatchOutcome::Committed(result, ..) => self.append_rows(
+                            pending,
+                            result.rows.iter().flat_map(Batch::to_rows).collect(),
+                            progress,
+                        )?,
+                        BatchOutcome::Failed(failure) => return Err(failure.into()),
+                    },
                 }
-                None => match self.commit_batch(pending, Arc::new(outer), progress).await? {
-                    BatchOutcome::Committed(result, ..) => self.append_rows(
-                        pending,
-                        result.rows.iter().flat_map(Batch::to_rows).collect(),
-                        progress,
-                    )?,
-                    BatchOutcome::Failed(failure) => return Err(failure.into()),
-                },
             }
         }
         Ok(self.finish_batches(pending, progress).await?)
@@ -510,8 +508,12 @@ impl ClientSession {
         Ok(Running { leader: progress.leader, ..pending.finish_at(rows, progress.counters, progress.index) })
     }
 
-    /// Runs an auto-commit query in several transactions, on this node or on the leader.
+    /// Runs a query in several transactions, on this node or on the leader.
     pub(super) async fn write_in_batches(&self, mut pending: Pending) -> Result<ResultState, Failure> {
+        if let Some(open) = &self.open {
+            open.check_independent_commits(&pending.admitted.prepared.plan)?;
+            pending.options = Some(open.options.clone());
+        }
         if pending.admitted.settings.client_key.is_some() {
             return Err(failures::key_on_batches());
         }

@@ -2,11 +2,13 @@
 
 use std::time::Instant;
 
-use samyama_api::{Failure, RecordSink, codes};
+use samyama_api::{Failure, PullReply, RecordSink, codes};
+use samyama_graph::Value;
 use samyama_replica::submit::AttemptError;
 
 use super::statement::{Pending, ResultState};
 use super::{ClientSession, PullAttempt};
+use crate::database::bookmark::parse_bookmark;
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, RecordDigest};
 
@@ -61,7 +63,13 @@ impl ClientSession {
             outcome => self.is_committed || outcome.is_ok() || received.count > 0,
         };
         let error = match outcome {
-            Ok(reply) => {
+            Ok(mut reply) => {
+                if let (Some(open), PullReply::Done(summary)) = (&mut self.open, &mut reply)
+                    && let Some(Value::String(bookmark)) = summary.remove("bookmark")
+                    && let Some(index) = parse_bookmark(&open.settings.database.bookmark_prefix, &bookmark)
+                {
+                    open.independent_index = index;
+                }
                 pending.submission.record_response();
                 self.results.insert(qid, ResultState::Forwarded(forwarded));
                 return Ok(PullAttempt::Replied(reply));

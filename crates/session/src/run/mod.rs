@@ -259,6 +259,11 @@ impl Session for ClientSession {
         let forwarding = crate::admit::options::parse_forward_metadata(&forward)?;
         self.check_open()?;
         self.start_pending().await?;
+        if self.results.iter().any(|(_, result)| matches!(result, ResultState::Forwarded(_))) {
+            return Err(failures::invalid(
+                "Consume the result of a procedure that commits transactions before COMMIT.",
+            ));
+        }
         self.results.clear();
         let Some(mut open) = self.open.take() else {
             return Err(failures::invalid("There is no open transaction."));
@@ -518,7 +523,6 @@ impl ClientSession {
                 Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
             }
             Execution::Proxied => Box::pin(self.start_proxied(&pending)).await?,
-            Execution::InBatches if self.open.is_some() => return Err(batches::not_in_transaction()),
             Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
             _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
             Execution::Read => ResultState::Running(self.read(pending).await?),
@@ -534,7 +538,7 @@ impl ClientSession {
             Box::pin(self.finish_command(command, &mut state)).await?;
         }
         if let ResultState::Running(running) = &mut state {
-            let is_auto_commit = self.open.is_none() && !running.read;
+            let is_auto_commit = (self.open.is_none() || running.prepared.plan.is_batched()) && !running.read;
             // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
             self.is_committed =
                 is_auto_commit && (!running.prepared.plan.is_batched() || running.follows_batches());

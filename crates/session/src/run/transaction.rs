@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
+use samyama_exec::{Counters, Plan, PlanKind};
 use samyama_graph::ReadScope;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::catalog::DatabaseRecord;
@@ -39,6 +40,8 @@ pub(super) struct ExplicitTransaction {
     /// The time of BEGIN, in nanoseconds since the epoch.
     pub started_ns: i128,
     pub mode: Mode,
+    /// The log index of what procedures have committed on a remote leader. The bookmark must cover it.
+    pub independent_index: LogIndex,
     /// The databases named by commands with WAIT.
     pub wait_for: Vec<WaitTarget>,
     /// Whether an administration command was admitted.
@@ -105,6 +108,7 @@ impl ExplicitTransaction {
             options,
             started_ns: now_ns(),
             mode,
+            independent_index: 0,
             wait_for: Vec::new(),
             changes_system: false,
             changes_databases: false,
@@ -123,6 +127,26 @@ impl ExplicitTransaction {
             Mode::Composite(transaction) => transaction.is_unused(),
             Mode::Proxied(..) => false,
         }
+    }
+
+    /// As in Neo4j, a procedure may commit independently of the caller's transaction. That transaction must not
+    /// have a snapshot or locks yet, which would conflict with those commits.
+    pub fn check_independent_commits(&self, plan: &Plan) -> Result<(), Failure> {
+        let problem = if plan.stages().iter().any(|stage| stage.inner.is_some()) {
+            "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction"
+        } else if !self.is_unused() || plan.stages().iter().any(|stage| stage.outer.kind() != PlanKind::Read)
+        {
+            "A procedure that commits its own transactions cannot follow other statements of a transaction, or \
+             share a statement with its writes"
+        } else {
+            return Ok(());
+        };
+        let advice = "run it on the session (`session.run`, or `:auto` in a shell), not inside a transaction";
+        Err(Failure::new(
+            codes::TRANSACTION_START_FAILED,
+            gql::INVALID_TRANSACTION_STATE,
+            format!("{problem}: {advice}."),
+        ))
     }
 
     pub async fn rollback(self, forwarder: &Forwarder) {
@@ -201,7 +225,7 @@ impl ClientSession {
                 submit::commit(&mut transaction).await.map_err(failover_failure)?
             }
         };
-        Ok(index)
+        Ok(index.max(open.independent_index))
     }
 
     /// Resolves a key for another member. Returns the log index at which its transaction was committed, and
@@ -333,7 +357,12 @@ impl ClientSession {
         let statement = Arc::new(self.statement(pending, open.started_ns));
         let reply = database.writer.run(JobKind::Run { statement, transaction });
         match interpret(self.client.interrupt.guard(reply).await?) {
-            Ok(Completion::Executed(response)) => Ok(finish_step(open, pending, *response)?),
+            Ok(Completion::Executed(response)) => {
+                if response.outcome.as_ref().is_ok_and(|result| result.counters != Counters::default()) {
+                    self.client.registration.transaction_handle().mark_written();
+                }
+                Ok(finish_step(open, pending, *response)?)
+            }
             Ok(Completion::Duplicate(applied)) => {
                 let key = open.settings.client_key.as_deref().unwrap_or_default();
                 let mut duplicate = DuplicateTransaction::new(key, &applied)?;

@@ -3,6 +3,20 @@ apoc.any.properties(object :: ANY, keys = null :: LIST<ANY>) :: MAP -- PROPERTIE
     CASE WHEN NOT object IS :: NODE | RELATIONSHIP | MAP THEN null WHEN keys IS NULL THEN properties(object)
     ELSE apoc.map.fromPairs([key IN keys(object) WHERE key IN keys | [key, object[key]]]) END
 
+// Compares the properties of two nodes: `leftOnly`, `rightOnly`, `inCommon` and `different`.
+apoc.diff.nodes(leftNode :: NODE, rightNode :: NODE) :: MAP -- PROPERTIES
+    [same IN [[key IN keys(leftNode) WHERE valueType(leftNode[key]) = valueType(rightNode[key]) AND apoc.coll.contains([leftNode[key]], rightNode[key])]]
+     WHERE leftNode IS NOT NULL AND rightNode IS NOT NULL | {
+        leftOnly: `apoc.without keys`(properties(leftNode), keys(rightNode), false),
+        rightOnly: `apoc.without keys`(properties(rightNode), keys(leftNode), false),
+        inCommon: apoc.map.fromPairs([key IN same | [key, leftNode[key]]]),
+        different: apoc.map.fromPairs([key IN apoc.coll.subtract(keys(leftNode), same) WHERE rightNode[key] IS NOT NULL |
+            [key, {left: leftNode[key], right: rightNode[key]}]])}][0]
+
+// A virtual node with the labels and some properties of a node.
+apoc.create.virtual.fromNode(node :: NODE, propertyNames :: LIST<STRING>) :: NODE -- ROW, LABELS, PROPERTIES
+    apoc.create.vNode(labels(node), apoc.any.properties(node, propertyNames))
+
 // Whether a node has a label, or a relationship a type.
 apoc.label.exists(node :: ANY, label :: STRING) :: BOOLEAN -- LABELS
     CASE WHEN node IS :: NODE NOT NULL THEN label IN labels(node) WHEN node IS :: RELATIONSHIP NOT NULL THEN type(node) = label ELSE false END

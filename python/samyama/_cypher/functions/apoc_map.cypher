@@ -5,7 +5,7 @@ apoc.map.fromValues(values :: LIST<ANY>) :: MAP
 
 // Looks up a key, defaulting to `value`. A null result is an error unless `fail` is false.
 apoc.map.get(map :: MAP, key :: STRING, value = null :: ANY, fail = true :: BOOLEAN) :: ANY
-    CASE WHEN map[key] IS NOT NULL OR key IN keys(map) THEN map[key] WHEN value IS NOT NULL OR NOT fail THEN value
+    CASE WHEN map[key] IS NOT NULL THEN map[key] WHEN key IN keys(map) THEN null WHEN value IS NOT NULL OR NOT fail THEN value
     ELSE `apoc.fail with`('apoc.map.get', 'Key ' + key + ' is not of one of the existing keys') END
 
 // Like apoc.map.get, for several keys.
@@ -57,4 +57,4 @@ apoc.map.sortedProperties(map :: MAP, ignoreCase = true :: BOOLEAN) :: LIST<ANY>
 
 // The values of these keys.
 apoc.map.values(map :: MAP, keys = [] :: LIST<ANY>, addNullsForMissing = false :: BOOLEAN) :: LIST<ANY>
-    coalesce([key IN keys WHERE addNullsForMissing OR map[key] IS NOT NULL OR key IN keys(map) | map[key]], [])
+    coalesce([key IN keys WHERE CASE WHEN addNullsForMissing OR map[key] IS NOT NULL THEN true ELSE key IN keys(map) END | map[key]], [])

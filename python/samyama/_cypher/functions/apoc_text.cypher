@@ -68,6 +68,10 @@ apoc.text.indexOf(text :: STRING, lookup :: STRING, from = 0 :: INTEGER, to = -1
             CASE WHEN text IS NULL THEN null WHEN to <> -1 AND to <= from THEN -1 WHEN lookup = '' THEN start
             WHEN rest CONTAINS lookup THEN start + size(split(rest, lookup)[0]) ELSE -1 END][0]][0]
 
+// All positions from `from` to before `to` at which a string begins.
+apoc.text.indexesOf(text :: STRING, lookup :: STRING, from = 0 :: INTEGER, to = -1 :: INTEGER) :: LIST<ANY>
+    CASE WHEN text IS NOT NULL THEN [i IN coalesce(`apoc.positions of`(text, lookup), []) WHERE i >= from AND (to = -1 OR i < to)] END
+
 // A number in hexadecimal, with 4, 8 or 16 digits.
 apoc.text.hexValue(value :: INTEGER) :: STRING
     CASE WHEN value > 0xFFFFFFFF THEN apoc.text.format('%016X', [value]) WHEN value > 0xFFFF THEN apoc.text.format('%08X', [value])

@@ -40,8 +40,8 @@ _ROW = "\0row"
 def is_batched(context: Context, query: ast.Query) -> bool:
     """Returns whether a query runs in multiple transactions."""
     clauses = query.parts[0].clauses
-    return len(query.parts) == 1 and (
-        _commits(context, clauses[0]) or any(map(_has_batches, clauses))
+    return len(query.parts) == 1 and any(
+        _commits(context, clause) or _has_batches(clause) for clause in clauses
     )
 
 
@@ -63,9 +63,17 @@ def plan_batches(
     clauses, stages = query.parts[0].clauses, _Stages(context)
     pending: list[ast.Clause] = []
     for at, clause in enumerate(clauses):
-        if at == 0 and isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
+        if isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
             yielded = [variable for _, variable in clause.yields or []]
-            stages.add_committing_call(clause, set(yielded))
+            if at > 0 and clause.optional:
+                context.not_supported(
+                    clause, f"OPTIONAL CALL of {clause.name} must be the first clause"
+                )
+            used = _used_variables(clauses[at:])
+            if pending:
+                stages.add_single_transaction(pending, used)
+                pending = []
+            stages.add_committing_call(clause, used.union(yielded))
             if len(clauses) == 1:
                 return stages.root([(name, 0, None) for name in yielded])
         elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
@@ -128,16 +136,20 @@ class _Stages:
         columns: list[Column] = [(name, part.names[name], None) for name in names]
         return _plan(part.context, part.source, columns, "rw" if part.context.writes else "r")
 
-    def _add_unbatched(self, plan: p.Plan) -> None:
-        self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
+    def _add_unbatched(self, plan: p.Plan, *, per_row: bool = False) -> None:
+        self.found.append(
+            p.Batched(plan, None, p.Literal(1), "fail", status=False, per_row=per_row)
+        )
 
     def add_single_transaction(self, clauses: list[ast.Clause], used: set[str]) -> None:
         self._add_unbatched(self._plan_returning(self._plan_clauses(clauses), used))
 
-    def add_committing_call(self, call: ast.ProcedureCall, yielded: set[str]) -> None:
+    def add_committing_call(self, call: ast.ProcedureCall, used: set[str]) -> None:
         """Adds the call, and then its WHERE, which must see what the call has committed."""
         bare = replace(call, where=None, optional=False)
-        self._add_unbatched(self._plan_returning(self._plan_clauses([bare], bare), yielded))
+        self._add_unbatched(
+            self._plan_returning(self._plan_clauses([bare], bare), used), per_row=True
+        )
         if call.where is None and not call.optional:
             return
         part = self._plan_clauses([])
@@ -147,7 +159,7 @@ class _Stages:
         if call.optional:
             slots = list(part.names.values())
             part.source = p.OptionalApply(input=p.Argument(), right=part.source, slots=slots)
-        self._add_unbatched(self._plan_returning(part, yielded))
+        self._add_unbatched(self._plan_returning(part, used))
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
         assert call.batches is not None, "checked by the caller"

@@ -251,8 +251,12 @@ class Lowering:
         call_arguments = _with_defaults(node, function)
         if function.is_aggregating:
             row = ast.ListLiteral(node.start, node.end, call_arguments)
+            assert self.aggregate is not None, "semantic analysis allows aggregates only here"
+            collector = function.name if function.name == p.PROJECT_GRAPH else "collect"
             values = {
-                "rows": self.lower(ast.Call(node.start, node.end, "collect", [row], node.distinct))
+                "rows": self.aggregate(
+                    ast.Call(node.start, node.end, collector, [row], node.distinct)
+                )
             }
         else:
             pairs = zip(function.arguments, self.all(call_arguments), strict=True)

@@ -49,7 +49,9 @@ def _plan_call(
     assert clause.yields is not None, "semantic analysis completes calls"
     arguments = Lowering(context, names, Patterns).all(clause.arguments)
     if procedure.commits and (clause is not context.committing_call or context.catalog.composite):
-        where = "the first clause of a statement without UNION, on a database that is not composite"
+        where = (
+            "outside subqueries, in a statement without UNION, on a database that is not composite"
+        )
         context.not_supported(
             clause, f"{procedure.name} commits transactions, so it must be {where}"
         )

@@ -22,6 +22,7 @@ from samyama._cypher.planner.procedures import plan_call
 from samyama._cypher.planner.projection import Column, plan_projection
 from samyama._cypher.planner.rules import early_filter
 from samyama._cypher.planner.search import plan_search
+from samyama._cypher.planner.show import plan_show
 from samyama._cypher.planner.visibility import reads_graph, writes_conflict
 from samyama._cypher.planner.writes import plan_write
 from samyama._cypher.privileges import COMMANDS
@@ -116,6 +117,8 @@ class SingleQueryPlanner:
                 self.pending_writes = self.pending_writes or is_write
             case ast.CallSubquery():
                 self.call_subquery(clause)
+            case ast.ShowClause():
+                self.show(clause.command)
             case ast.Finish():
                 pass
             case ast.LoadCsv():
@@ -124,6 +127,11 @@ class SingleQueryPlanner:
                 raise AssertionError(f"unknown clause: {clause}")
         self.reads = self.reads or is_read
         self.context.name_slots(self.names)
+
+    def show(self, command: ast.Show) -> None:
+        self.source, self.names = plan_show(self.context, self.source, self.names, command)
+        self.single = False
+        self.run(command.tail)
 
     def _bind(self, name: str) -> int:
         """Creates the slot of a new variable."""

@@ -6,50 +6,50 @@ from typing import Any
 
 from samyama._cypher import ast
 from samyama._cypher import plan as p
-from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.planner.projection import Column
-from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.procedures.show import SHOW_COMMANDS, SYSTEM_COMMANDS
 from samyama._cypher.procedures.tables import rows
 
 __all__ = ["plan_show"]
 
 
-def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
+def plan_show(
+    context: Context, source: p.Operator, names: Names, command: ast.Show
+) -> tuple[p.Operator, Names]:
+    """Plans the command up to its WHERE. Also returns the slots of all variables."""
     assert command.yields is not None, "checked by semantic analysis"
     definition = SHOW_COMMANDS[command.target]
     context.require(*definition.requires)
-    context.reads_system = command.target in SYSTEM_COMMANDS
-    context.shows_transactions = definition.source in ("transactions", "terminate")
+    context.reads_system |= command.target in SYSTEM_COMMANDS
+    context.shows_transactions |= definition.source in ("transactions", "terminate")
+    context.has_external_call = True
     found = {column: context.new_slot() for column in dict(command.yields)}
     if definition.source in ("functions", "procedures"):
-        source = _table(context, command, found)
+        source = _table(context, source, command, found)
     else:
         source = p.ProcedureCall(
-            input=p.Argument(),
+            input=source,
             name=f"show.{definition.source}",
-            arguments=[_names(context, command), _constant([*command.kinds, *definition.kinds])],
+            arguments=[
+                _names(Lowering(context, names, Patterns), command),
+                _constant([*command.kinds, *definition.kinds]),
+            ],
             yield_columns=list(found),
             yield_slots=list(found.values()),
         )
-    bound: list[Column] = [(variable, found[column], None) for column, variable in command.yields]
-    part = SingleQueryPlanner(context, source, {name: slot for name, slot, _ in bound}, top=True)
+    names = names | {variable: found[column] for column, variable in command.yields}
     if command.where is not None:
         # Without YIELD, WHERE can use the columns that are shown.
-        predicate = Lowering(context, part.names, Patterns).lower(command.where)
-        part.source = p.Filter(input=part.source, predicate=predicate)
-    for clause in command.tail:
-        part.clause(clause)
-    if part.columns:
-        return part.source, part.columns
-    return part.source, [(name, part.names[name], None) for name, _, _ in bound]
+        source = p.Filter(
+            input=source, predicate=Lowering(context, names, Patterns).lower(command.where)
+        )
+    return source, names
 
 
-def _names(context: Context, command: ast.Show) -> p.Expression:
+def _names(lowering: Lowering, command: ast.Show) -> p.Expression:
     """Returns the list of the names after the command."""
-    lowering = Lowering(context, {}, Patterns)
     if len(command.names) == 1 and not isinstance(command.names[0], ast.Literal):
         # The expression is a string or a list of strings; adding it to an empty list gives a list either way. Null
         # becomes a name that matches nothing.
@@ -58,7 +58,9 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
     return p.ListLiteral(lowering.all(command.names))
 
 
-def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
+def _table(
+    context: Context, source: p.Operator, command: ast.Show, found: dict[str, int]
+) -> p.Operator:
     """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
     required, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
     table = rows(SHOW_COMMANDS[command.target].source, context.registry)
@@ -67,7 +69,7 @@ def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Oper
     items = [
         p.MapLiteral(required, [_constant(entry[column]) for column in required]) for entry in table
     ]
-    source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.ListLiteral(list(items)))
+    source = p.Unwind(input=source, slot=row, list=p.ListLiteral(list(items)))
     if "EXECUTABLE" in command.kinds:
         source = p.ProcedureCall(
             input=source,

@@ -21,9 +21,8 @@ from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.footprint import names_read
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
-from samyama._cypher.planner.query import plan_query
+from samyama._cypher.planner.query import SingleQueryPlanner, plan_query
 from samyama._cypher.planner.rules import optimize
-from samyama._cypher.planner.show import plan_show
 from samyama._cypher.privileges import COMMANDS
 from samyama._cypher.procedures import Registry
 from samyama._cypher.semantic import Analysis
@@ -59,7 +58,11 @@ def plan_statement(
         if context.writes or stages:
             kind = "rw" if columns else "w"
     elif isinstance(statement.body, ast.Show):
-        source, columns = plan_show(context, statement.body)
+        (part := SingleQueryPlanner(context, p.Argument(), {}, top=True)).show(statement.body)
+        yielded: list[Column] = [
+            (name, part.names[name], None) for _, name in statement.body.yields or ()
+        ]
+        source, columns = part.source, part.columns or yielded
     else:
         source, columns, kind = _schema(context, statement.body), [], "s"
     root = optimize(context, source, [slot for _, slot, _ in columns])

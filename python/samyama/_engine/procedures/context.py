@@ -21,11 +21,6 @@ from samyama._engine.procedures.requests import (
 
 __all__ = ["Context", "Outcome", "ProcedureContext", "ProcedureError", "StatusError"]
 
-#: Replaces the id of each node that the calling statement does not see with -1. If such a node was never committed, a
-#: later leader gives its id to another node, which the batches of a running procedure must not change.
-_SEEN_IDS = """
-    UNWIND $ids AS item OPTIONAL MATCH (n) WHERE id(n) = item RETURN collect(coalesce(id(n), -1)) AS ids"""
-
 
 class ProcedureError(Exception):
     """Fails the calling statement with this message, and with the code ``ProcedureCallFailed``."""
@@ -157,7 +152,6 @@ class ProcedureContext:
                 raise ProcedureError(f"the ids in `{name}` do not identify nodes in the database")
             if not self._commits:
                 return int(self.run(query, **parameters)[0]["written"])
-            parameters |= self.run(_SEEN_IDS, ids=parameters["ids"])[0]
             outcome = self.commit(query, **parameters)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} (Earlier batches stay written.)")

@@ -89,8 +89,7 @@ class GraphArrays:
         """Sets a property on each node in the database, skipping deleted nodes.
 
         Requires ``mode="WRITE"``. With ``commits=True`` each batch is a separate transaction, so other writes can
-        proceed, and nodes committed after the calling statement began are skipped too. Otherwise all batches run in
-        the caller's transaction.
+        proceed. Otherwise all batches run in the caller's transaction.
 
         Args:
             key: The name of the property.

@@ -8,6 +8,7 @@ use rustc_hash::FxHashSet;
 use samyama_graph::compare::order;
 use samyama_graph::{Equivalent, Value};
 
+use super::gds_projection::ProjectionRows;
 use super::sum::Sum;
 use crate::ExecError;
 use crate::expression::{Context, checked};
@@ -28,6 +29,7 @@ enum AggregateState {
     /// The smallest or greatest value. The ordering is `Less` for `min` and `Greater` for `max`.
     Extreme(Ordering, Option<Value>),
     Collect(Vec<Value>),
+    Projection(Box<ProjectionRows>),
     Percentile {
         values: Vec<Value>,
         percentile: Option<f64>,
@@ -52,6 +54,7 @@ impl Accumulator {
             F::Min => AggregateState::Extreme(Ordering::Less, None),
             F::Max => AggregateState::Extreme(Ordering::Greater, None),
             F::Collect => AggregateState::Collect(Vec::new()),
+            F::Project => AggregateState::Projection(Box::default()),
             F::PercentileCont | F::PercentileDisc => {
                 let continuous = matches!(function, F::PercentileCont);
                 AggregateState::Percentile { values: Vec::new(), percentile: None, continuous }
@@ -96,6 +99,7 @@ impl Accumulator {
                 context.memory.track()?;
                 values.push(value.clone());
             }
+            AggregateState::Projection(rows) => rows.add(value, context)?,
             AggregateState::Percentile { values, .. } => {
                 number("percentile", value)?;
                 context.memory.track()?;
@@ -129,6 +133,7 @@ impl Accumulator {
             AggregateState::Avg(sum) => sum.average()?,
             AggregateState::Extreme(_, best) => best.unwrap_or_default(),
             AggregateState::Collect(values) => checked(values)?,
+            AggregateState::Projection(rows) => rows.finish(),
             AggregateState::Percentile { values, percentile, continuous } => {
                 percentile_of(values, percentile, continuous)
             }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use samyama_graph::compare::{Comparison, compare, equivalent, order};
 use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
+use smallvec::SmallVec;
 
 use super::json::scalar_text;
 use super::list::list;
@@ -97,6 +98,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
             .collect::<Vec<_>>()
             .into())
     }),
+    strict("apoc.coll.runningtotal", 1..=1, running_total),
+    strict("apoc.positions of", 2..=2, positions_of),
     strict("apoc.text.join", 2..=2, join),
     strict("apoc.map.frompairs", 1..=1, |a, c| {
         let pair = |pair: &Value| match list("apoc.map.fromPairs", pair)? {
@@ -155,7 +158,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
 const BOTH: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
 
 /// Returns the elements of a list. Null counts as an empty list.
-fn or_empty<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
+pub(super) fn or_empty<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> {
     if value.is_null() { Ok(&[]) } else { list(function, value) }
 }
 
@@ -187,7 +190,7 @@ fn sorted_contains(sorted: &[&Value], value: &Value) -> bool {
 }
 
 /// Returns each value once, at the position of its first occurrence.
-fn distinct(items: &[Value]) -> Vec<&Value> {
+pub(super) fn distinct(items: &[Value]) -> Vec<&Value> {
     let mut positions: Vec<usize> = (0..items.len()).collect();
     positions.sort_by(|left, right| order(&items[*left], &items[*right]));
     positions.dedup_by(|index, previous| equivalent(&items[*index], &items[*previous]));
@@ -211,6 +214,32 @@ fn sum(items: &[Value]) -> Result<Option<f64>, ExecError> {
         sum = Some(sum.unwrap_or(0.0) + float_argument("apoc.coll.sum", item)?);
     }
     Ok(sum)
+}
+
+/// As in APOC, whole totals are integers, and an empty list gives null.
+fn running_total(arguments: &[Value], _: &mut Context<'_>) -> Result<Value, ExecError> {
+    let (name, mut total) = ("apoc.coll.runningTotal", 0.0);
+    let totals = list(name, &arguments[0])?.iter().map(|item| {
+        total += float_argument(name, item)?;
+        Ok(if total as i64 as f64 == total { Value::Integer(total as i64) } else { Value::Float(total) })
+    });
+    let totals: Vec<_> = totals.collect::<Result<_, ExecError>>()?;
+    Ok(if totals.is_empty() { Value::Null } else { totals.into() })
+}
+
+/// Returns the character positions of all occurrences of a string, including overlapping ones.
+fn positions_of(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let name = "apoc.text.indexesOf";
+    let (text, lookup) = (string_argument(name, &arguments[0])?, string_argument(name, &arguments[1])?);
+    let mut found = Vec::new();
+    for ((offset, _), position) in text.char_indices().zip(0..) {
+        context.check_if_ticked()?;
+        if text[offset..].starts_with(lookup) {
+            context.memory.ensure_list(found.len())?;
+            found.push(Value::Integer(position));
+        }
+    }
+    Ok(found.into())
 }
 
 fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
@@ -368,19 +397,29 @@ fn degree(
     let mut count = 0;
     for (dirs, name) in relationship_filter(filter) {
         context.step()?;
-        for dir in dirs.iter().filter(|dir| directions.contains(dir)) {
-            count += relationships(*node, *dir, name, context);
-        }
-        // A self-loop appears in both directions but counts once.
-        let (graph, is_undirected) = (context.graph(), dirs.len() == 2 && directions.len() == 2);
-        let kind = name.map(|name| graph.relationship_type(name));
-        if is_undirected && kind != Some(None) {
-            graph.adjacency_towards(*node, Direction::Outgoing, kind.flatten(), *node, |loops| {
-                count -= loops.len() as u64
-            });
-        }
+        let selected: SmallVec<[_; 2]> =
+            dirs.iter().copied().filter(|dir| directions.contains(dir)).collect();
+        count += degree_of(*node, &selected, name, context);
     }
     Ok(Value::Integer(count as i64))
+}
+
+/// A self-loop appears in both directions but counts once.
+pub(super) fn degree_of(
+    node: NodeId,
+    directions: &[Direction],
+    name: Option<&str>,
+    context: &mut Context<'_>,
+) -> u64 {
+    let mut count = directions.iter().map(|direction| relationships(node, *direction, name, context)).sum();
+    let graph = context.graph();
+    let kind = name.map(|name| graph.relationship_type(name));
+    if directions.len() == 2 && kind != Some(None) {
+        graph.adjacency_towards(node, Direction::Outgoing, kind.flatten(), node, |loops| {
+            count -= loops.len() as u64
+        });
+    }
+    count
 }
 
 fn relationships(node: NodeId, direction: Direction, name: Option<&str>, context: &mut Context<'_>) -> u64 {

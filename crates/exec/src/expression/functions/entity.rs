@@ -3,10 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use samyama_graph::limits::IDS_MAX;
-use samyama_graph::{
-    Copied, CopiedNode, NodeId, Path, RelationshipEnds, RelationshipId, Value, VirtualRelationship,
-};
+use samyama_graph::{Copied, CopiedNode, NodeId, Path, RelationshipEnds, RelationshipId, Value};
 
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::expression::{Context, deleted_node, deleted_relationship, entity_properties, property_by_name};
@@ -111,7 +108,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let steps = path("relationships", &a[0])?.steps.iter();
         Ok(Value::from(steps.map(|step| Value::Relationship(step.relationship)).collect::<Vec<_>>()))
     }),
-    strict("apoc.create.vrelationship", 4..=4, make_virtual),
     strict("length", 1..=1, |a, _| {
         let steps = match copied_path(&a[0]) {
             Some(parts) => parts.len() / 2,
@@ -120,27 +116,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(Value::Integer(steps as i64))
     }),
 ];
-
-/// `apoc.create.vRelationship(from, type, properties, to)`.
-fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
-    let [Value::Node(start), Value::String(type_name), Value::Map(properties), Value::Node(end)] = arguments
-    else {
-        let message =
-            "apoc.create.vRelationship takes a Node, a type as a String, a Map of properties and a Node";
-        return Err(ExecError::type_error("InvalidArgumentValue", message));
-    };
-    context.statement.virtual_relationships += 1;
-    // Batches and the subqueries of a composite query are separate runs, whose ids must not collide.
-    let number =
-        context.clock_and_seed.random_seed.wrapping_add(context.statement.virtual_relationships) % IDS_MAX;
-    Ok(Value::VirtualRelationship(Arc::new(VirtualRelationship {
-        id: -1 - number.cast_signed(),
-        start: *start,
-        end: *end,
-        type_name: Arc::clone(type_name),
-        properties: Arc::clone(properties),
-    })))
-}
 
 /// Returns the alternating nodes and relationships of a path from another graph.
 fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
@@ -157,6 +132,7 @@ fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
 fn stored_or_copied(copy: &Arc<Copied>, context: &mut Context<'_>) -> Value {
     if let Copied::Node(node) = &**copy
         && node.graph == context.caller.resources.database_uuid
+        && node.id >= 0
     {
         let id = NodeId(node.id.cast_unsigned());
         context.record_read(|| Read::Node(id));

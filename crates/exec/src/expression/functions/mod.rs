@@ -10,9 +10,13 @@ pub mod apoc;
 mod apoc_number;
 mod apoc_regex;
 mod apoc_text;
+mod apoc_virtual;
 mod convert;
 mod entity;
 mod field_names;
+mod gds_links;
+pub mod gds_projection;
+mod gds_similarity;
 pub mod json;
 mod list;
 mod math;
@@ -133,6 +137,9 @@ static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::n
         apoc_number::FUNCTIONS,
         apoc_regex::FUNCTIONS,
         apoc_text::FUNCTIONS,
+        apoc_virtual::FUNCTIONS,
+        gds_links::FUNCTIONS,
+        gds_similarity::FUNCTIONS,
         convert::FUNCTIONS,
         entity::FUNCTIONS,
         json::FUNCTIONS,

@@ -9,7 +9,8 @@
 //! - hexadecimal and octal numbers
 //! - strings with invalid escapes
 //! - the key in `n['key']`, because an index may cover it
-//! - everything in a statement with one of the words INDEX, CONSTRAINT, SHOW and TRANSACTIONS
+//! - everything in a statement with one of the words INDEX, CONSTRAINT, SHOW and TRANSACTIONS, or with an
+//!   interpolated string
 //!
 //! White space and comments are dropped before the first token and after the last one. Between tokens they stay, because
 //! they can be part of a column name.
@@ -163,6 +164,9 @@ impl Lexer<'_> {
         let is = |keyword: &str| word.eq_ignore_ascii_case(keyword);
         // `iterate`: the front end reads the queries that are arguments of apoc.periodic.iterate.
         if ["INDEX", "CONSTRAINT", "SHOW", "TRANSACTIONS", "ITERATE"].into_iter().any(is) {
+            return false;
+        }
+        if is("S") && self.rest()[bytes..].starts_with(['\'', '"']) {
             return false;
         }
         self.keeps_literals = is("SKIP") || is("LIMIT") || is("OFFSET") || is("CYPHER");

@@ -154,6 +154,26 @@ pub fn leader_state(
     Ok(state)
 }
 
+/// Waits until everything that a statement sees is committed. A write transaction also sees commits in flight.
+///
+/// # Errors
+/// The transaction has changes of its own, or those commits do not complete.
+pub fn await_committed(session: &SessionState, context: &dyn ProcedureContext) -> Result<(), ExecError> {
+    if context.has_changes() || session.transaction.has_written() {
+        let reason =
+            "a projection holds only committed data, and this transaction has changes. Commit them first";
+        return Err(ExecError::call_failed("procedure", &context.declaration().name, reason));
+    }
+    let (seen, started) = (context.graph_for(Read::Names).transaction_number(), Instant::now());
+    while session.database.published().view.transaction_number() < seen {
+        if started.elapsed() >= session.node_context.settings.read_timeout {
+            return Err(as_error(no_leader()));
+        }
+        context.wait_limits().wait(LEADER_POLL_INTERVAL)?;
+    }
+    Ok(())
+}
+
 fn relay(
     leader: MemberId,
     arguments: Vec<Value>,

@@ -77,3 +77,7 @@ apoc.atomic.add(container :: ANY, propertyName :: STRING, number :: ANY, retryAt
 apoc.atomic.subtract(container :: ANY, propertyName :: STRING, number :: ANY, retryAttempts = 5 :: INTEGER) :: (container :: ANY, property :: STRING, oldValue :: ANY, newValue :: ANY) -- WRITE
     CALL apoc.atomic.add($container, $propertyName, -$number) YIELD container, property, oldValue, newValue
     RETURN container, property, oldValue, newValue
+
+// Create a virtual node, which is not stored in the graph.
+apoc.create.vNode(labels :: LIST<STRING>, props :: MAP) :: (node :: NODE)
+    RETURN apoc.create.vNode($labels, $props) AS node

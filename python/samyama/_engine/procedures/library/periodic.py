@@ -124,7 +124,7 @@ def iterate(
 ) -> Iterator[IterateRow]:
     """Run the second query for each batch of rows of the first, in a separate transaction. As in APOC, it runs after
     `UNWIND $_batch`, with the columns as variables; with `batchMode: 'SINGLE'`, or if it uses a column as a parameter,
-    it runs once per row. Must be the first clause of an auto-commit statement. `config`: `batchSize`, `batchMode`,
+    it runs once per row. In a transaction it must come first. `config`: `batchSize`, `batchMode`,
     `params`, `retries` (at most 100), `failedParams`.
     """
     began_s, options = time.monotonic(), read_options(config, _Options)
@@ -194,8 +194,8 @@ class CommitRow(Row):
 
 @procedure("apoc.periodic.commit", mode="WRITE", commits=True)
 def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[CommitRow]:
-    """Run a query with LIMIT repeatedly, each time in a separate transaction, until it returns 0 or fails. Must be the
-    first clause of an auto-commit statement.
+    """Run a query with LIMIT repeatedly, each time in a separate transaction, until it returns 0 or fails. In a
+    transaction it must come first.
     """
     if "limit" not in statement.lower():
         raise ProcedureError("the query must have a LIMIT")
