@@ -8,15 +8,24 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+from tests.cluster.drivers.installed import GDS_CLIENTS, python_packages
+from tests.cluster.drivers.scripts import fetch_or_skip
 from tests.support.paths import ROOT
 
 WIDGET = "application/vnd.jupyter.widget-view+json"
 
 
-def execute(name: str, directory: Path) -> Any:
+def execute(name: str, directory: Path, repeats: int = 1) -> Any:
     executed = directory / "executed.ipynb"
     program = Path(sys.executable).with_name("jupyter-execute")
-    notebook = ROOT / "examples/notebook" / name
+    content = json.loads((ROOT / "examples/notebook" / name).read_text("utf-8"))
+    content["cells"] = [
+        cell | {"id": cell["id"] + "-again" * run}
+        for cell in content["cells"]
+        for run in range(repeats)
+    ]
+    (notebook := directory / name).write_text(json.dumps(content), "utf-8")
     subprocess.run([program, notebook, f"--output={executed}", "--startup_timeout=300"], check=True)
     return json.loads(executed.read_text("utf-8"))
 
@@ -47,3 +56,19 @@ def test_the_notebook_draws_each_community_in_a_colour(tmp_path: Path) -> None:
     assert colours["Gavroche"] == "AroundEnjolras"
     pairs = {(node["properties"]["community"], node["labels"][0]) for node in nodes}
     assert len(pairs) == len(dict(pairs)) == len(set(colours.values()))
+
+
+@pytest.mark.long
+def test_each_cell_of_the_gds_client_notebook_can_run_twice(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    version = GDS_CLIENTS[-1]
+    client = fetch_or_skip(
+        python_packages, f"graphdatascience-{version}", f"graphdatascience=={version}"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(client))
+    output = outputs(execute("gds_client.ipynb", tmp_path, repeats=2))
+    for run in ("", "-again"):
+        assert output[f"load{run}"]["text/plain"][1].split() == ["0", "78"]
+        assert output[f"rank{run}"]["text/plain"] == ["[33, 0]"]
+        assert WIDGET in output[f"graph{run}"]
