@@ -134,6 +134,12 @@ def _progress(http: str, name: str) -> str | None:
     help="Promote it. Without this, nothing is changed.",
 )
 @click.option(
+    "--keep-transaction",
+    default=0,
+    type=click.IntRange(0),
+    help="Fail unless the replica has this transaction, such as the one that an earlier run has shown.",
+)
+@click.option(
     "--backup-to",
     type=click.Path(path_type=Path),
     help="Where the replica is saved first (default: DATABASE-TRANSACTION).",
@@ -145,6 +151,7 @@ def promote(
     database: str,
     addresses: tuple[str, ...],
     is_accepted: bool,
+    keep_transaction: int,
     backup_to: Path | None,
     timeout_s: float,
 ) -> None:
@@ -161,11 +168,17 @@ def promote(
     name, members = database.lower(), Members(http_addresses(addresses), current_login())
     promotion = Promotion(members, name)
     echo(promotion.describe_loss())
+    if (number := promotion.replica.transaction_number) < keep_transaction:
+        raise Rejected(
+            f"nothing was changed: no reachable replica has transaction {keep_transaction}"
+        )
     if not is_accepted:
-        raise Rejected("nothing was changed: add --accept-data-loss to promote it")
+        raise Rejected(
+            f"nothing was changed: add --accept-data-loss --keep-transaction {number} to promote it"
+        )
     state, leader = members.wait_for(lambda *found: found)
     client = connect(f"neo4j{'+s' * state.addresses[leader.id].startswith(HTTPS)}://{leader.bolt}")
-    backup = backup_to or Path(f"{name}-{promotion.replica.transaction_number}")
+    backup = backup_to or Path(f"{name}-{number}")
     with status_line("saving the replica") as progress:
         lines = promotion.run(client, backup, progress, timeout_s)
     for line in lines:

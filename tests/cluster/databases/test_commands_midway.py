@@ -429,10 +429,8 @@ def test_a_slow_promotion_does_not_replace_a_database_that_was_written_meanwhile
         admin.run("START DATABASE one WAIT")
         assert count(admin, "one") == 1
 
-        with (
-            client.session(database="system") as session,
-            session.begin_transaction() as transaction,
-        ):
+        with client.session(database="system") as session:
+            transaction = session.begin_transaction()
             require_unchanged(
                 transaction, download_catalog(list_members(client), TIMEOUT_S).databases["one"]
             )

@@ -139,6 +139,8 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
         assert "up to transaction 1. Any later" in administer(
             cluster, "promote", "solo", code=Exit.REJECTED
         )
+        too_new = ("promote", "solo", "--accept-data-loss", "--keep-transaction", 2)
+        assert "no reachable replica has" in administer(cluster, *too_new, code=Exit.REJECTED)
         administer(
             cluster, "promote", "solo", "--accept-data-loss", "--backup-to", tmp_path / "solo"
         )
@@ -195,6 +197,23 @@ def test_a_promotion_includes_a_replica_that_is_still_opening(
         command.run(client, tmp_path / "solo", print, TIMEOUT_S)
     lost.restart(TIMEOUT_S)
     assert query(cluster, COUNT, "solo") == [2]
+
+
+def test_a_promotion_is_abandoned_if_a_lost_host_returns(cluster: Cluster, tmp_path: Path) -> None:
+    (lost := create_solo(cluster, 1)).kill()
+    command = promotion.Promotion(Members([node.http for node in cluster], Login()), "solo")
+
+    def restart(_: str) -> None:
+        if not lost.alive:
+            lost.restart(TIMEOUT_S)
+
+    with (
+        samyama.connect(cluster.uri) as client,
+        pytest.raises(Rejected, match=f"node {lost.id} is back"),
+    ):
+        command.run(client, tmp_path / "solo", restart, TIMEOUT_S)
+    wait_healthy(cluster)
+    assert query(cluster, COUNT, "solo") == [1]
 
 
 def test_a_restore_names_a_database_that_the_archiver_never_saw(tmp_path: Path) -> None:

@@ -47,6 +47,7 @@ def _filters() -> Iterator[str]:
             CALL gds.graph.filter({arguments}) YIELD graphName, nodeCount, relationshipCount
             CALL gds.graph.relationships.stream(graphName) YIELD sourceNodeId, targetNodeId
             RETURN nodeCount, relationshipCount, sum({_k("sourceNodeId")} + 99 * {_k("targetNodeId")})"""
+    yield "CALL gds.graph.filter('either', 'gaps', '*', 'r:R:S') YIELD relationshipCount"
     yield (
         "CALL gds.betweenness.stream('filtered3', {nodeLabels: ['A'], relationshipTypes: ['S']})"
         " YIELD score RETURN sum(score)"

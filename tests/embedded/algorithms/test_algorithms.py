@@ -182,6 +182,21 @@ def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(run_query: R
     assert np.mean([group[node] == group[other] for node, other in sampled]) > 0.4
 
 
+@pytest.mark.parametrize(
+    ("name", "keys"), [("knn", {"nodeProperties": "x"}), ("nodeSimilarity", {})]
+)
+def test_one_source_can_be_ranked_against_all_nodes(name: str, keys: dict[str, object]) -> None:
+    with samyama.open() as db:
+        db.execute(
+            """UNWIND range(0, 50000) AS i
+            RETURN gds.graph.project('g', i, 0, {sourceNodeProperties: {x: i}, targetNodeProperties: {x: 0}})"""
+        ).consume()
+        query = f"CALL gds.{name}.filtered.stats('g', $keys) YIELD similarityPairs"
+        assert db.execute(query, keys=keys | {"sourceNodeFilter": 1, "topK": 10**6}).value() == [
+            50_000
+        ]
+
+
 def test_personalized_page_rank_needs_no_projection(run_query: RunQuery) -> None:
     keys = {"tolerance": 1e-3, "relationshipWeightProperty": "w"}
     graph = {"relationshipProjection": {"R": {"properties": "w"}}}
@@ -280,7 +295,12 @@ def test_write_mode_follows_a_match_and_commits_independently() -> None:
                     [1, 2],
                 ]
         (transaction := session.begin_transaction()).run(write).consume()
-        transaction.run("MATCH (n) SET n.locked = true").consume()
+        lock = "MATCH (n) SET n.locked = true"
+        with pytest.raises(neo4j.exceptions.Neo4jError, match="A write cannot follow"):
+            transaction.run(lock).consume()
+        with pytest.raises(samyama.SamyamaError, match="run the writes before it separately"):
+            db.execute(f"{lock} WITH count(*) AS locked {write}")
+        (transaction := session.begin_transaction()).run(lock).consume()
         with pytest.raises(neo4j.exceptions.Neo4jError, match="cannot follow other statements"):
             transaction.run(write).consume()
         assert db.execute("MATCH (n)-[:T]->() RETURN count(*), count(n.locked)").values() == [

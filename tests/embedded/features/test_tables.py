@@ -25,6 +25,7 @@ REQUIRED_ARGUMENTS = {
     "end": "1",
     "step": "1",
     "key": "'k'",
+    "props": "{}",
     "coordinateType": "FLOAT32",
     "metric": "EUCLIDEAN",
 }

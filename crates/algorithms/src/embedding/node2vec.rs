@@ -16,7 +16,7 @@ input! {
     pub struct Node2Vec<'a> {
         walks: Walks<'a>,
         /// How often the walks visit each node.
-        visits: &'a [i64],
+        visits: &'a [f64],
         dimension: usize,
         /// Whether the initial vectors are short, or have coordinates from -1 to 1.
         is_normalized: bool,
@@ -48,15 +48,15 @@ pub fn train(input: Node2Vec<'_>, job: &Computation<'_>) -> Result<(Array, Outpu
     let mut model =
         SkipGram { dimension, contexts: vec![0.0; centers.len()], centers, gradient: vec![0.0; dimension] };
     let noise: Vec<_> =
-        running_totals(visits.iter().map(|count| (*count as f64).powf(input.negative_exponent))).collect();
-    let threshold = input.positive_factor * visits.iter().sum::<i64>() as f64;
+        running_totals(visits.iter().map(|count| count.powf(input.negative_exponent))).collect();
+    let threshold = input.positive_factor * visits.iter().sum::<f64>();
     let mut losses = vec![0.0; input.learning_rates.len()];
     for (iteration, rate) in input.learning_rates.into_iter().enumerate() {
         for number in 0..walks.count {
             job.begin_round(iteration * walks.count + number, walks.count.saturating_mul(losses.len()))?;
             let mut walk = walks.walk(number, job)?;
             walk.retain(|node| {
-                let rarity = threshold / visits[*node as usize] as f64;
+                let rarity = threshold / visits[*node as usize];
                 random.random::<f64>() < rarity.sqrt() + rarity
             });
             for (at, center) in walk.iter().enumerate() {

@@ -18,8 +18,6 @@ use crate::operands::input;
 const CHUNK_NODES: usize = 32;
 /// Shorter lists get stuck in local optima, so a small `top_k` takes a prefix of a longer list.
 const LIST_LENGTH_MIN: usize = 10;
-/// With at most this many sources or targets, comparing all pairs is cheaper than the search.
-const EXHAUSTIVE_NODES_MAX: usize = 500;
 
 /// A node's best neighbors so far, best first. The flag marks those whose own neighbors are unexplored.
 type NeighborList = Vec<(ScoredNode, bool)>;
@@ -43,6 +41,8 @@ input! {
         /// The positions that can be the first and the second node of a pair. None means all.
         sources: Option<&'a [i64]>,
         targets: Option<&'a [i64]>,
+        /// Whether to compare each source with every target.
+        is_exhaustive: bool,
         top_k: usize,
         cutoff: f64,
         rounds: usize,
@@ -61,7 +61,7 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
     let (count, top_k, rounds) = (input.count, input.top_k, input.rounds);
     let [is_source, is_target] = [input.sources, input.targets].map(|positions| selection(positions, count));
     let targets: Vec<_> = (0..count).filter(|node| is_target[*node]).collect();
-    let is_exhaustive = targets.len().min(input.sources.map_or(count, <[_]>::len)) <= EXHAUSTIVE_NODES_MAX;
+    let is_exhaustive = input.is_exhaustive;
     // The search moves through the lists of the targets, so they need theirs too.
     let has_list = |node: usize| is_source[node] || is_target[node] && !is_exhaustive;
     let chunk_nodes = if is_exhaustive { 1 } else { CHUNK_NODES };

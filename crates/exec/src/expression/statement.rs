@@ -47,6 +47,8 @@ pub struct Statement<'a> {
     pub touched_relationships: BTreeSet<RelationshipId>,
     /// The number of virtual entities created so far.
     pub virtual_entities: u64,
+    /// The virtual nodes that are endpoints, by id. A relationship holds only their ids.
+    pub(crate) virtual_endpoints: FxHashMap<i64, Value>,
     pub(crate) writes: bool,
     /// The nesting depth of procedure queries.
     pub(crate) depth: u32,

@@ -96,6 +96,7 @@ pub struct Settings {
     /// The transaction timeout, if any. Clients can only lower it.
     pub query_timeout: Option<Duration>,
     pub query_memory_bytes_max: usize,
+    pub message_bytes_max: usize,
     /// The address at which clients reach this node.
     pub advertised_address: AdvertisedAddress,
     /// Where an embedded database is served. Its membership does not record that.
@@ -136,6 +137,7 @@ impl NodeContext {
                 read_timeout: Duration::from_millis(config.reads.timeout_ms),
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
+                message_bytes_max: config.limits.message_bytes_max,
                 advertised_address: AdvertisedAddress::new(config),
                 served_address: OnceLock::new(),
                 is_read_only: config.is_read_only,

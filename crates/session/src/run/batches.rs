@@ -511,7 +511,6 @@ impl ClientSession {
     /// Runs a query in several transactions, on this node or on the leader.
     pub(super) async fn write_in_batches(&self, mut pending: Pending) -> Result<ResultState, Failure> {
         if let Some(open) = &self.open {
-            open.check_independent_commits(&pending.admitted.prepared.plan)?;
             pending.options = Some(open.options.clone());
         }
         if pending.admitted.settings.client_key.is_some() {

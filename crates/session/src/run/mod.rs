@@ -511,6 +511,9 @@ impl ClientSession {
             && pending.admitted.execution() != Execution::Explain;
         let command =
             if is_command { Some(Box::pin(self.begin_command(&pending.admitted)).await?) } else { None };
+        if let Some(open) = &mut self.open {
+            open.check_independent_commits(&pending.admitted)?;
+        }
         let mut state = match pending.admitted.execution() {
             Execution::Explain => {
                 let database = &pending.admitted.settings.database;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
-use samyama_exec::{Counters, Plan, PlanKind};
+use samyama_exec::{Counters, PlanKind};
 use samyama_graph::ReadScope;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::catalog::DatabaseRecord;
@@ -27,6 +27,7 @@ use super::statement::{Pending, ResultState};
 use super::{ClientSession, result};
 use crate::admit::databases::{SessionDatabase, explain_if_closed};
 use crate::admit::options::{TransactionSettings, memory_bytes};
+use crate::admit::{Admitted, Execution};
 use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
 use crate::forward::Forwarder;
 use crate::node::databases::waiting::WaitTarget;
@@ -42,6 +43,7 @@ pub(super) struct ExplicitTransaction {
     pub mode: Mode,
     /// The log index of what procedures have committed on a remote leader. The bookmark must cover it.
     pub independent_index: LogIndex,
+    has_independent_commits: bool,
     /// The databases named by commands with WAIT.
     pub wait_for: Vec<WaitTarget>,
     /// Whether an administration command was admitted.
@@ -109,6 +111,7 @@ impl ExplicitTransaction {
             started_ns: now_ns(),
             mode,
             independent_index: 0,
+            has_independent_commits: false,
             wait_for: Vec::new(),
             changes_system: false,
             changes_databases: false,
@@ -130,16 +133,27 @@ impl ExplicitTransaction {
     }
 
     /// As in Neo4j, a procedure may commit independently of the caller's transaction. That transaction must not
-    /// have a snapshot or locks yet, which would conflict with those commits.
-    pub fn check_independent_commits(&self, plan: &Plan) -> Result<(), Failure> {
-        let problem = if plan.stages().iter().any(|stage| stage.inner.is_some()) {
-            "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction"
-        } else if !self.is_unused() || plan.stages().iter().any(|stage| stage.outer.kind() != PlanKind::Read)
-        {
-            "A procedure that commits its own transactions cannot follow other statements of a transaction, or \
-             share a statement with its writes"
-        } else {
-            return Ok(());
+    /// have a snapshot or locks yet, which would conflict with those commits. It must not write afterwards
+    /// either, because a conflict would make the driver repeat the procedure.
+    pub fn check_independent_commits(&mut self, admitted: &Admitted) -> Result<(), Failure> {
+        let stages = admitted.prepared.plan.stages();
+        let problem = match admitted.execution() {
+            Execution::InBatches if stages.iter().any(|stage| stage.inner.is_some()) => {
+                "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction"
+            }
+            Execution::InBatches
+                if !self.is_unused() || stages.iter().any(|stage| stage.outer.kind() != PlanKind::Read) =>
+            {
+                "A procedure that commits its own transactions cannot follow other statements of a transaction, or \
+                 share a statement with its writes"
+            }
+            Execution::Write if self.has_independent_commits => {
+                "A write cannot follow a procedure that has committed its own transactions"
+            }
+            execution => {
+                self.has_independent_commits |= execution == Execution::InBatches;
+                return Ok(());
+            }
         };
         let advice = "run it on the session (`session.run`, or `:auto` in a shell), not inside a transaction";
         Err(Failure::new(

@@ -69,6 +69,11 @@ def plan_batches(
                 context.not_supported(
                     clause, f"OPTIONAL CALL of {clause.name} must be the first clause"
                 )
+            if stages.writes(pending):
+                context.not_supported(
+                    clause,
+                    f"{clause.name} commits its own transactions, so run the writes before it separately",
+                )
             used = _used_variables(clauses[at:])
             if pending:
                 stages.add_single_transaction(pending, used)

@@ -59,6 +59,10 @@ def plan_statement(
             kind = "rw" if columns else "w"
     elif isinstance(statement.body, ast.Show):
         (part := SingleQueryPlanner(context, p.Argument(), {}, top=True)).show(statement.body)
+        if context.writes:
+            context.not_supported(
+                statement.body, f"A write cannot follow SHOW {statement.body.what}"
+            )
         yielded: list[Column] = [
             (name, part.names[name], None) for _, name in statement.body.yields or ()
         ]

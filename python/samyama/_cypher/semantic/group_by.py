@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Set
 from typing import Any, cast
 
 from samyama._cypher import ast
@@ -10,7 +11,9 @@ from samyama._cypher.semantic.aggregation import find_aggregate, is_aggregate
 from samyama._cypher.semantic.analyser import Analyser
 from samyama._cypher.tree import pin_literals, signature, transform, walk
 
-__all__ = ["extract_grouping"]
+__all__ = ["NOT_A_KEY", "extract_grouping"]
+
+NOT_A_KEY = "must be a key of GROUP BY, or be used in an aggregate"
 
 
 def _keys(analyser: Analyser, clause: ast.Projection) -> list[ast.Expr]:
@@ -37,8 +40,11 @@ def _bound_by(node: ast.Expr) -> set[str]:
 
 
 class _Grouping:
-    def __init__(self, at: int, keys: list[ast.Expr]) -> None:
-        self._at = at
+    def __init__(
+        self, analyser: Analyser, at: int, keys: list[ast.Expr], visible: Set[str]
+    ) -> None:
+        self._analyser, self._at = analyser, at
+        self._hidden = visible - {key.name for key in keys if isinstance(key, ast.Variable)}
         self.items: dict[Any, ast.Item] = {}
         # The count makes the clause group its rows even if the query has no aggregate.
         for expression in (*keys, ast.Call(at, at, "count", [], star=True)):
@@ -50,11 +56,22 @@ class _Grouping:
         )
         self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
 
+    def _reject_hidden(self, node: ast.Node, shadowed: set[str]) -> None:
+        """A pattern would declare a hidden variable anew, and match the whole graph."""
+        if (
+            isinstance(node, ast.NodePattern | ast.RelationshipPattern)
+            and node.variable in self._hidden - shadowed
+        ):
+            self._analyser.fail(
+                node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
+            )
+
     def rewrite(self, root: ast.Expr, shadowed: set[str]) -> ast.Expr:
         """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
 
         def replace(node: ast.Node) -> ast.Node | None:
             if not isinstance(node, ast.Expr):
+                self._reject_hidden(node, shadowed)
                 return None
             if is_aggregate(node) or (
                 signature(node) in self.items and not _variables(node) & shadowed
@@ -63,15 +80,21 @@ class _Grouping:
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
             if local := _bound_by(node) - shadowed:
                 return self.rewrite(node, shadowed | local)
-            return node if isinstance(node, ast.Subquery) else None
+            if not isinstance(node, ast.Subquery):
+                return None
+            for part in walk(node):
+                self._reject_hidden(part, shadowed)
+            return node
 
         return cast("ast.Expr", transform(root, replace))
 
 
-def extract_grouping(analyser: Analyser, clause: ast.Projection) -> ast.Projection:
+def extract_grouping(
+    analyser: Analyser, clause: ast.Projection, visible: Set[str]
+) -> ast.Projection:
     """Returns the WITH, and changes ``clause`` to use its columns."""
     pin_literals(clause)
-    grouping = _Grouping(clause.start, _keys(analyser, clause))
+    grouping = _Grouping(analyser, clause.start, _keys(analyser, clause), visible)
     for item in clause.items:
         item.expression = grouping.rewrite(item.expression, set())
     renamed = {

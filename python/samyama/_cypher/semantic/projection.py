@@ -14,7 +14,7 @@ from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError
 from samyama._cypher.semantic import aggregation
-from samyama._cypher.semantic.group_by import extract_grouping
+from samyama._cypher.semantic.group_by import NOT_A_KEY, extract_grouping
 from samyama._cypher.semantic.scope import Scope, Symbol
 from samyama._cypher.semantic.types import INTEGER, Type
 from samyama._cypher.tree import pin_literals, signature, transform, walk
@@ -82,7 +82,7 @@ class Projections:
         if not isinstance(clause, ast.Projection) or clause.group_by is False:
             return scope
         self._expand_star(clause, scope)
-        checked.append(grouping := extract_grouping(self.analyser, clause))
+        checked.append(grouping := extract_grouping(self.analyser, clause, scope.names.keys()))
         return self.project(grouping, scope)[0]
 
     def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
@@ -115,7 +115,7 @@ class Projections:
         for item, (_, symbol) in zip(clause.items, columns, strict=True):
             item.name = symbol.name
         reason = (
-            "must be a key of GROUP BY, or be used in an aggregate"
+            NOT_A_KEY
             if clause.group_by
             else f"is not visible after the WITH{self.analyser.location(clause)}; add it to that WITH"
         )

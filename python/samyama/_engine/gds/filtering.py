@@ -75,7 +75,9 @@ class _Predicate:
             case ast.HasLabels(entity=ast.Variable(name=self._variable)):
                 names, dynamic, other = label_parts(node.labels)
                 if not dynamic and other is None:
-                    return reduce(partial(self._combine, "AND"), map(self._has_label, names))
+                    # As in GDS, `r:A:B` accepts either type.
+                    operator = "AND" if self.type_name is None else "OR"
+                    return reduce(partial(self._combine, operator), map(self._has_label, names))
         raise self._unexpected(node, f"a comparison, {self._variable}:Name, AND, OR, XOR or NOT")
 
     def _has_label(self, name: str) -> Array:

@@ -170,6 +170,7 @@ class Knn(Operation[tuple[tuple[Array, Array, Array], int, int, bool]], kw_only=
     properties: tuple[tuple[str, Array, str], ...]
     sources: Array | None = None
     targets: Array | None = None
+    is_exhaustive: bool
     top_k: int
     cutoff: float
     rounds: int

@@ -22,6 +22,8 @@ _PAIR = "node1 :: INTEGER, node2 :: INTEGER, similarity :: FLOAT"
 _PAIRS = "nodesCompared :: INTEGER, similarityPairs :: INTEGER, similarityDistribution :: MAP"
 #: The memory per pair, counting the search lists, the array built from them, and the result.
 _PAIR_BYTES = 96
+#: With at most this many sources or targets, comparing all pairs is cheaper than the kNN search.
+_EXHAUSTIVE_NODES_MAX = 4_000
 #: For each type of property, its metrics. The first is the default.
 _METRICS = {
     "Integer": ("LONG_PROPERTY_METRIC",),
@@ -40,6 +42,10 @@ def _select(graph: Subgraph, nodes: _NodeFilter, what: str) -> Array | None:
         return graph.engine.compute(ops.MaskPositions(mask=graph.label_mask(nodes)))
     positions = () if nodes is None else graph.find(as_list(nodes), what)
     return graph.engine.array(positions) if positions else None
+
+
+def _counts(size: Size, *selections: Array | None) -> list[int]:
+    return [size.nodes if selected is None else selected.count for selected in selections]
 
 
 def _pair_outcome(
@@ -79,8 +85,11 @@ class NodeSimilarity(Weighted, kw_only=True):
     #: Lets GDS skip pairs in different components. Here they are compared only if the cutoff is 0.
     use_components: bool = False
 
-    def memory_bytes(self, size: Size) -> int:
-        pairs = min(size.nodes, size.relationships) * min(self.top_k, size.nodes)
+    def memory_bytes(
+        self, size: Size, sources: Array | None = None, targets: Array | None = None
+    ) -> int:
+        source_count, target_count = _counts(size, sources, targets)
+        pairs = min(source_count, size.relationships) * min(self.top_k, target_count)
         return super().memory_bytes(size) + _PAIR_BYTES * pairs
 
     def run(self, graph: Subgraph) -> Outcome:
@@ -103,7 +112,10 @@ class NodeSimilarity(Weighted, kw_only=True):
             degree_min=self.degree_cutoff,
             degree_max=self.upper_degree_cutoff,
         )
-        arrays, compared = self.compute(graph, operation)
+        size = Size(graph.node_count, graph.relationship_count, graph.engine.threads)
+        arrays, compared = graph.engine.compute(
+            operation, self.memory_bytes(size, operation.sources, operation.targets)
+        )
         return _pair_outcome(graph, arrays, nodesCompared=compared)
 
 
@@ -125,10 +137,14 @@ class Knn(Algorithm, kw_only=True):
     perturbation_rate: Annotated[float, msgspec.Meta(ge=0.0, le=0.0)] = 0.0
     initial_sampler: str = "UNIFORM"
 
-    def memory_bytes(self, size: Size) -> int:
-        return super().memory_bytes(size) + 2 * _PAIR_BYTES * size.nodes * min(
-            max(self.top_k, 10), size.nodes
-        )
+    def memory_bytes(
+        self, size: Size, sources: Array | None = None, targets: Array | None = None
+    ) -> int:
+        lists, target_count = _counts(size, sources, targets)
+        if min(lists, target_count) > _EXHAUSTIVE_NODES_MAX:
+            lists = min(size.nodes, lists + target_count)
+        pairs = lists * min(max(self.top_k, 10), target_count)
+        return super().memory_bytes(size) + 2 * _PAIR_BYTES * pairs
 
     def _properties(self, graph: Subgraph) -> tuple[tuple[str, Array, str], ...]:
         found: dict[str, Any] = {}
@@ -155,11 +171,17 @@ class Knn(Algorithm, kw_only=True):
 
     def search(self, graph: Subgraph, sources: _NodeFilter, targets: _NodeFilter) -> Outcome:
         self.initial_sampler = choice(self.initial_sampler, ("UNIFORM",), "initialSampler")
+        size = Size(graph.node_count, 0, graph.engine.threads)
+        selected = (
+            _select(graph, sources, "sourceNodeFilter"),
+            _select(graph, targets, "targetNodeFilter"),
+        )
         operation = ops.Knn(
             count=graph.node_count,
             properties=self._properties(graph),
-            sources=_select(graph, sources, "sourceNodeFilter"),
-            targets=_select(graph, targets, "targetNodeFilter"),
+            sources=selected[0],
+            targets=selected[1],
+            is_exhaustive=min(_counts(size, *selected)) <= _EXHAUSTIVE_NODES_MAX,
             top_k=self.top_k,
             cutoff=self.similarity_cutoff,
             rounds=self.max_iterations,
@@ -169,7 +191,7 @@ class Knn(Algorithm, kw_only=True):
             delta_threshold=self.delta_threshold,
         )
         arrays, rounds, comparisons, has_converged = graph.engine.compute(
-            operation, self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads))
+            operation, self.memory_bytes(size, *selected)
         )
         statistics = {
             "ranIterations": rounds,

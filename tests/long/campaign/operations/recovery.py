@@ -260,7 +260,14 @@ def promote_a_secondary(run: Run) -> None:
     with _scratch_database(run, run.pick([(1, 1), (1, 2), (2, 0)])) as database:
         check_all(run)
         with stopped(run, run.cluster.leader(run.timeout_s, database=database.name)):
-            arguments = (database.name, "--accept-data-loss", "--timeout-s", run.timeout_s)
+            arguments = (
+                database.name,
+                "--accept-data-loss",
+                "--keep-transaction",
+                1,
+                "--timeout-s",
+                run.timeout_s,
+            )
             if run.command("cluster promote", *arguments, *addresses(run)):
                 _write_error(run, database)
 

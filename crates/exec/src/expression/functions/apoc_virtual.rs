@@ -44,12 +44,15 @@ fn relationship(arguments: &[Value], context: &mut Context<'_>) -> Result<Value,
             properties,
         })));
     }
-    let endpoint = |value: &Value| match value {
+    let mut endpoint = |value: &Value| match value {
         Value::Node(id) => Ok(id.0.cast_signed()),
         Value::Copied(copied)
             if let Copied::Node(node) = &**copied
                 && node.graph == graph =>
         {
+            if node.id < 0 {
+                context.statement.virtual_endpoints.insert(node.id, value.clone());
+            }
             Ok(node.id)
         }
         other => Err(wrong_type(RELATIONSHIP, "a Node of this database", other)),

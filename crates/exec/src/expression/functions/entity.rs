@@ -152,6 +152,9 @@ fn copied_endpoint(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Resu
     if *graph != context.caller.resources.database_uuid {
         return Err(ExecError::no_graph_selected());
     }
+    if let Some(node) = context.statement.virtual_endpoints.get(&id) {
+        return Ok(node.clone());
+    }
     let node = CopiedNode { graph: Arc::clone(graph), id, labels: Vec::new(), properties: Arc::default() };
     Ok(stored_or_copied(&Arc::new(Copied::Node(node)), context))
 }

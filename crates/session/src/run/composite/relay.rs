@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::TransactionOptions;
+use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{Declaration, ProcedureContext, ProcedureRows, RowCursor, copy_of_node};
 use samyama_exec::{ExecError, GraphRows, Read};
 use samyama_graph::{Copied, Map, Value};
@@ -185,6 +186,14 @@ fn relay(
     let client =
         session.client.as_ref().filter(|client| client.info.forwarded_by.is_none() && !declaration.commits);
     let (Some(client), Some(memory)) = (client, &session.memory) else { return Err(as_error(no_leader())) };
+    // The leader would close the connection, which looks like a retryable failure.
+    if declaration.projects_graph
+        && arguments.iter().map(value_bytes).sum::<usize>() > session.node_context.settings.message_bytes_max
+    {
+        let reason = "the rows are too large to send to the leader (limits.message_bytes_max). Run the statement \
+                      on the leader, for example in a write session of a neo4j:// driver";
+        return Err(ExecError::call_failed("procedure", &declaration.name, reason));
+    }
     let remote = Remote {
         forwarder: Arc::clone(&client.forwarder),
         info: lossless_connection_info(&client.info),

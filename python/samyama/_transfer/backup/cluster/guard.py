@@ -10,8 +10,8 @@ __all__ = ["require_unchanged"]
 
 _STATE = """
     SHOW DATABASE $name YIELD databaseID, creationTime, lastStartTime, lastStopTime, access
-    RETURN DISTINCT databaseID, creationTime.epochMillis, lastStartTime.epochMillis, lastStopTime.epochMillis,
-      access = 'read-only'"""
+    RETURN DISTINCT databaseID, datetime(creationTime).epochMillis, datetime(lastStartTime).epochMillis,
+      datetime(lastStopTime).epochMillis, access = 'read-only'"""
 
 
 def require_unchanged(transaction: Transaction, database: DatabaseNode) -> None:

@@ -62,6 +62,9 @@ class Promotion:
             )
         return database, hosts - survivors
 
+    def _current_survivors(self, database: DatabaseState) -> set[int]:
+        return _survivors(database, self._members.wait_for(lambda state, _: state))
+
     def describe_loss(self) -> str:
         lost, number = " or ".join(map(str, sorted(self._lost))), self.replica.transaction_number
         return (
@@ -80,9 +83,8 @@ class Promotion:
                 f"node {min(lost - self._lost)} has failed meanwhile, so `{name}` was not replaced"
             )
         members = sorted(list_members(client), key=lambda member: member.id not in before.replicas)
-        survivors = _survivors(before, self._members.wait_for(lambda state, _: state))
         # A member that is down must not block the backup, unless it is a host that was expected to survive.
-        lost |= {member.id for member in members} - survivors - _hosts(before)
+        lost |= {member.id for member in members} - self._current_survivors(before) - _hosts(before)
 
         def same_database(catalog: Catalog, *, is_stopped: bool) -> DatabaseNode:
             found = catalog.databases.get(name)
@@ -103,14 +105,21 @@ class Promotion:
         try:
             saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost)
             same_database(saved.catalog, is_stopped=True)
-            # A primary that has returned may have acknowledged writes that the backup lacks.
-            _require_no_quorum(before, self._members.wait_for(lambda state, _: state))
+            number = saved.graphs[name].transaction_number
+            if number < self.replica.transaction_number:
+                raise Rejected(
+                    f"node {self.node} has lost its replica, so `{name}` was not replaced"
+                )
+            # A host that has returned may have acknowledged writes that the backup lacks.
+            if returned := lost & _hosts(before) & self._current_survivors(before):
+                raise Rejected(
+                    f"node {min(returned)} is back, so `{name}` was not replaced: run the command again"
+                )
             (restore := Restore(saved, client, progress, timeout_s)).replace(name)
         except BaseException:
             with suppress(SamyamaError):
                 switch("START")
             raise
-        number = saved.graphs[name].transaction_number
         return [
             f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
             *restore.notes,
