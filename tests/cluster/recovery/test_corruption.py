@@ -93,6 +93,28 @@ def test_a_flipped_bit_fails_verify_and_stays_out_of_backups(
     administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
 
 
+def test_a_promotion_repairs_the_files_of_the_last_replica(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    text = write_note(cluster, "TOPOLOGY 1 PRIMARY 1 SECONDARY")
+    write_many(cluster)
+    cluster.wait_converged(TIMEOUT_S)
+    lost = cluster.leader()
+    snapshot = newest_snapshot(cluster.node(*lost.status().placements[0].secondaries))
+    lost.kill()
+    try:
+        flip_bit(snapshot, -15)
+        promote = ("promote", "neo4j", "--accept-data-loss", "--backup-to", tmp_path / "saved")
+        wait_until(
+            "the promotion",
+            lambda: "available again" in administer(cluster, *promote, code=None),
+            TIMEOUT_S,
+        )
+    finally:
+        lost.restart(TIMEOUT_S)
+    assert query(cluster, NOTE) == [text]
+
+
 def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:
     with injected(cluster, CorruptValue(text := write_note(cluster))) as node:
         write_many(cluster)

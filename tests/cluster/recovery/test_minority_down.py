@@ -170,7 +170,10 @@ def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: 
         restored_nodes(archive, 1, "duo")
     with Cluster(1) as new:
         restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
-        assert "--exclude-database" in cli(*restore, code=Exit.REJECTED)
+        assert "--exclude-database" in (output := cli(*restore, code=Exit.REJECTED))
+        assert f"(--until {during_the_outage[:5]}" in output, (
+            "a number would select the new database"
+        )
         assert "no graph of `duo`" in cli(*restore, "--exclude-database", "duo")
 
 
@@ -183,7 +186,13 @@ def test_a_promotion_includes_a_replica_that_is_still_opening(
     query(cluster, "CREATE ()", "solo")
     wait_until("replication", lambda: opening.status().for_database("solo").nodes == 2, TIMEOUT_S)
     lost.kill()
-    stale.restart(TIMEOUT_S)
+    stale.start()
+    members = Members([opening.http], Login(), TIMEOUT_S)
+
+    def is_serving(state: ClusterState, _: object) -> bool:
+        return any(db.name == "solo" and stale.id in db.replicas for db in by_database(state))
+
+    wait_until("the stale replica", lambda: members.wait_for(is_serving), TIMEOUT_S)
 
     def while_opening(state: ClusterState) -> list[DatabaseState]:
         for database in (databases := by_database(state)):
@@ -191,7 +200,7 @@ def test_a_promotion_includes_a_replica_that_is_still_opening(
         return databases
 
     monkeypatch.setattr(promotion, "by_database", while_opening)
-    command = promotion.Promotion(Members([stale.http], Login()), "solo")
+    command = promotion.Promotion(members, "solo")
     assert (command.node, command.replica.nodes) == (stale.id, 1)
     with samyama.connect(cluster.uri) as client:
         command.run(client, tmp_path / "solo", print, TIMEOUT_S)

@@ -89,11 +89,13 @@ def test_every_function_runs() -> None:
                 names = [argument.name for argument in function.arguments[:count]]
                 call_arguments = ", ".join(REQUIRED_ARGUMENTS.get(name, "null") for name in names)
                 query = f"{use}RETURN {function.name}({call_arguments}) AS x"
-                if function.name.endswith(
+                if function.name.startswith("gds.") or function.name.endswith(
                     (".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")
                 ):
                     # As in Neo4j, these reject null.
-                    with pytest.raises(samyama.errors.QueryError, match="got Null"):
+                    with pytest.raises(
+                        samyama.errors.QueryError, match=r"got Null|must not be null"
+                    ):
                         db.execute(query).consume()
                 else:
                     actual = db.execute(query).single(strict=True)[0]

@@ -15,7 +15,7 @@ __all__ = ["check_all", "check_rows"]
 #: Reads from the local replica of the node.
 LOCAL = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
 SCHEMA = (
-    "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name",
+    "WITH 'LOOKUP' AS builtin SHOW INDEXES YIELD name, type WHERE type <> builtin RETURN name",
     "SHOW CONSTRAINTS YIELD name",
 )
 

@@ -213,6 +213,9 @@ def draw_family(seed: int, size: int = 3) -> list[Statement]:
     spec, sampled = _draw_spec(rng, shape), {"i": rng.randrange(200), "j": rng.randrange(200)}
     family = {}
     spellings = rng.choice((None, None, None, None, _ordered_spellings, _join_spellings))
+    if spellings and shape.label == "Table":
+        # Without relationships, there are no first rows to stop at.
+        shape = SHAPES["Social"]
     for template in (
         spellings(rng)[:size] if spellings else [_render(rng, spec) for _ in range(size)]
     ):

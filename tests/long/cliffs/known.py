@@ -96,6 +96,11 @@ KNOWN = {
     "join_across_with": Cliff(
         "MATCH (a:Chain) WITH * MATCH (a)<-[:CHAIN]-(:Chain {id: 7}) RETURN a.id", 50
     ),
+    "staged_towards_a_hub": Cliff(
+        "MATCH (:Hub {g: 2})-[:CHAIN*0..3]-(b) WITH b "
+        "MATCH (b)-[:HUB]->(:Hub {id: 0}) RETURN count(*)",
+        200,
+    ),
     "few_distinct": Cliff("MATCH (n:Table) WHERE n.g IN $rare RETURN count(n)", 100),
     "distance": Cliff(
         f"{_IDS} MATCH (n:Table) WHERE point.distance(n.place, point({{x: i, y: 500}})) < 9 RETURN count(n)",

@@ -54,7 +54,8 @@ pub async fn respond(
     database_id: &str,
 ) -> Result<Response<Download>, ErrorResponse> {
     let slot = slot(handlers)?;
-    let copy = find(&handlers.node_context, database_id).await?;
+    let downloads = DOWNLOADS_MAX - handlers.downloads.available_permits();
+    let copy = find(&handlers.node_context, database_id, downloads).await?;
     let headers = copy.headers();
     let mut response = send(move |out| copy.write(out), slot, permission, database_id);
     for (name, value) in headers {
@@ -103,7 +104,12 @@ pub(super) fn send(
     Response::new(Download(chunks))
 }
 
-async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseCopy, ErrorResponse> {
+/// The `downloads` in progress, including this one, share the free memory.
+async fn find(
+    node_context: &NodeContext,
+    database_id: &str,
+    downloads: usize,
+) -> Result<DatabaseCopy, ErrorResponse> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
         return Err(unavailable("this node cannot reach the leader of `system`"));
     }
@@ -117,7 +123,7 @@ async fn find(node_context: &NodeContext, database_id: &str) -> Result<DatabaseC
         .standard_databases()
         .find(|record| *bookmark_prefix(&record.desired.name, record.group) == *database_id);
     let record = record.ok_or_else(|| error_response(StatusCode::GONE, "there is no such database", None))?;
-    let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / DOWNLOADS_MAX as u64;
+    let bytes_max = node_context.memory.headroom().max(0).cast_unsigned() / 4 * 3 / downloads as u64;
     let copy = match node_context.replicas() {
         Some(replicas) => replicas.stopped_copy(record.group, bytes_max).await,
         None => Ok(None),

@@ -12,7 +12,11 @@ from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.procedures.show import SHOW_COMMANDS, SYSTEM_COMMANDS
 from samyama._cypher.procedures.tables import rows
 
-__all__ = ["plan_show"]
+__all__ = ["is_transaction_command", "plan_show"]
+
+
+def is_transaction_command(command: ast.Show) -> bool:
+    return SHOW_COMMANDS[command.target].source in ("transactions", "terminate")
 
 
 def plan_show(
@@ -23,7 +27,7 @@ def plan_show(
     definition = SHOW_COMMANDS[command.target]
     context.require(*definition.requires)
     context.reads_system |= command.target in SYSTEM_COMMANDS
-    context.shows_transactions |= definition.source in ("transactions", "terminate")
+    context.shows_transactions |= is_transaction_command(command)
     context.has_external_call = True
     found = {column: context.new_slot() for column in dict(command.yields)}
     if definition.source in ("functions", "procedures"):

@@ -23,10 +23,12 @@ from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner, plan_query
 from samyama._cypher.planner.rules import optimize
+from samyama._cypher.planner.show import is_transaction_command
 from samyama._cypher.privileges import COMMANDS
 from samyama._cypher.procedures import Registry
 from samyama._cypher.semantic import Analysis
 from samyama._cypher.semantic.scope import display_name
+from samyama._cypher.tree import walk
 from samyama._cypher.warnings import warn
 
 __all__ = ["plan_statement"]
@@ -56,6 +58,7 @@ def plan_statement(
             # A composite database has an empty catalog, so every name would trigger a warning.
             warn(context, statement.body)
         if context.writes or stages:
+            _reject_transaction_commands(context, statement.body)
             kind = "rw" if columns else "w"
     elif isinstance(statement.body, ast.Show):
         (part := SingleQueryPlanner(context, p.Argument(), {}, top=True)).show(statement.body)
@@ -139,6 +142,15 @@ def _drop_target(
         return None
     kind = target.kind if isinstance(target, ast.CreateConstraint) else None
     return p.SchemaDescriptor(target.entity, target.label, target.keys, kind)  # type: ignore[arg-type]
+
+
+def _reject_transaction_commands(context: Context, write: ast.Query) -> None:
+    """A write runs on the leader, which does not have the transactions of this member."""
+    for node in walk(write):
+        if isinstance(node, ast.Show) and is_transaction_command(node):
+            context.not_supported(
+                node, "SHOW and TERMINATE TRANSACTIONS cannot be combined with a write"
+            )
 
 
 def _schema(context: Context, command: ast.Command) -> p.Operator:

@@ -73,7 +73,12 @@ class Archive:
 
     def _replay(self, database: Database) -> Replay:
         timeline = self._timelines.get(database, Timeline(database))
-        return Replay(self._store, timeline, self._status.get(database), self._report)
+        is_replaced = any(
+            other.name == database.name and other > database for other in self._timelines
+        )
+        return Replay(
+            self._store, timeline, self._status.get(database), self._report, is_replaced=is_replaced
+        )
 
     def _find_database(self, name: str, time_us: int | None = None) -> Database:
         """Return the database that had a name at a time, or else the newest."""
@@ -301,7 +306,7 @@ class Archive:
                 continue
             if state is not None and not replay.advance(state, Target(snapshot.number + 1)):
                 verification.ranges.append(
-                    f"{database.folder}: from transaction {first} to {state}"
+                    f"{database.folder}: from transaction {first} to {replay.point(state)}"
                 )
                 gap = replay.describe_gap(state.number)
                 problems.append(
@@ -322,7 +327,9 @@ class Archive:
             problems += [replay.corrupt.pop(name) for name in spanning & replay.corrupt.keys()]
         if state is not None:
             replay.advance(state, Target())
-            verification.ranges.append(f"{database.folder}: from transaction {first} to {state}")
+            verification.ranges.append(
+                f"{database.folder}: from transaction {first} to {replay.point(state)}"
+            )
         stopped = [
             snapshot
             for snapshot in replay.timeline.snapshots
@@ -342,7 +349,7 @@ class Archive:
         elif progress and reached < replay.last():
             problems.append(
                 f"{database.folder}: {replay.describe_gap(reached)}."
-                f" The last recoverable point is {state or f'transaction {reached}'}"
+                f" The last recoverable point is {replay.point(state) if state else f'transaction {reached}'}"
             )
         for file in read:
             if file.name(database) not in replay.was_read:

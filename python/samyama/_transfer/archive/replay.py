@@ -89,7 +89,10 @@ class Replay:
         timeline: Timeline,
         progress: Progress | None,
         report: Callable[[str], None],
+        *,
+        is_replaced: bool = False,
     ) -> None:
+        self._is_replaced = is_replaced
         self._store, self.timeline, self._progress, self._report = store, timeline, progress, report
         self._database = timeline.database
         #: The error for each unusable object, by name.
@@ -129,7 +132,7 @@ class Replay:
                 f"`{self._database.name}` cannot be restored to {until}: {reason}.",
                 *self.corrupt.values(),
             ]
-            raise kind("\n".join([*lines, f"The last recoverable point is {self._point(state)}."]))
+            raise kind("\n".join([*lines, f"The last recoverable point is {self.point(state)}."]))
         return state
 
     def is_continued(self, state: State) -> bool:
@@ -142,11 +145,12 @@ class Replay:
         )
         return (state.number, state.graph.fingerprint) in known
 
-    def _point(self, state: State) -> str:
-        """``--until`` never takes a transaction of ``system``."""
-        if self._database != SYSTEM:
+    def point(self, state: State) -> str:
+        """A number in ``--until`` never selects ``system``, or a database whose name was reused."""
+        if self._database != SYSTEM and not self._is_replaced:
             return str(state)
-        return f"--until {format_time(max(state.time_us + 1, self.known_until_us(state)))}"
+        until = f"--until {format_time(max(state.time_us + 1, self.known_until_us(state)))}"
+        return f"transaction {state.number} ({until})"
 
     def known_until_us(self, state: State) -> int:
         """Return the time up to which the database is known to have had this state."""

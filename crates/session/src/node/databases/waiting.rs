@@ -112,7 +112,7 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
     if let Some(record) = record.filter(|record| record.is_unreplicated && !record.desired.is_stopped) {
         return seeding_state(node_context, record);
     }
-    if target.is_seeded && record.is_none_or(|record| record.is_unreplicated) {
+    if target.is_seeded && record.is_none_or(|record| record.is_unreplicated || record.seed.is_empty()) {
         return WaitState::Failed("it was stopped or dropped before it was copied to its primaries".into());
     }
     let reports = match (node_context.replicas(), &lookup) {

@@ -10,6 +10,7 @@ The rule does not apply
 - to a MATCH with ``shortestPath()``, where a predicate changes which paths are chosen,
 - to predicates that compute from variables after a MATCH that drops rows, because that can fail for a row that
   would never have reached them,
+- across a WITH after a traversal from given nodes, because average degrees cannot show that the other end is a hub,
 - to MATCH clauses that can find the same relationship, if one of them must not repeat a relationship itself.
 """
 
@@ -194,10 +195,20 @@ def _equals_walk(match: ast.Match) -> bool:
     )
 
 
+def _is_anchored_traversal(match: ast.Match) -> bool:
+    return bool(_relationships(match)) and any(
+        isinstance(node, ast.MapLiteral)
+        or (isinstance(node, ast.Comparison) and "=" in node.operators)
+        for node in walk(match)
+    )
+
+
 def _merge(first: ast.Match, between: list[ast.Projection], second: ast.Match) -> ast.Match | None:
     if len(first.paths + second.paths) > PATHS_MAX or not (
         _only_compares(first) and _only_compares(second)
     ):
+        return None
+    if between and _is_anchored_traversal(first):
         return None
     second = _inline(second, between)
     computed = {

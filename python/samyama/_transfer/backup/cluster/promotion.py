@@ -55,11 +55,7 @@ class Promotion:
         _require_no_quorum(database, state)
         hosts, survivors = _hosts(database), _survivors(database, state)
         if not database.replicas:
-            raise Rejected(
-                f"node {min(hosts & survivors)} has not opened `{name}` yet: retry, and see its log if this persists"
-                if hosts & survivors
-                else f"no reachable member has a replica of `{name}`: drop it, and restore a backup"
-            )
+            raise Rejected(_describe_no_replica(database, hosts & survivors))
         return database, hosts - survivors
 
     def _current_survivors(self, database: DatabaseState) -> set[int]:
@@ -99,10 +95,19 @@ class Promotion:
             with client.session(database=SYSTEM_DATABASE) as session:
                 session.execute_write(_run_if_unchanged, f"{verb} DATABASE $name", current)
 
+        # After the STOP only the files remain. Until then, the node can rewrite them from memory.
+        progress("verifying the replica")
+        [source] = (member for member in members if member.id == self.node)
+        if problems := source.admin.scrub(name, timeout_s):
+            raise Rejected(
+                f"node {self.node} is repairing `{name}`, so run the command again: {problems[0]}"
+            )
         # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
         # stopped database also has the entries whose commit its survivors were not told of.
-        switch("STOP")
+        has_stopped = False
         try:
+            switch("STOP")
+            has_stopped = True
             saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost)
             same_database(saved.catalog, is_stopped=True)
             number = saved.graphs[name].transaction_number
@@ -116,14 +121,25 @@ class Promotion:
                     f"node {min(returned)} is back, so `{name}` was not replaced: run the command again"
                 )
             (restore := Restore(saved, client, progress, timeout_s)).replace(name)
-        except BaseException:
-            with suppress(SamyamaError):
-                switch("START")
+        except BaseException as error:
+            # After a rejected STOP, the database may belong to another promotion.
+            if has_stopped or not isinstance(error, Rejected):
+                with suppress(SamyamaError):
+                    switch("START")
             raise
         return [
             f"`{name}` is available again, at transaction {number}. {backup} has a backup of it.",
             *restore.notes,
         ]
+
+
+def _describe_no_replica(database: DatabaseState, responding_hosts: set[int]) -> str:
+    name, last_resort = database.name, "drop the database, and restore a backup"
+    if responding_hosts:
+        return f"node {min(responding_hosts)} has not opened `{name}` yet: retry. If it never had it, {last_resort}"
+    if database.quarantined:
+        return f"the replica of `{name}` on node {min(database.quarantined)} is quarantined: see `samyama log salvage`"
+    return f"no reachable member has a replica of `{name}`: {last_resort}"
 
 
 def _hosts(database: DatabaseState) -> set[int]:
