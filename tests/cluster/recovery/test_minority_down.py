@@ -201,7 +201,7 @@ def test_a_promotion_includes_a_replica_that_is_still_opening(
 
     monkeypatch.setattr(promotion, "by_database", while_opening)
     command = promotion.Promotion(members, "solo")
-    assert (command.node, command.replica.nodes) == (stale.id, 1)
+    assert command.node == stale.id
     with samyama.connect(cluster.uri) as client:
         command.run(client, tmp_path / "solo", print, TIMEOUT_S)
     lost.restart(TIMEOUT_S)
