@@ -29,6 +29,16 @@ REQUIRED_ARGUMENTS = {
     "coordinateType": "FLOAT32",
     "metric": "EUCLIDEAN",
 }
+REJECTING_NULL = (
+    ".truncate",
+    ".fromEpoch",
+    ".fromEpochMillis",
+    ".fromLists",
+    "gds.similarity.cosine",
+    ".euclideanDistance",
+    ".overlap",
+    ".pearson",
+)
 #: The results of functions that do not propagate null.
 NULL_RESULTS = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
 #: Arguments for procedures that need specific values.
@@ -89,9 +99,7 @@ def test_every_function_runs() -> None:
                 names = [argument.name for argument in function.arguments[:count]]
                 call_arguments = ", ".join(REQUIRED_ARGUMENTS.get(name, "null") for name in names)
                 query = f"{use}RETURN {function.name}({call_arguments}) AS x"
-                if function.name.startswith("gds.") or function.name.endswith(
-                    (".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")
-                ):
+                if function.name.startswith("gds.alpha.") or function.name.endswith(REJECTING_NULL):
                     # As in Neo4j, these reject null.
                     with pytest.raises(
                         samyama.errors.QueryError, match=r"got Null|must not be null"
