@@ -188,8 +188,8 @@ def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(run_query: R
 def test_one_source_can_be_ranked_against_all_nodes(name: str, keys: dict[str, object]) -> None:
     with samyama.open() as db:
         db.execute(
-            """UNWIND range(0, 50000) AS i
-            RETURN gds.graph.project('g', i, 0, {sourceNodeProperties: {x: i}, targetNodeProperties: {x: 0}})"""
+            """UNWIND range(0, 50000) AS i UNWIND [0, 2] AS j
+            RETURN gds.graph.project('g', i, j, {sourceNodeProperties: {x: i}, targetNodeProperties: {x: j}})"""
         ).consume()
         query = f"CALL gds.{name}.filtered.stats('g', $keys) YIELD similarityPairs"
         assert db.execute(query, keys=keys | {"sourceNodeFilter": 1, "topK": 10**6}).value() == [

@@ -361,6 +361,10 @@ def _projection(node: ast.Projection) -> str:
     items = (["*"] if node.star else []) + [_item(item) for item in node.items]
     parts = ["RETURN" if node.is_return else "WITH"] + (["DISTINCT"] if node.distinct else [])
     parts.append(", ".join(items))
+    if isinstance(node.group_by, list):
+        parts.append(f"GROUP BY {_list(node.group_by) or '()'}")
+    elif node.group_by:
+        parts.append("GROUP BY ALL")
     if node.order:
         order = [f"{_inner(o.expression)}{' DESC' if o.descending else ''}" for o in node.order]
         parts.append("ORDER BY " + ", ".join(order))
@@ -434,7 +438,8 @@ def _call_subquery(node: ast.CallSubquery) -> str:
     text = f"{'OPTIONAL ' if node.optional else ''}CALL {imports}{{ {query(node.query)} }}"
     if node.batches is not None:
         batches = node.batches
-        text += " IN TRANSACTIONS"
+        keys = _list(batches.disjoint_by)
+        text += f" IN CONCURRENT TRANSACTIONS DISJOINT BY ({keys})" if keys else " IN TRANSACTIONS"
         if batches.rows is not None:
             text += f" OF {_inner(batches.rows)} ROWS"
         if batches.on_error != "fail":

@@ -51,7 +51,9 @@ def check_text(text: str) -> bool:
     seconds = time.process_time() - started
     if seconds > SECONDS_MIN + SECONDS_PER_CHARACTER * len(text):
         raise PropertyViolation(f"{seconds:.1f} s for {len(text)} characters", text)
-    if isinstance(tree, ast.Statement) and isinstance(tree.body, ast.Query):
+    if isinstance(tree, ast.Statement) and not any(
+        isinstance(node, ast.Command) for node in walk(tree)
+    ):
         try:
             _check_round_trip(text, tree)
         except RecursionError:
