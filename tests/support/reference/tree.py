@@ -51,10 +51,11 @@ def children(node: ast.Node) -> Iterator[ast.Node]:
 
 
 def walk(node: ast.Node) -> Iterator[ast.Node]:
-    """Yield the node and its descendants."""
-    yield node
-    for child in children(node):
-        yield from walk(child)
+    """Yield the node and its descendants in preorder. Fuzzed trees can be deeper than Python's stack."""
+    pending = [node]
+    while pending:
+        yield (current := pending.pop())
+        pending += reversed([*children(current)])
 
 
 def names_in(node: ast.Node) -> set[str]:
