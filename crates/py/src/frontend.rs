@@ -11,6 +11,7 @@ use samyama_exec::CancelFlag;
 use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend};
 
 use crate::interpreter;
+use crate::interrupts::{self, current_thread, interrupt_thread};
 
 pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "The compilation was cancelled.");
 
@@ -19,11 +20,6 @@ pub struct PythonFrontend {
     compile: Py<PyAny>,
     /// The `samyama._engine.workers.compiler.CompilerPool` of a server.
     workers: Option<Py<PyAny>>,
-    /// The function `threading.get_ident`, which returns the id of the calling thread.
-    thread: Py<PyAny>,
-    /// The function `PyThreadState_SetAsyncExc`. It makes the thread with a given id raise an exception at
-    /// its next step in Python.
-    raise_in: Py<PyAny>,
     /// The function `samyama._cypher.compile.do_nothing`.
     do_nothing: Py<PyAny>,
     /// The running compilations. The lock is held while raising an exception in a thread, so that it cannot
@@ -43,14 +39,10 @@ impl PythonFrontend {
     /// Imports the front end now, so that an error in it is reported when the node starts.
     pub fn new(py: Python<'_>, workers: Option<Py<PyAny>>) -> PyResult<Self> {
         let module = py.import("samyama._cypher.compile")?;
-        let ctypes = py.import("ctypes")?;
-        let raise_in = ctypes.getattr("pythonapi")?.getattr("PyThreadState_SetAsyncExc")?;
-        raise_in.setattr("argtypes", (ctypes.getattr("c_ulong")?, ctypes.getattr("py_object")?))?;
+        interrupts::prepare(py)?;
         Ok(Self {
             compile: module.getattr("compile")?.unbind(),
             workers,
-            thread: py.import("threading")?.getattr("get_ident")?.unbind(),
-            raise_in: raise_in.unbind(),
             do_nothing: module.getattr("do_nothing")?.unbind(),
             running: Mutex::default(),
         })
@@ -64,7 +56,7 @@ impl PythonFrontend {
 
     /// Compiles a query. `interrupt` can cancel this compilation but not later work on the thread.
     fn call(&self, py: Python<'_>, id: u64, request: &CompileRequest) -> PyResult<Vec<u8>> {
-        let thread = self.thread.bind(py).call0()?.extract()?;
+        let thread = current_thread(py)?;
         let arguments = arguments(py, request)?;
         self.running(py).insert(id, CompilationThread { thread, is_interrupted: false });
         let compiled = self.compile.bind(py).call1(arguments);
@@ -82,7 +74,7 @@ impl PythonFrontend {
         let mut compilations = self.running(py);
         if let Some(running) = compilations.get_mut(&id) {
             running.is_interrupted = true;
-            self.raise_in.bind(py).call1((running.thread, py.get_type::<Interrupted>()))?;
+            interrupt_thread(running.thread, &py.get_type::<Interrupted>())?;
         }
         Ok(())
     }

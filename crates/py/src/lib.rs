@@ -15,6 +15,7 @@ mod frame;
 mod frontend;
 mod import;
 mod interpreter;
+mod interrupts;
 mod load;
 mod node;
 mod panics;
@@ -142,6 +143,8 @@ mod _core {
     use super::import::GraphEncoder;
     #[pymodule_export]
     use super::interpreter::close_interpreter;
+    #[pymodule_export]
+    use super::interrupts::interrupt_thread;
     #[pymodule_export]
     use super::load::load;
     #[pymodule_export]

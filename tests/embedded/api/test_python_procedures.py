@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import subprocess
 import sys
 import threading
@@ -77,6 +78,37 @@ def test_an_endless_loop_blocks_no_write_and_can_be_terminated(
     assert error.value.code.endswith("Terminated")
     assert ended.wait(TIMEOUT_S)
     assert db.execute("MATCH (n) RETURN labels(n)").value() == [["Kept"]]
+
+
+def test_an_interrupt_does_not_abort_a_finalizer_of_the_host(
+    db: samyama.Database, hooks: Hooks
+) -> None:
+    started, has_failed, finalized, ended = (threading.Event() for _ in range(4))
+
+    class Garbage:
+        def __del__(self) -> None:
+            started.set()
+            has_failed.wait(TIMEOUT_S)
+            finalized.set()
+
+    def collect_garbage() -> None:
+        garbage = Garbage()
+        garbage.__dict__["cycle"] = garbage
+        del garbage
+        gc.collect()
+
+    hooks.update(began=collect_garbage, ended=ended.set)
+    with ThreadPoolExecutor() as pool:
+        spinning = pool.submit(lambda: db.execute("CALL sample.spin()").consume())
+        assert started.wait(TIMEOUT_S)
+        ids = db.execute(
+            "SHOW TRANSACTIONS YIELD transactionId, currentQuery WHERE currentQuery STARTS WITH 'CALL'"
+        ).value()
+        db.execute("TERMINATE TRANSACTIONS $ids", {"ids": ids}).consume()
+        assert spinning.exception(TIMEOUT_S)
+    has_failed.set()
+    assert ended.wait(TIMEOUT_S)
+    assert finalized.is_set()
 
 
 def test_queries_are_part_of_the_calling_statement(db: samyama.Database) -> None:

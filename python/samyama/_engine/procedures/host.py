@@ -7,7 +7,6 @@ the two runs at a time. The first reply has the arguments.
 from __future__ import annotations
 
 import _thread
-import ctypes
 import importlib
 import pkgutil
 import traceback
@@ -175,10 +174,11 @@ class Call:
             database_uuid,
         )
         # Workers import this module too, and do not load the engine.
-        from samyama._core import prepare_thread
+        from samyama._core import interrupt_thread, prepare_thread
 
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
-        self._thread = _thread.start_new_thread(self._run, (procedure, context, prepare_thread))
+        thread = _thread.start_new_thread(self._run, (procedure, context, prepare_thread))
+        self._interrupt = partial(interrupt_thread, thread)
 
     def reply(self, reply: object) -> None:
         self._is_computing = True
@@ -200,9 +200,7 @@ class Call:
         self._replies.put(None)
         with self._lock:
             if self._is_interruptible and self._is_computing and not self._has_ended:
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(
-                    ctypes.c_ulong(self._thread), ctypes.py_object(_Interrupted)
-                )
+                self._interrupt(_Interrupted)
 
     def _check(self) -> None:
         if self._is_closed:
