@@ -11,6 +11,7 @@ from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import HELLO, LOGON
 
 pytestmark = pytest.mark.cluster
 
@@ -132,3 +133,17 @@ def test_writes_queued_after_a_long_write_keep_their_order_and_still_share_entri
             connection.summary([])
         assert connection.run("MATCH (l:List) RETURN l.items").value == [0, 0, *range(count)]
     assert leader.status().applied_index - before < count / 4
+
+
+def test_a_driver_can_tell_a_long_query_from_a_hung_server(cluster: Cluster) -> None:
+    with BoltConnection(cluster.leader().bolt, login=False) as connection:
+        connection._handshake((5, 8))
+        connection.send((HELLO, {"user_agent": "test", "bolt_agent": {"product": "test"}}))
+        assert connection.summary()["hints"]["connection.recv_timeout_seconds"] == 30
+        connection.send((LOGON, {"scheme": "none"}))
+        connection.summary()
+        connection.send((RUN, "CALL apoc.util.sleep(600000)", {}, {}), (PULL, {"n": -1}))
+        # The end of a message looks like one NOOP, so wait for more.
+        received = b""
+        while not received.endswith(bytes(6)):
+            received += connection.receive_raw(1)

@@ -19,8 +19,6 @@ pub struct ServerConfig {
     pub http_url: String,
     /// Sent in the LOGON response since Bolt 5.8.
     pub advertised_address: Option<String>,
-    /// If set, the server advertises this timeout (in whole seconds) and sends keep-alives within it.
-    pub receive_timeout_hint: Option<Duration>,
     pub zones: Arc<dyn Zones>,
     pub limits: ProtocolLimits,
     /// Decides which web pages may connect.
@@ -35,7 +33,6 @@ impl ServerConfig {
             agent: "Neo4j/5.26.0".to_owned(),
             http_url,
             advertised_address: None,
-            receive_timeout_hint: None,
             zones: Arc::new(UtcOnly),
             limits,
             origins: Arc::new(DenyAllOrigins),

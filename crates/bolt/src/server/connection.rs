@@ -313,7 +313,7 @@ where
         }
         let options = WaitOptions {
             interrupter: None,
-            sends_noops: false,
+            noops_after: None,
             write_stall_timeout: self.config.limits.write_stall_timeout,
         };
         let flushing = std::pin::pin!(flush(&self.output));

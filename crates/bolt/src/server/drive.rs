@@ -1,7 +1,7 @@
 //! Awaits backend calls while continuing to read from the client.
 //!
 //! A RESET or disconnect interrupts the call. During a slow call, the task flushes earlier responses and
-//! sends keep-alives if they were advertised.
+//! sends keep-alives.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -23,8 +23,8 @@ const TICK: Duration = Duration::from_millis(500);
 pub(super) struct WaitOptions<'a> {
     /// Interrupts the running call. None if only the client can end the wait.
     pub interrupter: Option<&'a (dyn Fn() + Send + Sync)>,
-    /// Whether to send empty chunks as keep-alives when there is no other output.
-    pub sends_noops: bool,
+    /// After how long to start sending empty chunks as keep-alives, when there is no other output.
+    pub noops_after: Option<Duration>,
     pub write_stall_timeout: Duration,
 }
 
@@ -41,13 +41,13 @@ where
     W: AsyncWrite + Unpin,
 {
     let mut interrupted = false;
-    let mut started = false;
+    let mut started_at = None;
     poll_fn(|cx| {
         // A call that writes records can exhaust the task's cooperative budget on every poll. After the first
         // poll, read input before polling the call, or a disconnect would never be noticed.
-        let mut has_polled_io = started;
-        if started {
-            poll_io(input, output, &options, &mut started, &mut interrupted, cx);
+        let mut has_polled_io = started_at.is_some();
+        if has_polled_io {
+            poll_io(input, output, &options, &mut started_at, &mut interrupted, cx);
         }
         loop {
             if let Poll::Ready(result) = call.as_mut().poll(cx) {
@@ -55,7 +55,7 @@ where
             }
             // After an interrupt, the call is polled once more: it may be able to end now, and the interrupt
             // does not necessarily wake it.
-            if has_polled_io || !poll_io(input, output, &options, &mut started, &mut interrupted, cx) {
+            if has_polled_io || !poll_io(input, output, &options, &mut started_at, &mut interrupted, cx) {
                 return Poll::Pending;
             }
             has_polled_io = true;
@@ -69,7 +69,7 @@ fn poll_io<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     options: &WaitOptions<'_>,
-    started: &mut bool,
+    started_at: &mut Option<Instant>,
     interrupted: &mut bool,
     cx: &mut Context<'_>,
 ) -> bool
@@ -78,7 +78,7 @@ where
     W: AsyncWrite + Unpin,
 {
     input.fill_now(cx);
-    let lost = poll_ticker(input, output, options, started, cx);
+    let lost = poll_ticker(input, output, options, started_at, cx);
     if *interrupted || !(lost || input.has_ended() || input.reset_is_queued()) {
         return false;
     }
@@ -95,20 +95,20 @@ fn poll_ticker<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
     options: &WaitOptions<'_>,
-    started: &mut bool,
+    started_at: &mut Option<Instant>,
     cx: &mut Context<'_>,
 ) -> bool
 where
     W: AsyncWrite + Unpin,
 {
     let ticker = input.ticker.get_or_insert_with(|| Box::pin(sleep_until(Instant::now() + FLUSH_DELAY)));
-    if !*started {
-        *started = true;
-        let first = Instant::now() + FLUSH_DELAY;
-        if ticker.is_elapsed() || ticker.deadline() > first {
-            ticker.as_mut().reset(first);
+    let started_at = *started_at.get_or_insert_with(|| {
+        let now = Instant::now();
+        if ticker.is_elapsed() || ticker.deadline() > now + FLUSH_DELAY {
+            ticker.as_mut().reset(now + FLUSH_DELAY);
         }
-    }
+        now
+    });
     let mut lost = false;
     while Future::poll(ticker.as_mut(), cx).is_ready() {
         Sleep::reset(ticker.as_mut(), Instant::now() + TICK);
@@ -117,7 +117,7 @@ where
             output.fail();
             lost = true;
         }
-        if options.sends_noops && output.is_empty() {
+        if options.noops_after.is_some_and(|delay| started_at.elapsed() >= delay) && output.is_empty() {
             output.push(&mut vec![0, 0]);
         }
         // The error is reported by the next flush, which fails too.

@@ -1,6 +1,7 @@
 //! Executes each kind of request.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use samyama_api::{
     Auth, Backend, ConnectionInfo, Failure, OutOfMemory, PullReply, RouteRequest, RoutingTable, RunReply,
@@ -18,6 +19,11 @@ use crate::packstream::EncodeError;
 use crate::state::ConnectionState;
 use crate::version::Dialect;
 
+/// Drivers give up on a server that is silent for this long. Without the hint, they wait forever for a hung one.
+const RECEIVE_TIMEOUT_S: i64 = 30;
+/// Shorter calls do not pay for a keep-alive.
+const KEEP_ALIVE_DELAY: Duration = Duration::from_secs(1);
+
 /// Runs a backend call while the connection continues to read. `$session` is the name of the session in
 /// `$call`.
 macro_rules! call {
@@ -28,9 +34,12 @@ macro_rules! call {
         let $session = &mut attached.session;
         let options = WaitOptions {
             interrupter: Some(&*attached.interrupter),
-            // A forwarding member needs keep-alives to distinguish a busy leader from a hung one.
-            sends_noops: $connection.config.receive_timeout_hint.is_some()
-                || $connection.origin.forwarded_by.is_some(),
+            // A forwarding member has a much shorter timeout than a driver.
+            noops_after: Some(if $connection.origin.forwarded_by.is_some() {
+                Duration::ZERO
+            } else {
+                KEEP_ALIVE_DELAY
+            }),
             write_stall_timeout: $connection.config.limits.write_stall_timeout,
         };
         let call = std::pin::pin!($call);
@@ -130,20 +139,17 @@ where
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         summary.text("server", &config.agent);
         summary.text("connection_id", &config.next_connection_id());
-        let hint = config.receive_timeout_hint.map(|hint| hint.as_secs().max(1).cast_signed());
         // Any member can serve or forward any request. This hint lets drivers cache the home database.
         // Without it, they resolve it before each session using only the seed address, which may be down.
         let caches_home = self.negotiated.version.reports_home_database();
         let mut hints = summary.key("hints");
-        hints.dictionary(usize::from(hint.is_some()) + usize::from(caches_home));
+        hints.dictionary(1 + usize::from(caches_home));
         if caches_home {
             hints.string("ssr.enabled");
             hints.boolean(true);
         }
-        if let Some(seconds) = hint {
-            hints.string("connection.recv_timeout_seconds");
-            hints.integer(seconds);
-        }
+        hints.string("connection.recv_timeout_seconds");
+        hints.integer(RECEIVE_TIMEOUT_S);
         if self.negotiated.by_manifest {
             summary.text("protocol_version", &self.negotiated.version.to_string());
         }
