@@ -297,6 +297,19 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     assert Database("system", 0) in read_status(source.store).databases
 
 
+def test_the_retention_of_a_dropped_database_begins_at_the_drop(source: Source) -> None:
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    # As if it had been without a leader for longer than the retention period.
+    status, clock = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    write_status(source.store, status | {films: Progress(status[films].last, 1)}, clock)
+    for _ in range(2):
+        source.archive(keep_s=3_600)
+    assert list_timelines(source.store)[films].snapshots
+
+
 @pytest.mark.parametrize("is_dropped", [False, True])
 def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
     source: Source, is_dropped: bool

@@ -53,6 +53,11 @@ LEADERLESS_S_MAX = 10
 log = logging.getLogger("samyama.archive")
 
 
+def _milestones(progress: Progress) -> tuple[int | None, ...]:
+    """Return the fields whose changes are written at once."""
+    return progress.first, progress.lost, progress.dropped_us
+
+
 class Archiver:
     """Raises: SamyamaError, OSError: startup failed.
 
@@ -289,13 +294,14 @@ class Archiver:
             return
         self.problems.pop("the cluster", None)
         self._lacks_dropped = any(map(self._is_dropped, failed))
-        for database in filter(self._is_dropped, self._followers):
-            self._followers[database].mark_dropped()
+        for follower in self._dropped():
+            follower.mark_dropped()
         self._check_leaders(sources)
         self._began_us = min(self._began_us, self._now_us)
         self._start_snapshot(self._now_us)
         self._maintain()
-        self._verifier.step([self._follower(database) for database in self._listed], self._now_us)
+        listed = [self._follower(database) for database in self._listed]
+        self._verifier.step(listed, self._dropped(), self._now_us)
 
     def _step(self, follower: Follower, sources: list[Source]) -> bool:
         def step() -> bool:
@@ -307,6 +313,9 @@ class Archiver:
     def _is_dropped(self, database: Database) -> bool:
         """Also true for a database that is newer than the last listing."""
         return bool(self._listed) and database not in self._listed
+
+    def _dropped(self) -> list[Follower]:
+        return [self._followers[database] for database in filter(self._is_dropped, self._followers)]
 
     def _follower(self, database: Database) -> Follower:
         return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))
@@ -444,7 +453,7 @@ class Archiver:
             or written != self._written
             or self._clock.corrections != self._stored_corrections
             or any(
-                (status[database].first, status[database].lost) != (stored.first, stored.lost)
+                _milestones(status[database]) != _milestones(stored)
                 for database, stored in self._stored_status.items()
                 if database in status
             )
@@ -474,7 +483,7 @@ class Archiver:
         self._store.remove_unfinished()
         for database, follower in list(self._followers.items()):
             is_dropped = self._listed_at >= self._system_last and self._is_dropped(database)
-            if is_dropped and follower.progress and 0 < follower.progress.complete_us < before_us:
+            if is_dropped and follower.dropped_since_us(self._now_us) < before_us:
                 follower.delete_all()
                 del self._followers[database]
             else:

@@ -337,6 +337,13 @@ class Follower:
                     f"it was dropped before transaction {self._reported_last} was archived"
                 )
 
+    def dropped_since_us(self, now_us: int) -> int:
+        """Return when the drop was first seen. The last transaction may be much older, if the database was down."""
+        if self.progress is None:
+            return now_us
+        self.progress = replace(self.progress, dropped_us=self.progress.dropped_us or now_us)
+        return self.progress.dropped_us
+
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
         is_archived = not self.needs_base and any(
@@ -369,6 +376,7 @@ class Follower:
         self._first = base.number
 
     def delete_all(self) -> None:
+        log.info("%s: deleting the archive of this dropped database", self.timeline.database.folder)
         for snapshot in self.timeline.snapshots:
             self._delete(snapshot)
         for wal in self.timeline.logs:

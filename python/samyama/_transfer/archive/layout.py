@@ -276,6 +276,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     first: int | None = None
     #: The last transaction of a dropped database, if it could not be fetched.
     lost: int = 0
+    #: When an archiver first saw that the database was dropped. Its retention period begins then.
+    dropped_us: int = 0
 
 
 class ClockCorrection(NamedTuple):

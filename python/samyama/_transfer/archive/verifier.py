@@ -47,23 +47,27 @@ class _CorruptObjects(CorruptBackup):
         self.logs = logs
 
 
-def _check_restore(store: Store, timeline: Timeline, progress: Progress, turns: range) -> None:
-    """Restore the latest state, and read the new log files and the older objects whose turn it is."""
+def _check_objects(
+    store: Store, timeline: Timeline, progress: Progress | None, turns: range
+) -> None:
+    """Read the objects whose turn it is. With ``progress``, also restore that state and read the new log files."""
     database, problems = timeline.database, []
     replay = Replay(store, timeline, progress, lambda _: None)
+    new_since_us = progress.verified_us if progress else math.inf
 
     def has_turn(file: LogFile | SnapshotFile) -> bool:
         return (zlib.crc32(file.name(database).encode()) - turns.start) % ROTATION < len(turns)
 
     try:
-        replay.state_at(Target(progress.last + 1))
+        if progress:
+            replay.state_at(Target(progress.last + 1))
         for snapshot in filter(has_turn, timeline.snapshots):
             check_stored(store, database, snapshot)
     except (CorruptBackup, Rejected) as error:
         problems.append(str(error))
     for wal in timeline.logs:
         if wal.name(database) not in replay.was_read and (
-            wal.time_us >= progress.verified_us or has_turn(wal)
+            wal.time_us >= new_since_us or has_turn(wal)
         ):
             replay.read(wal)
     if problems := problems or [*replay.corrupt.values()]:
@@ -77,12 +81,14 @@ class Verifier:
 
     def __init__(self, store: Store, every_s: float) -> None:
         self._store, self._every_s = store, every_s
-        #: The running check, and what follows if it succeeds.
-        self._running: tuple[Follower, Future[None], Callable[[], None]] | None = None
+        #: The running check, and what follows if it succeeds. Nothing does for a dropped database.
+        self._running: tuple[Follower, Future[None], Callable[[], None] | None] | None = None
         #: The snapshots whose predecessors can expire, and those that turned out to be corrupt.
         self._successors: dict[Follower, SnapshotFile] = {}
         self._corrupt: set[str] = set()
         self._retry_at: dict[Follower, float] = {}
+        #: The last turn for which the objects of each dropped database were read.
+        self._dropped_turns: dict[Follower, int] = {}
         #: Checks that become due later are not run, so that a single run of the archiver ends.
         self.due_until_us = math.inf
 
@@ -101,10 +107,14 @@ class Verifier:
         ):
             self._successors[follower] = base
 
-    def step(self, followers: list[Follower], now_us: int) -> None:
-        if self._running is not None and self._running[1].done():
-            finished, self._running = self._running, None
-            self._collect(*finished)
+    def step(self, followers: list[Follower], dropped: list[Follower], now_us: int) -> None:
+        previous = self._running
+        if previous is not None and previous[1].done():
+            self._running = None
+            self._collect(*previous)
+        # Dropped and existing databases alternate, so that neither starves.
+        if previous is None or previous[0] not in dropped:
+            self._start_dropped(dropped, now_us)
         if self._running is None and self._successors:
             follower, base = self._successors.popitem()
             check = in_background(partial(self._check_successor, follower.timeline.database, base))
@@ -118,7 +128,7 @@ class Verifier:
                 self._retry_at[follower] = time.monotonic() + min(self._every_s, RETRY_AFTER_S)
                 check = in_background(
                     partial(
-                        _check_restore,
+                        _check_objects,
                         self._store,
                         deepcopy(follower.timeline),
                         progress,
@@ -130,6 +140,17 @@ class Verifier:
                     check,
                     partial(follower.mark_verified, progress.complete_us),
                 )
+
+    def _start_dropped(self, followers: list[Follower], now_us: int) -> None:
+        """A dropped database gets no new restore points, but its objects are the only copy until they expire."""
+        turn = self._turn(int(min(now_us, self.due_until_us)))
+        turns = {follower: self._dropped_turns.get(follower, turn - 1) for follower in followers}
+        for follower, last in turns.items():
+            if self._running is None and last < turn:
+                timeline, turns[follower] = deepcopy(follower.timeline), turn
+                read = partial(_check_objects, self._store, timeline, None, range(last, turn))
+                self._running = (follower, in_background(read), None)
+        self._dropped_turns = turns
 
     def _turn(self, time_us: int) -> int:
         return int(time_us / 1e6 / self._every_s)
@@ -158,12 +179,16 @@ class Verifier:
             raise
 
     def _collect(
-        self, follower: Follower, check: Future[None], on_success: Callable[[], None]
+        self, follower: Follower, check: Future[None], on_success: Callable[[], None] | None
     ) -> None:
         try:
             check.result()
-            on_success()
+            if on_success:
+                on_success()
         except CorruptBackup as error:
+            if on_success is None:
+                follower.report_failure(f"it was dropped, and its archive is corrupt: {error}")
+                return
             follower.corrupt_logs += error.logs if isinstance(error, _CorruptObjects) else []
             follower.require_base(f"verification failed: {error}")
         except OSError as error:
