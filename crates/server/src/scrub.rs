@@ -1,6 +1,7 @@
 //! Recomputes the fingerprints of the graphs and reads all files, so that corruption is found while it can still
 //! be repaired (`docs/architecture/verification.md`).
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -116,7 +117,7 @@ impl Scrubber {
             if database.group == GroupId::SYSTEM {
                 let error = member.scrub_shared_files(pace).err();
                 if !error.as_ref().is_some_and(is_no_space) {
-                    *self.log_corruption.lock() = error.as_ref().map(ToString::to_string);
+                    self.record_log_corruption(error.as_ref());
                 }
                 errors.extend(error);
             }
@@ -131,6 +132,15 @@ impl Scrubber {
             self.problems.fetch_add(1, Ordering::Relaxed);
         }
         Some(problems)
+    }
+
+    fn record_log_corruption(&self, error: Option<&io::Error>) {
+        *self.log_corruption.lock() = error.map(ToString::to_string);
+        if error.is_some() {
+            let databases = self.node_context.databases();
+            let members = databases.iter().filter_map(|database| database.raft.member());
+            members.for_each(|member| member.report_corrupt_log());
+        }
     }
 
     /// Returns None if there is no graph at the moment.

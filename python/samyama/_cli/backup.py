@@ -377,8 +377,8 @@ def _print_summary(saved: BackupDirectory, verdict: str) -> None:
     )
     for name, database in saved.catalog.databases.items():
         if database.seeding:
-            what = f"`{name}` is a read-only copy, or was still being imported or restored"
-            echo(f"Warning: {what}, in which case it may be incomplete.", err=True)
+            what = f"`{name}` was still being imported or restored"
+            echo(f"Warning: {what}, so it may be incomplete.", err=True)
 
 
 def _describe(graph: SavedGraph) -> str:

@@ -79,6 +79,8 @@ class DatabasePlacement(msgspec.Struct, frozen=True, kw_only=True):
     state: str | None
     #: Why the replica is quarantined.
     quarantined: str | None = None
+    #: Whether its restore, import or promotion has yet to finish.
+    is_seeding: bool = False
     #: An error message if no member has the initial data of the database.
     lost_seed: str | None = None
 
@@ -151,6 +153,14 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
             (entry.quarantined for entry in self.placements if entry.name == database), None
         )
         return msgspec.structs.replace(self, quarantined=reason, **fields)
+
+    @property
+    def impairment(self) -> str | None:
+        """Why the node cannot be relied on to replicate, although it responds."""
+        reason = self.fatal or self.disk_full_reason or self.stall
+        if reason is None and self.is_cut_off:
+            return "it cannot reach the leader of system"
+        return reason or ("it is stopping" if self.draining else None)
 
     @property
     def own_member(self) -> MemberStatus | None:

@@ -6,8 +6,10 @@ import random
 import re
 import shutil
 import struct
+import threading
 import uuid
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -33,7 +35,7 @@ import samyama
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin, Member
 from samyama._ops.inspect import verify
-from samyama._transfer.archive import Policy, open_store
+from samyama._transfer.archive import Archiver, Policy, open_store
 from samyama._transfer.archive.follower import Follower
 from samyama._transfer.archive.layout import SYSTEM, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.sources import Source
@@ -93,6 +95,15 @@ def test_a_flipped_bit_fails_verify_and_stays_out_of_backups(
     administer(cluster, "verify", "--timeout-s", TIMEOUT_S)
 
 
+def promote(cluster: Cluster, scratch: Path) -> None:
+    command = ("promote", "neo4j", "--accept-data-loss", "--backup-to", scratch / "saved")
+    wait_until(
+        "the promotion",
+        lambda: "available again" in administer(cluster, *command, code=None),
+        TIMEOUT_S,
+    )
+
+
 def test_a_promotion_repairs_the_files_of_the_last_replica(
     cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -104,15 +115,43 @@ def test_a_promotion_repairs_the_files_of_the_last_replica(
     lost.kill()
     try:
         flip_bit(snapshot, -15)
-        promote = ("promote", "neo4j", "--accept-data-loss", "--backup-to", tmp_path / "saved")
-        wait_until(
-            "the promotion",
-            lambda: "available again" in administer(cluster, *promote, code=None),
-            TIMEOUT_S,
-        )
+        promote(cluster, tmp_path)
     finally:
         lost.restart(TIMEOUT_S)
     assert query(cluster, NOTE) == [text]
+
+
+def test_a_promotion_saves_a_replica_whose_log_is_corrupt(tmp_path: Path) -> None:
+    with Cluster(3, settings=STEADY) as cluster:
+        text = write_note(cluster, "TOPOLOGY 1 PRIMARY 1 SECONDARY")
+        lost = cluster.leader()
+        survivor = cluster.node(*lost.status().placements[0].secondaries)
+        lost.kill()
+        segment = min(survivor.directory.glob("data/log/*.wal"))
+        flip_bit(segment, segment.read_bytes().index(text.encode()))
+        promote(cluster, tmp_path)
+        assert query(cluster, NOTE) == [text]
+
+
+def test_a_promotion_keeps_the_files_of_a_quarantined_primary(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    text = write_note(cluster, "TOPOLOGY 1 PRIMARY 1 SECONDARY")
+    write_many(cluster)
+    cluster.wait_converged(TIMEOUT_S)
+    primary = cluster.leader()
+    newest_snapshot(primary)
+    directory = directory_of(primary)
+    primary.stop()
+    flip_bit(max(directory.glob("snapshots/snap-*[0-9a-f]")), -15)
+    primary.start()
+    wait_until(
+        "the quarantine", lambda: (status := primary.try_status()) and status.quarantined, TIMEOUT_S
+    )
+    promote(cluster, tmp_path)
+    assert query(cluster, NOTE) == [text]
+    kept = f"data/quarantine/{directory.name}-*/REASON"
+    wait_until("the kept files", lambda: any(primary.directory.glob(kept)), TIMEOUT_S)
 
 
 def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:
@@ -293,6 +332,24 @@ def test_the_archiver_finds_its_own_corrupt_files(cluster: Cluster, tmp_path: Pa
     archive_once(cluster, tmp_path)
     assert not older.exists()
     assert restored_nodes(tmp_path) == 3
+
+
+def test_the_archive_of_a_dropped_database_is_still_read(
+    cluster: Cluster, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    query(cluster, "CREATE DATABASE dropped WAIT", "system")
+    archive_once(cluster, tmp_path)
+    query(cluster, "DROP DATABASE dropped WAIT", "system")
+    flip_bit(min(tmp_path.glob("dropped_*/*.graph")), -15)
+    with samyama.connect(cluster.uri) as client, ThreadPoolExecutor() as threads:
+        policy, stop = Policy(interval_s=0.1, verify_every_s=0.01), threading.Event()
+        archiver = Archiver(client, open_store(str(tmp_path)), policy, TIMEOUT_S)
+        running = threads.submit(archiver.run, stop)
+        try:
+            wait_until("the report", lambda: "its archive is corrupt" in caplog.text, TIMEOUT_S)
+        finally:
+            stop.set()
+        running.result()
 
 
 def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from uuid import uuid4
 
@@ -30,6 +31,7 @@ from samyama._ops.cluster.change import Members
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.state import ClusterState
 from samyama._transfer.backup.cluster import promotion
+from samyama._transfer.backup.cluster.directory import BackupDirectory
 from samyama.errors import Rejected, SamyamaError, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -148,6 +150,44 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
         assert query(cluster, "SHOW PRIVILEGES AS COMMANDS", "system") == privileges
         administer(cluster, *replace, TIMEOUT_S)
         wait_healthy(cluster)
+
+
+def test_a_restore_ignores_a_member_that_responds_but_is_cut_off(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    query(cluster, "CREATE OR REPLACE DATABASE source WAIT", "system")
+    query(cluster, "CREATE ()", "source")
+    cli("backup", cluster.uri, "--to", backup := tmp_path / "backup", "--database", "source")
+    holder, other, outdated = cluster.nodes
+    restore = ("restore", backup, "--to", other.neo4j_uri, "--database", "source", "--as")
+    seed = BackupDirectory(backup).seed("source")
+    seed_id = Admin(holder.http).send_seed(seed.chunks(), seed.size_bytes, TIMEOUT_S)
+
+    cluster.isolate(holder.id)
+    wait_until("the lease to expire", lambda: holder.status().is_cut_off, TIMEOUT_S)
+    assert f"Node {holder.id} is down" in cli(*restore, "restored", "--timeout-s", TIMEOUT_S)
+
+    with samyama.connect(other.neo4j_uri, retry_s=TIMEOUT_S) as client:
+        administer_system = partial(client.execute_query, database_="system")
+        administer_system("CREATE DATABASE late OPTIONS {seed: $id}", id=seed_id)
+        wait_until(
+            "a report that the seed is lost",
+            lambda: any(database.lost_seed for database in outdated.status().placements),
+            TIMEOUT_S,
+        )
+        cluster.isolate(outdated.id)
+        cluster.links.heal(holder.id, other.id)
+        cluster.links.heal(other.id, holder.id)
+        wait_until("replication", lambda: "late" not in other.status().unreplicated, TIMEOUT_S)
+        assert "late is read-only: its restore" in administer(cluster, "status", code=None)
+        administer_system("ALTER DATABASE late SET ACCESS READ WRITE")
+        client.execute_query("CREATE ()", database_="late")
+    assert "exists" in cli(*restore, "late", code=Exit.REJECTED)
+    cluster.heal()
+    assert query(cluster, COUNT, "late") == [2]
+    for name in ("source", "restored", "late"):
+        query(cluster, f"DROP DATABASE {name}", "system")
+    wait_healthy(cluster)
 
 
 def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: Path) -> None:

@@ -46,6 +46,12 @@ impl<T: Runtime> Member<T> {
         self.inner.log.scrub_all(pace)
     }
 
+    /// Reports that the shared log is corrupt. A snapshot then saves what may only be intact in memory.
+    pub fn report_corrupt_log(&self) {
+        self.inner.watched.is_log_corrupt.store(true, Ordering::Relaxed);
+        self.inner.idle.woken.notify_one();
+    }
+
     /// Reports that the state in memory is corrupt. The replica is then reloaded from its files. For the
     /// system group, the node stops.
     pub fn report_corruption(&self, reason: String) {

@@ -212,6 +212,8 @@ pub(crate) struct Watched {
     pub(crate) sending: SnapshotProgress,
     /// Set when a peer or a scrub finds this node's snapshot corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
+    /// Set when a scrub finds the shared log corrupt.
+    pub(crate) is_log_corrupt: AtomicBool,
     /// A description of the membership change in progress.
     pub(crate) change: Mutex<Option<String>>,
     /// Held while changing voters or starting a leadership transfer.
@@ -239,6 +241,7 @@ impl Default for Watched {
             caught_up: Mutex::default(),
             sending: SnapshotProgress::default(),
             is_snapshot_corrupt: Arc::default(),
+            is_log_corrupt: AtomicBool::new(false),
             change: Mutex::default(),
             voters_lock: tokio::sync::Mutex::default(),
             elections: Elections::default(),

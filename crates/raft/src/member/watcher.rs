@@ -338,7 +338,7 @@ impl Watcher {
     /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
     /// longer small compared with that snapshot. So a large graph is not written again after every few
     /// changes. Also triggers one if the group is idle and its old entries prevent log compaction, or if the
-    /// newest one is corrupt.
+    /// newest one or the log is corrupt.
     async fn trigger_snapshot<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let applied = *inner.watched.applied.borrow();
         let newest = current.snapshot.as_ref().map_or(0, |id| id.index());
@@ -353,7 +353,8 @@ impl Watcher {
         self.bytes_at_snapshot = Some(before);
         let new_bytes = bytes - before;
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
-        let is_due = (is_long || is_large) && new_bytes >= inner.snapshot_threshold_bytes();
+        let is_due = inner.watched.is_log_corrupt.swap(false, Ordering::Relaxed)
+            || (is_long || is_large) && new_bytes >= inner.snapshot_threshold_bytes();
         let is_corrupt = inner.watched.is_snapshot_corrupt.swap(false, Ordering::Relaxed);
         if is_corrupt {
             tracing::error!("this node's snapshot is corrupt; writing a new one. Check the disk");

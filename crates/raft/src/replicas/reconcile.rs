@@ -37,6 +37,8 @@ struct Reconciler<T: Runtime> {
     records: ReplicaRecords,
     open: BTreeMap<GroupId, OpenReplica<T>>,
     failures: BTreeMap<GroupId, Failure>,
+    /// Why the replicas of stopped databases were quarantined before the stop.
+    failures_before_stop: BTreeMap<GroupId, Arc<str>>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
 }
@@ -82,8 +84,8 @@ struct Failure {
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
-    let (open, failures, erased) = Default::default();
-    let mut reconciler = Reconciler { node, records, open, failures, erased };
+    let (open, failures, failures_before_stop, erased) = Default::default();
+    let mut reconciler = Reconciler { node, records, open, failures, failures_before_stop, erased };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -227,10 +229,14 @@ impl<T: Runtime> Reconciler<T> {
         self.record_divergence(group).await?;
         match self.phase(group) {
             Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
-                self.failures.remove(&group);
+                let failure = self.failures.remove(&group).filter(|_| !self.open.contains_key(&group));
+                self.failures_before_stop.extend(failure.map(|failure| (group, failure.reason)));
                 self.close(group).await;
             }
-            Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
+            Some(Phase::InitialMember | Phase::Member) => {
+                self.failures_before_stop.remove(&group);
+                self.open_with_backoff(group, desired).await;
+            }
             Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
             Some(Phase::Quarantined(_) | Phase::SoleCopy) | None => {}
         }
@@ -475,9 +481,13 @@ impl<T: Runtime> Reconciler<T> {
     async fn drop_group(&mut self, group: GroupId) -> io::Result<()> {
         self.close(group).await;
         // A promotion drops the group, and a quarantined replica may have writes that the promoted one lacks.
+        let quarantine_reason = match self.node.state(group) {
+            Some(ReplicaStatus::Quarantined(reason)) => Some(reason),
+            _ => self.failures_before_stop.remove(&group),
+        };
         if self.phase(group) == Some(&Phase::SoleCopy) {
             self.node.preserve(group, 0, LOST_WRITES.into()).await?;
-        } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
+        } else if let Some(reason) = quarantine_reason
             && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
         {
             tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");

@@ -106,6 +106,7 @@ impl SystemNode {
             uuid: self.text("uuid"),
             seed: self.text("seed"),
             seed_node: self.get("seedNode", number),
+            is_seeding: self.flag("seeding"),
             is_unreplicated: self.flag("unreplicated"),
             is_read_only: self.flag("readOnly"),
             capture_mode: CaptureMode::ALL

@@ -82,6 +82,8 @@ pub struct DatabaseRecord {
     pub seed_node: Option<MemberId>,
     /// Whether it was created from a seed, which has not reached a quorum of its primaries yet.
     pub is_unreplicated: bool,
+    /// Whether it was created from an uploaded seed, and its access mode has not been set since.
+    pub is_seeding: bool,
     pub is_read_only: bool,
     pub capture_mode: CaptureMode,
     pub default_isolation: IsolationLevel,

@@ -131,6 +131,7 @@ fn placements(handlers: &Handlers) -> Vec<Value> {
             "preferred_leader": desired.leader,
             "state": replicas.state(group).as_ref().map(ReplicaStatus::name),
             "quarantined": replicas.quarantined(group).as_deref(),
+            "is_seeding": record.is_seeding,
             "lost_seed": lost_seed(record, &cluster, &reports),
         })
     };

@@ -25,7 +25,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: Its Raft group, which is never reused. A composite database has none.
     group: int | None = None
     uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
-    #: Its seed id, and whether seeding is still in progress (until its access mode is next set).
+    #: Its seed id, and whether a restore or import is in progress (until its access mode is next set).
     seed: str | None = None
     seeding: bool | None = None
     #: The member that held the seed, and the memory that the other hosts reserve until they have loaded it.

@@ -187,9 +187,10 @@ def define_database(
         _copy(context, operation, cluster, cluster.resolve(copy_of.lower()), as_of)
     if seed is not None:
         SeedAdmission(context, operation, cluster).admit_upload(seed_memory_bytes)
+        database.seeding = True
     if seed is not None or copy_of is not None:
         # No write may be acknowledged while there is only one replica.
-        database.read_only = database.seeding = database.unreplicated = True
+        database.read_only = database.unreplicated = True
     elif is_read_only is not None:
         if database.unreplicated:
             raise operation.failed(f"It {_NOT_SEEDED}")

@@ -43,7 +43,15 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     quarantined: dict[int, str]
     #: Whether its seed has yet to reach a quorum of the primaries.
     is_unreplicated: bool = False
+    is_seeding: bool = False
     lost_seed: str | None = None
+
+    @property
+    def seeding_advice(self) -> str:
+        return (
+            "unless that command is still running, repeat the restore, or run"
+            f" ALTER DATABASE `{self.name}` SET ACCESS READ WRITE once it is online"
+        )
 
     @property
     def leader(self) -> int | None:
@@ -114,6 +122,7 @@ def by_database(state: ClusterState) -> list[DatabaseState]:
             secondaries=placement.secondaries,
             preferred_leader=placement.preferred_leader,
             is_unreplicated=placement.name in newest.unreplicated,
+            is_seeding=placement.is_seeding,
             lost_seed=placement.lost_seed,
             replicas={
                 s.id: entry
@@ -154,11 +163,7 @@ class Blocker(msgspec.Struct, frozen=True, kw_only=True):
 
 def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
     """Return the running databases that would lose quorum if a node stopped now."""
-    unhealthy = {
-        s.id
-        for s in state.statuses
-        if s.draining or s.fatal or s.disk_full_reason or s.stall or s.is_cut_off
-    }
+    unhealthy = {status.id for status in state.statuses if status.impairment}
     found = []
     for database in by_database(state):
         voters = database.voters

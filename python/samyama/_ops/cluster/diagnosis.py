@@ -221,6 +221,12 @@ def _databases(state: ClusterState) -> Iterator[Finding]:
         )
     for database in by_database(state):
         yield from _contents(database)
+        if database.is_seeding and not database.lost_seed:
+            yield Finding(
+                severity="warning",
+                text=f"database {database.name} is read-only: its restore, import or promotion has not finished",
+                advice=database.seeding_advice,
+            )
         if not database.is_stopped:
             yield from _leadership(database, responding)
             yield from _replicas(database, responding)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Iterator
+from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
@@ -12,7 +12,7 @@ from samyama._base.quorum import is_quorum
 from samyama._client.admin import CHUNK_BYTES, Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import Poll
-from samyama._client.status import NodeStatus
+from samyama._client.status import DatabasePlacement, NodeStatus
 from samyama._core import LoadedGraph
 from samyama.errors import OutcomeUnknown, Rejected, Unavailable, Unreachable
 
@@ -63,14 +63,11 @@ class Seeder:
 
     def __init__(self, client: Client, timeout_s: float) -> None:
         self._timeout_s = timeout_s
-        #: The members that have not responded, with their errors. They get their replicas when they return.
+        #: The members that are unreachable or impaired, with the reasons. They get their replicas when they return.
         self.down: dict[Member, str] = {}
         self.members = list_members(client)
         voters = [member for member in self._statuses() if member.is_voter]
-        if not is_quorum(
-            (voter.id for voter in voters),
-            [member.id for member in self.members if member.is_voter],
-        ):
+        if not self._is_quorum(voters):
             raise Unreachable(
                 "\n".join([*self.down.values(), "a majority of the voters must be reachable"])
             )
@@ -78,17 +75,30 @@ class Seeder:
         self._receiver = voters[0]
         self._receiver.admin.send_seed([], 0, self._timeout_s)
 
+    def _is_quorum(self, members: Iterable[Member]) -> bool:
+        voters = [member.id for member in self.members if member.is_voter]
+        return is_quorum((member.id for member in members), voters)
+
     def _statuses(self) -> dict[Member, NodeStatus]:
-        statuses = {}
+        responses = self._responses()
+        return {member: status for member, status in responses.items() if member not in self.down}
+
+    def _responses(self) -> dict[Member, NodeStatus]:
+        """Also update ``down``. Impaired members count as down if the others can do without them."""
+        responses, errors = {}, {}
         for member in self.members:
             try:
-                statuses[member] = member.admin.status(
-                    1 if member in self.down else STATUS_TIMEOUT_S
-                )
-                self.down.pop(member, None)
+                timeout_s = 1 if member in self.down else STATUS_TIMEOUT_S
+                responses[member] = member.admin.status(timeout_s)
             except Unavailable as error:
-                self.down[member] = str(error)
-        return statuses
+                errors[member] = str(error)
+        impaired = {
+            member: why for member, status in responses.items() if (why := status.impairment)
+        }
+        self.down = errors | (
+            impaired if self._is_quorum(responses.keys() - impaired.keys()) else {}
+        )
+        return responses
 
     def describe_down(self) -> list[str]:
         return [
@@ -104,7 +114,7 @@ class Seeder:
         needed_bytes = LoadedGraph.estimate_memory(seed.chunks())
         short = [
             f"node {status.id} can spare {status.seed_bytes_max / 1e6:,.0f} MB"
-            for status in self._statuses().values()
+            for status in self._responses().values()
             if status.seed_bytes_max < needed_bytes and (hosts is None or status.id in hosts)
         ]
         if short:
@@ -137,8 +147,7 @@ class Seeder:
 
     def has_lost(self, group: int | None) -> bool:
         """Return whether the seed of a database was lost, so that it will never have data."""
-        entries = (entry for status in self._statuses().values() for entry in status.placements)
-        return any(entry.group == group and entry.lost_seed for entry in entries)
+        return any(entry.group == group for entry in _lost(self._statuses().values()))
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""
@@ -153,7 +162,9 @@ class Seeder:
         """
         for _ in Poll(self._timeout_s):
             statuses = self._statuses()
-            _check_not_lost(name, statuses.values())
+            for entry in _lost(statuses.values()):
+                if entry.name == name:
+                    raise Unfinished(f"`{name}` cannot start, because {entry.lost_seed}")
             missing = [
                 member.http
                 for member, status in statuses.items()
@@ -166,10 +177,11 @@ class Seeder:
         raise TimeoutError(f"still waiting for {', '.join(missing)}")
 
 
-def _check_not_lost(name: str, statuses: Iterable[NodeStatus]) -> None:
-    for entry in (entry for status in statuses for entry in status.placements):
-        if entry.name == name and entry.lost_seed:
-            raise Unfinished(f"`{name}` cannot start, because {entry.lost_seed}")
+def _lost(statuses: Collection[NodeStatus]) -> list[DatabasePlacement]:
+    """Return the databases that have lost their seeds. A member with an older catalog may be wrong about that."""
+    newest = max((status.applied_index for status in statuses), default=0)
+    current = (status for status in statuses if status.applied_index == newest)
+    return [entry for status in current for entry in status.placements if entry.lost_seed]
 
 
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:

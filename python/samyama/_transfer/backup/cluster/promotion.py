@@ -11,7 +11,7 @@ from pathlib import Path
 
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.quorum import is_quorum
-from samyama._client.admin import list_members
+from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._client.session import Transaction
 from samyama._engine.admin.cluster import DatabaseNode
@@ -51,6 +51,10 @@ class Promotion:
             raise Rejected(
                 f"`{name}` has not reached its primaries, so it has accepted no writes:"
                 " drop it, and repeat the copy, import or restore"
+            )
+        if database.is_seeding and database.has_quorum:
+            raise Rejected(
+                f"an earlier promotion or restore has replaced `{name}`: {database.seeding_advice}"
             )
         _require_no_quorum(database, state)
         hosts, survivors = _hosts(database), _survivors(database, state)
@@ -95,13 +99,9 @@ class Promotion:
             with client.session(database=SYSTEM_DATABASE) as session:
                 session.execute_write(_run_if_unchanged, f"{verb} DATABASE $name", current)
 
-        # After the STOP only the files remain. Until then, the node can rewrite them from memory.
         progress("verifying the replica")
         [source] = (member for member in members if member.id == self.node)
-        if problems := source.admin.scrub(name, timeout_s):
-            raise Rejected(
-                f"node {self.node} is repairing `{name}`, so run the command again: {problems[0]}"
-            )
+        _verify_files(source, name, timeout_s)
         # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
         # stopped database also has the entries whose commit its survivors were not told of.
         has_stopped = False
@@ -133,8 +133,22 @@ class Promotion:
         ]
 
 
+def _verify_files(source: Member, name: str, timeout_s: float) -> None:
+    """After the STOP only the files remain. Until then, a scrub makes the node rewrite them from memory."""
+    problems = source.admin.scrub(name, timeout_s)
+    # The log is shared, so it is scrubbed with `system`. A snapshot of all applied entries replaces it.
+    log_problems = source.admin.scrub(SYSTEM_DATABASE, timeout_s)
+    replica = source.admin.status(timeout_s).for_database(name)
+    if replica.snapshot_index < replica.applied_index:
+        problems += log_problems
+    if problems:
+        raise Rejected(
+            f"node {source.id} is repairing `{name}`, so run the command again: {problems[0]}"
+        )
+
+
 def _describe_no_replica(database: DatabaseState, responding_hosts: set[int]) -> str:
-    name, last_resort = database.name, "drop the database, and restore a backup"
+    name, last_resort = database.name, "restore a backup under another name with --as"
     if responding_hosts:
         return f"node {min(responding_hosts)} has not opened `{name}` yet: retry. If it never had it, {last_resort}"
     if database.quarantined:

@@ -106,7 +106,8 @@ class Restore:
         if any(alias["name"] == name for alias in current.aliases):
             raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
         old = current.databases.get(name)
-        is_lost = old is not None and self._seeder.has_lost(old.group)
+        # An unreplicated database is read-only, so replacing it loses no write.
+        is_lost = old is not None and old.unreplicated and self._seeder.has_lost(old.group)
         if old and not (is_lost or self._is_unfinished(old, seed)):
             raise Rejected(_exists_error(old))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
