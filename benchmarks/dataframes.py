@@ -13,16 +13,29 @@ import numpy as np
 import pandas as pd
 
 NODES, RELATIONSHIPS, SLICE_ROWS = 200_000, 2_000_000, 100_000
+CONSTRAINT = "CREATE CONSTRAINT FOR (p:P) REQUIRE p.id IS UNIQUE"
 QUERY = "MATCH (a:P)-[k:K]->(b:P) RETURN a.id AS a, b.id AS b, k.weight AS weight"
 #: Yields after opening, after loading, and then the result.
 System = Callable[[str, Any, Any], Iterator[Any]]
 
 
-def _samyama(path: str, nodes: Any, pairs: Any) -> Iterator[Any]:
+def _import(path: str, nodes: Any, pairs: Any) -> Iterator[Any]:
+    import samyama
+    from samyama.tables import import_tables
+
+    yield None
+    header = {"id": "id:ID", "a": ":START_ID", "b": ":END_ID"}
+    import_tables(path, {"P": nodes.rename(columns=header)}, {"K": pairs.rename(columns=header)})
+    with samyama.open(path) as db:
+        yield db.execute(CONSTRAINT)
+        yield db.execute(QUERY).to_df()
+
+
+def _unwind(path: str, nodes: Any, pairs: Any) -> Iterator[Any]:
     import samyama
 
     with samyama.open(path) as db:
-        yield db.execute("CREATE CONSTRAINT FOR (p:P) REQUIRE p.id IS UNIQUE")
+        yield db.execute(CONSTRAINT)
         link = (
             "MATCH (a:P {id: row.a}), (b:P {id: row.b}) CREATE (a)-[:K {weight: row.weight}]->(b)"
         )
@@ -59,8 +72,9 @@ def _measure(system: System) -> str:
 
 def main() -> None:
     with multiprocessing.get_context("spawn").Pool(1, maxtasksperchild=1) as pool:
-        for name, system in [("Samyama", _samyama), ("Ladybug", _ladybug)] * 2:
-            print(f"{name}: {pool.apply(_measure, [system])}")
+        systems = {"import_tables": _import, "UNWIND": _unwind, "Ladybug": _ladybug}
+        for name, system in [*systems.items()] * 2:
+            print(f"{name:14}{pool.apply(_measure, [system])}")
 
 
 if __name__ == "__main__":

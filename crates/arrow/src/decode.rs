@@ -8,8 +8,8 @@ use arrow_array::types::{Date32Type, Float32Type, Float64Type, Int64Type, Interv
 use arrow_array::{Array, StructArray};
 use arrow_ipc::reader::StreamReader;
 use arrow_schema::{DataType, IntervalUnit, TimeUnit};
-use samyama_exec::expression::functions::{parse_offset, zone_offset_at_instant};
-use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Value, Zone};
+use samyama_exec::expression::functions::zone_of_timestamp;
+use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Value};
 
 use crate::ConversionError;
 
@@ -70,15 +70,8 @@ pub fn values(array: &dyn Array) -> Decoded {
             Value::LocalDateTime(LocalDateTime { seconds, nanoseconds })
         }),
         DataType::Timestamp(unit, Some(name)) => {
-            let offset = if &**name == "UTC" { Some(0) } else { parse_offset(name) };
             let zoned = from_ticks(array, *unit, |seconds, nanoseconds| {
-                let zone = match offset {
-                    Some(offset) => Zone::Offset(offset),
-                    None => Zone::Named {
-                        name: Arc::clone(name),
-                        offset_seconds: zone_offset_at_instant(name, seconds)?,
-                    },
-                };
+                let zone = zone_of_timestamp(name, seconds)?;
                 Some(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
             });
             let unknown = || ConversionError(format!("the time zone `{name}` is unknown"));

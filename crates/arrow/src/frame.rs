@@ -15,8 +15,9 @@ use crate::arrays::ArrayBuilder;
 use crate::column_type::ColumnType;
 
 const BATCH_ROWS: usize = 4_096;
-/// The years 1 to 9999, which Python supports, less one day at each end for time zones.
-const PYTHON_DAYS: RangeInclusive<i64> = -719_161..=2_932_895;
+const DAY_SECONDS: i64 = 86_400;
+/// The years 1 to 9999, which Python supports.
+const PYTHON_DAYS: RangeInclusive<i64> = -719_162..=2_932_896;
 
 /// Returns a stream with one column, or None if the values need the dtype `object`. Zoned values are in UTC, and
 /// all have the same zone.
@@ -31,12 +32,15 @@ pub fn encode_column(values: &[Value]) -> Option<Vec<u8>> {
 
 /// Returns whether a value would come back unchanged from the Arrow type that accepts it.
 fn is_native(value: &Value, first: &Value) -> bool {
-    let is_in_range = |seconds: i64| PYTHON_DAYS.contains(&seconds.div_euclid(86_400));
+    let is_in_range = |seconds: i64| PYTHON_DAYS.contains(&seconds.div_euclid(DAY_SECONDS));
     match (value, first) {
         (Value::Date(date), _) => PYTHON_DAYS.contains(&date.days),
         (Value::LocalDateTime(at), _) => is_in_range(at.seconds),
         (Value::DateTime(at), Value::DateTime(first)) => {
-            is_in_range(at.seconds)
+            // The local time must be in range too.
+            let margin = if matches!(at.zone, Zone::Offset(0)) { 0 } else { DAY_SECONDS };
+            is_in_range(at.seconds - margin)
+                && is_in_range(at.seconds + margin)
                 && match (&at.zone, &first.zone) {
                     (Zone::Named { name, .. }, Zone::Named { name: first, .. }) => name == first,
                     // Arrow has no offsets with seconds.

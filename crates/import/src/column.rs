@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use samyama_exec::expression::functions::zone_of_timestamp;
 use samyama_exec::make_storable;
 use samyama_graph::{
     CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, TypedVector, Value, Zone,
@@ -118,9 +119,12 @@ impl<'a> Column<'a> {
             ColumnType::Float => Ok(Value::Float(f64::from_bits(number.cast_unsigned()))),
             ColumnType::Boolean => Ok(Value::Boolean(number != 0)),
             ColumnType::Date => Ok(Value::Date(Date { days: number })),
-            kind => self
-                .convert_ticks(number)
-                .ok_or_else(|| format!("{number} is out of range for {}", kind.name())),
+            kind => self.convert_ticks(number).ok_or_else(|| match self.default {
+                Some(name) if zone_of_timestamp(&name.into(), 0).is_none() => {
+                    format!("the time zone `{name}` is unknown")
+                }
+                _ => format!("{number} is out of range for {}", kind.name()),
+            }),
         }
     }
 
@@ -135,7 +139,11 @@ impl<'a> Column<'a> {
             }
             ColumnType::LocalDateTime => Value::LocalDateTime(LocalDateTime { seconds, nanoseconds }),
             ColumnType::DateTime => {
-                Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }))
+                let zone = match self.default {
+                    Some(name) => zone_of_timestamp(&name.into(), seconds)?,
+                    None => Zone::Offset(0),
+                };
+                Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone }))
             }
             ColumnType::Duration => Value::Duration(Arc::new(Duration {
                 months: 0,

@@ -9,7 +9,7 @@ from typing import Any
 
 from samyama._base.optional import require
 
-__all__ = ["encode_table"]
+__all__ = ["as_table", "encode_table"]
 
 
 #: The columns of Python objects, by name.
@@ -33,8 +33,9 @@ def encode_table(source: object) -> tuple[bytes, Objects]:
             f"a {name} can be read only once; pass pyarrow.table() of it as the parameter"
         )
     arrow = require("pyarrow", "arrow")
+    objects: Objects = []
     try:
-        table, objects = _as_table(arrow, source)
+        table = as_table(arrow, source, objects)
         columns = []
         for key, column in zip(table.column_names, table.columns, strict=True):
             # pyarrow cannot expand a dictionary of string views, so its values are cast first.
@@ -102,11 +103,16 @@ def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: 
     )
 
 
-def _as_table(arrow: Any, source: Any) -> tuple[Any, Objects]:
-    """Return any object with ``__arrow_c_stream__`` as a table. Raises: ValueError: that would change a value."""
+def as_table(arrow: Any, source: Any, objects: Objects | None = None) -> Any:
+    """Return any object with ``__arrow_c_stream__`` as a table.
+
+    Columns of Python objects are appended to ``objects`` instead. Without that list, Arrow infers their types.
+
+    Raises: ValueError: that would change a value.
+    """
     pandas, polars = sys.modules.get("pandas"), sys.modules.get("polars")
     if pandas is not None and isinstance(source, pandas.DataFrame):
-        return _from_pandas(arrow, _with_index(source))
+        return _from_pandas(arrow, _with_index(source), objects)
     if (
         polars is not None
         and isinstance(source, polars.DataFrame)
@@ -114,18 +120,23 @@ def _as_table(arrow: Any, source: Any) -> tuple[Any, Objects]:
     ):
         raise ValueError("Arrow gets only the addresses of a column with the type Object")
     # Arrow's C interface truncates names at the first NUL.
-    return source if isinstance(source, arrow.Table) else arrow.table(source), []
+    return source if isinstance(source, arrow.Table) else arrow.table(source)
 
 
-def _from_pandas(arrow: Any, frame: Any) -> tuple[Any, Objects]:
+def _from_pandas(arrow: Any, frame: Any, objects: Objects | None) -> Any:
     # A table that is created without columns would have no rows.
-    table, objects = arrow.table({"": arrow.nulls(len(frame))}).select([]), []
-    for name, column in frame.items():
-        if getattr(column.dtype, "categories", column).dtype.name == "object":
+    table = arrow.table({"": arrow.nulls(len(frame))}).select([])
+    for name, series in frame.items():
+        column = series.sparse.to_dense() if hasattr(series, "sparse") else series
+        has_objects = getattr(column.dtype, "categories", column).dtype.name == "object"
+        if has_objects and objects is not None:
             objects.append((str(name), column.to_numpy(object, na_value=None).tolist()))
-        else:
+            continue
+        try:
             table = table.append_column(str(name), arrow.array(column, from_pandas=True))
-    return table, objects
+        except (arrow.ArrowException, OverflowError) as error:
+            raise ValueError(f"column `{name}`: {error}") from error
+    return table
 
 
 def _with_index(frame: Any) -> Any:

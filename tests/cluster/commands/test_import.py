@@ -102,7 +102,7 @@ def test_columns_keep_their_types(suffix: str, monkeypatch: pytest.MonkeyPatch) 
         (pa.date32(), -1, "date('1969-12-31')"),
         (pa.time32("ms"), 1500, "localtime('00:00:01.5')"),
         (pa.timestamp("us"), -1, "localdatetime('1969-12-31T23:59:59.999999')"),
-        (pa.timestamp("ms", "Asia/Tokyo"), 1, "datetime('1970-01-01T00:00:00.001Z')"),
+        (pa.timestamp("ms", "Asia/Tokyo"), 1, "datetime('1970-01-01T09:00:00.001[Asia/Tokyo]')"),
         (pa.duration("ms"), -1500, "duration('PT-1.5S')"),
         (pa.large_list(pa.string()), ["a;b", "c"], "['a;b', 'c']"),
         (pa.list_(pa.int64()), [], "[]"),

@@ -157,11 +157,12 @@ def test_dtypes_survive_the_graph(db: samyama.Database, is_remote: bool) -> None
             "flag": pd.array([True, None, False], "boolean"),
             "score": [0.5, np.nan, 1.0],
             "name": ["é", None, ""],
-            "day": pd.array([dt.date(1600, 1, 1), None, None], "date32[pyarrow]"),
+            "day": pd.array([dt.date(1600, 1, 1), None, dt.date.max], "date32[pyarrow]"),
             "utc": instants,
             "named": instants.dt.tz_convert("Europe/Berlin"),
             "offset": instants.dt.tz_convert("-03:30"),
             "local": instants.dt.tz_localize(None).astype("M8[us]"),
+            "valid": np.array(["0001-01-01", "NaT", "9999-12-31T23:59"], "M8[us]"),
             "elapsed": instants - instants[1],
             "embedding": [np.float32([0.1, 2]), None, np.float32([3])],
         }

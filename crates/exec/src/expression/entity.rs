@@ -24,6 +24,14 @@ pub(crate) fn deleted_relationship(id: RelationshipId) -> ExecError {
     }
 }
 
+/// Names the type of a rejected value. "Expected a Node, got Node" would not help.
+pub(crate) fn rejected_type(value: &Value) -> &'static str {
+    match value {
+        Value::Copied(_) => "an entity that is virtual or belongs to another database",
+        other => other.type_name(),
+    }
+}
+
 /// Returns the node that a variable of a pattern is bound to, or None for null.
 #[inline]
 pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
@@ -33,8 +41,8 @@ pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
         Value::Copied(copy) if matches!(**copy, samyama_graph::Copied::Node(_)) => {
             Err(ExecError::type_error(
                 "InvalidArgumentType",
-                "A node in a pattern is not in this graph: it was deleted after being projected, or belongs \
-                 to another database",
+                "A node in a pattern is not in this graph: it is virtual, was deleted after being \
+                 projected, or belongs to another database",
             ))
         }
         other => Err(ExecError::type_error(

@@ -52,7 +52,7 @@ pub use shared_memory::growth_of;
 pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
 
 pub(crate) use entity::{
-    as_list, deleted_node, deleted_relationship, entity_properties, node_of, property_by_name,
+    as_list, deleted_node, deleted_relationship, entity_properties, node_of, property_by_name, rejected_type,
 };
 
 /// A condition on labels or types, with references instead of names. A name has a reference for both, because

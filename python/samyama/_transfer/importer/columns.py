@@ -143,12 +143,14 @@ def _scalar_buffers(array: Any, field: Field) -> Buffers:
         data, offsets = _buffer(array, 2), _buffer(array, 1)
         return Buffers(field.text, kind, _valid(array), data, offsets, default=field.default)
     ticks = _TICKS_PER_SECOND[getattr(array.type, "unit", "s")]
+    zone = field.default or getattr(array.type, "tz", None)
     if kind == "date":
         array = array.cast(pa.date32())
     if kind == "date" or pa.types.is_time32(array.type):
         array = array.cast(pa.int32())
     array = array.cast(pa.float64() if kind == "float" else pa.int64())
-    return Buffers(field.text, kind, _valid(array), _buffer(array, 1), ticks_per_second=ticks)
+    data = _buffer(array, 1)
+    return Buffers(field.text, kind, _valid(array), data, default=zone, ticks_per_second=ticks)
 
 
 def _kind(type: Any) -> str | None:

@@ -7,7 +7,7 @@ import csv
 import io
 import shutil
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from itertools import chain
@@ -30,6 +30,7 @@ __all__ = [
     "read_batches",
     "read_csv",
     "read_header",
+    "slice_batches",
     "split_line",
 ]
 
@@ -110,9 +111,15 @@ def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[
             batch = record_batch if names is None else record_batch.select(names)
             if batch.num_columns != columns:
                 raise BadInput(f"expected {columns} columns, got {batch.num_columns}")
-            batch.validate(full=True)
-            for first in range(0, len(batch), BATCH_ROWS):
-                yield batch.slice(first, BATCH_ROWS)
+            yield from slice_batches([batch])
+
+
+def slice_batches(batches: Iterable[Any]) -> Iterator[Any]:
+    """Validate record batches, and limit their rows."""
+    for batch in batches:
+        batch.validate(full=True)
+        for first in range(0, len(batch), BATCH_ROWS):
+            yield batch.slice(first, BATCH_ROWS)
 
 
 def _open_arrow(stream: Any) -> tuple[Any, Iterator[Any]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import glob
 from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Any
 
 from samyama._transfer.errors import BadInput
 from samyama._transfer.importer.files import (
@@ -17,7 +18,7 @@ from samyama._transfer.importer.files import (
 )
 from samyama._transfer.importer.header import Field, parse_header
 
-__all__ = ["Key", "FileGroup", "assign_keys", "parse_group"]
+__all__ = ["Key", "FileGroup", "assign_keys", "parse_group", "table_group"]
 
 #: Between the parts of a composite id, so that (a, bc) and (ab, c) are different ids.
 _UNIT_SEPARATOR = b"\x1f"
@@ -48,6 +49,8 @@ class FileGroup:
     columns: list[str] | None = None
     #: Set by :func:`assign_keys`. Relationships have two: start and end.
     keys: list[Key] = field(default_factory=list)
+    #: An Arrow table to read instead of files. ``paths`` then only has its name, for errors.
+    table: Any = None
 
     def positions(self, *roles: str) -> tuple[int, ...]:
         return tuple(at for at, column in enumerate(self.fields) if column.role in roles)
@@ -66,19 +69,26 @@ def parse_group(argument: str, dialect: Dialect, *, of_nodes: bool) -> FileGroup
         paths += [Path(name) for name in found]
     with reading(paths[0]):
         header = read_header(paths[0], dialect)
-        fields = parse_header(header, of_nodes=of_nodes)
-        names = [
-            *(prefix.split(":") if of_nodes else [prefix]),
-            *(column.label for column in fields),
-        ]
-        group = FileGroup(of_nodes, [name for name in names if name], paths, fields)
-        if not of_nodes and not prefix and not group.positions("type"):
-            raise BadInput("the relationships have no type: add a :TYPE column, or write TYPE=file")
+        group = _new_group(prefix, paths, header, of_nodes=of_nodes)
     _check_no_second_header(paths[1:], header, dialect)
     _match_columns(group, dialect)
     for at in group.positions("id"):
-        if fields[at].kind is None and dialect.id_type == "integer":
-            fields[at] = replace(fields[at], kind="integer")
+        if group.fields[at].kind is None and dialect.id_type == "integer":
+            group.fields[at] = replace(group.fields[at], kind="integer")
+    return group
+
+
+def table_group(names: str, table: Any, path: Path, *, of_nodes: bool) -> FileGroup:
+    """Return the group of an Arrow table, whose column names are the header. Raises: BadInput."""
+    return replace(_new_group(names, [path], table.column_names, of_nodes=of_nodes), table=table)
+
+
+def _new_group(prefix: str, paths: list[Path], header: list[str], *, of_nodes: bool) -> FileGroup:
+    fields = parse_header(header, of_nodes=of_nodes)
+    names = [*(prefix.split(":") if of_nodes else [prefix]), *(column.label for column in fields)]
+    group = FileGroup(of_nodes, [name for name in names if name], paths, fields)
+    if not of_nodes and not prefix and not group.positions("type"):
+        raise BadInput("the relationships have no type: add a :TYPE column, or write TYPE=file")
     return group
 
 

@@ -22,9 +22,12 @@ class Rejects:
     """A thread-safe log of rejected rows. The file is created on the first one.
 
     Rows whose reason is of a kind in ``skipped_kinds`` are listed, but do not count against ``tolerated``.
+    Without a file, the first rejected row fails the import.
     """
 
-    def __init__(self, path: Path, tolerated: int, skipped_kinds: Collection[str] = ()) -> None:
+    def __init__(
+        self, path: Path | None = None, tolerated: int = 0, skipped_kinds: Collection[str] = ()
+    ) -> None:
         self.path, self.tolerated, self._skipped_kinds = path, tolerated, skipped_kinds
         #: The number of logged rows, and how many count against ``tolerated``.
         self.count = self._bad = 0
@@ -34,6 +37,9 @@ class Rejects:
 
     def add(self, path: Path, row: int, reason: str, content: object, kind: str = "other") -> bool:
         """Record a row, and return whether the import should continue."""
+        problem = f"{path}, row {row}: {reason}"
+        if self.path is None:
+            raise BadInput(problem)
         record = {"file": str(path), "row": row, "reason": reason, "content": content}
         with self._lock:
             if self._file is None:
@@ -42,7 +48,7 @@ class Rejects:
             self.count += 1
             if kind not in self._skipped_kinds:
                 self._bad += 1
-                self._first = self._first or f"{path}, row {row}: {reason}"
+                self._first = self._first or problem
             return self._bad < self.tolerated + EXCESS_MAX
 
     def check(self) -> None:

@@ -11,7 +11,14 @@ from typing import IO, Any
 
 from samyama._transfer.encoder import Batch, Buffers, EncodedSeed, SeedEncoder
 from samyama._transfer.importer.columns import distinct_names, key_buffers, to_buffers, trimmed
-from samyama._transfer.importer.files import Dialect, is_csv, read_batches, read_csv, reading
+from samyama._transfer.importer.files import (
+    Dialect,
+    is_csv,
+    read_batches,
+    read_csv,
+    reading,
+    slice_batches,
+)
 from samyama._transfer.importer.groups import FileGroup, Key, assign_keys
 from samyama._transfer.importer.rejects import Rejects
 from samyama._transfer.pipeline import Progress
@@ -102,19 +109,21 @@ class _Reader:
         for group in groups:
             for number, path in enumerate(group.paths):
                 with reading(path):
-                    yield from self._read_file(
-                        group, _File(path, self._rejects, int(number == 0 and is_csv(path)))
-                    )
+                    yield from self._read_file(group, path, is_first=number == 0)
 
-    def _read_file(self, group: FileGroup, file: _File) -> Iterator[_Part]:
+    def _read_file(self, group: FileGroup, path: Path, *, is_first: bool) -> Iterator[_Part]:
+        is_text = group.table is None and is_csv(path)
+        file = _File(path, self._rejects, skipped=int(is_first and is_text))
         columns, first = len(group.fields), 0
-        if is_csv(file.path):
+        if is_text:
             fields = [replace(column, kind=column.kind or "string") for column in group.fields]
             group = replace(group, fields=fields)
-            batches = read_csv(file.path, columns, self._dialect, file.skipped, file.reject_ragged)
+            batches = read_csv(path, columns, self._dialect, file.skipped, file.reject_ragged)
+        elif group.table is None:
+            batches = read_batches(path, columns, group.columns)
         else:
-            batches = read_batches(file.path, columns, group.columns)
-        trims = self._dialect.trim_strings and is_csv(file.path)
+            batches = slice_batches(group.table.to_batches())
+        trims = self._dialect.trim_strings and is_text
         for rows in batches:
             yield _Part(self._batch(group, rows, trims), file, first, rows.columns)
             first += len(rows)

@@ -37,7 +37,7 @@ use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 
 use super::shared_memory::UNTRACKED_BYTES;
-use super::{Context, check_new, value_bytes};
+use super::{Context, check_new, rejected_type, value_bytes};
 use crate::ExecError;
 
 pub(crate) use self::entity::ids_in;
@@ -45,7 +45,7 @@ pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, concatenate, range_of};
 pub use self::spatial::{crs_name, point as point_from_map};
 pub(crate) use self::string::SplitIter;
-pub use self::temporal::{parse_offset, parse_temporal, zone_offset_at_instant, zone_offset_at_local};
+pub use self::temporal::{parse_temporal, zone_of_timestamp, zone_offset_at_instant, zone_offset_at_local};
 pub use self::text::{coordinate_texts, excerpt, to_text};
 pub use self::uuids::parse_uuid;
 
@@ -175,7 +175,10 @@ pub fn all() -> Vec<(&'static str, RangeInclusive<usize>)> {
 fn wrong_type(function: &str, expected: &str, value: &Value) -> ExecError {
     ExecError::type_error(
         "InvalidArgumentValue",
-        format!("Invalid input for function '{function}()': expected {expected}, got {}", value.type_name()),
+        format!(
+            "Invalid input for function '{function}()': expected {expected}, got {}",
+            rejected_type(value)
+        ),
     )
 }
 

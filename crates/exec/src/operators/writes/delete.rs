@@ -9,7 +9,7 @@ use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
 
 use crate::ExecError;
 use crate::expression::statement::Dangling;
-use crate::expression::{Context, Expression};
+use crate::expression::{Context, Expression, rejected_type};
 use crate::operators::rows::Buffer;
 use crate::operators::{RowOperator, Source};
 
@@ -44,7 +44,10 @@ impl PendingDeletes {
             other => {
                 return Err(ExecError::type_error(
                     "InvalidArgumentType",
-                    format!("Expected a Node, Relationship or Path to delete, but got {}", other.type_name()),
+                    format!(
+                        "Expected a Node, Relationship or Path to delete, but got {}",
+                        rejected_type(other)
+                    ),
                 ));
             }
         }

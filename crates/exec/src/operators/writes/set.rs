@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 use super::create::map_of;
 use super::effects::make_storable;
 use super::names::DynamicNames;
-use crate::expression::{Context, Expression, deleted_node, deleted_relationship};
+use crate::expression::{Context, Expression, deleted_node, deleted_relationship, rejected_type};
 use crate::operators::{PerRowOperator, Source};
 use crate::{Entity, ExecError};
 
@@ -70,7 +70,7 @@ pub(crate) fn to_entity(value: Value, context: &mut Context<'_>) -> Result<Optio
         Value::Relationship(id) => Err(deleted_relationship(id)),
         other => Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!("Expected a Node or a Relationship to update, but got {}", other.type_name()),
+            format!("Expected a Node or a Relationship to update, but got {}", rejected_type(&other)),
         )),
     }
 }

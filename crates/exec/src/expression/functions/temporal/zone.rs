@@ -46,7 +46,7 @@ pub(crate) fn parse(text: &str) -> Result<ZoneName, ExecError> {
 }
 
 /// Parses an offset, which begins with a sign, and returns it in seconds.
-pub fn parse_offset(text: &str) -> Option<i32> {
+pub(super) fn parse_offset(text: &str) -> Option<i32> {
     let unsigned = text.strip_prefix(['+', '-'])?;
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let digits: String = unsigned.chars().filter(|c| *c != ':').collect();
@@ -136,6 +136,14 @@ pub(super) fn abbreviation(name: &str, utc_seconds: i64) -> Option<String> {
 pub fn zone_offset_at_instant(name: &str, utc_seconds: i64) -> Option<i32> {
     let zone = at_instant(&ZoneName::Named(Arc::from(name)), utc_seconds).ok()?;
     Some(offset_seconds(&zone))
+}
+
+/// Returns the zone of an Arrow timestamp, whose type has an offset or a name. None if the name is unknown.
+pub fn zone_of_timestamp(name: &Arc<str>, utc_seconds: i64) -> Option<Zone> {
+    if let Some(offset) = if &**name == "UTC" { Some(0) } else { parse_offset(name) } {
+        return Some(Zone::Offset(offset));
+    }
+    Some(Zone::Named { name: Arc::clone(name), offset_seconds: zone_offset_at_instant(name, utc_seconds)? })
 }
 
 /// Returns the offset of a named zone at a local time. If the time occurred twice, the first one is used; if

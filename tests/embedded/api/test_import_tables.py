@@ -1,0 +1,74 @@
+"""``import_tables`` creates the same graph as Cypher would, or nothing."""
+
+from __future__ import annotations
+
+import datetime as dt
+from pathlib import Path
+from typing import Any
+
+import numpy
+import pandas
+import pyarrow as pa
+import pytest
+
+import samyama
+from samyama.errors import CheckFailed
+from samyama.tables import import_tables
+
+PEOPLE = pandas.DataFrame({"id:ID": [1, 2]})
+
+
+def knows(*ends: int) -> Any:
+    return pa.table({":START_ID": ends[::2], ":END_ID": ends[1::2]})
+
+
+def test_columns_mean_the_same_as_in_a_parameter(db: samyama.Database, tmp_path: Path) -> None:
+    frame = pandas.DataFrame(
+        {
+            "name": ["Ada", None],
+            "kind": pandas.Categorical(["a", "b"]),
+            "count": pandas.array([None, 2**62 + 1], "Int64"),
+            "flag": pandas.array([True, None], "boolean"),
+            "height": numpy.array([1.5, numpy.nan], numpy.float32),
+            "born": [dt.date(1815, 12, 10), None],
+            "local": pandas.to_datetime(["2026-01-02 03:04:05.123456789", None]),
+            "zoned": pandas.to_datetime(["2026-07-01 12:00", None]).tz_localize("Europe/Berlin"),
+            "elapsed": pandas.to_timedelta(["-36h", None]),
+            "tags": [["x", "y"], []],
+            "embedding": [numpy.array([0.1, 2], numpy.float32), None],
+            "bytes": [b"\0\xff", None],
+        },
+        index=pandas.Index([7, 8], name="number"),
+    )
+    import_tables(tmp_path / "graph", {"Person:Author": frame})
+    db.execute("UNWIND $rows AS row CREATE (n:Person:Author) SET n = row", rows=frame)
+    query = "MATCH (n:Person:Author) UNWIND keys(n) AS key RETURN n.number, key, n[key] ORDER BY n.number, key"
+    with samyama.open(tmp_path / "graph") as imported:
+        assert repr(imported.execute(query).values()) == repr(db.execute(query).values())
+
+
+def test_relationships_find_their_nodes_across_batches(tmp_path: Path) -> None:
+    ids = numpy.arange(70_000)
+    pairs = pandas.DataFrame({":START_ID": ids, ":END_ID": ids[::-1], "weight": ids})
+    import_tables(tmp_path / "graph", {"P": pandas.DataFrame({"id:ID": ids})}, {"K": pairs})
+    query = "MATCH (a:P)-[k:K]->(b:P) WHERE a.id = k.weight AND a.id + b.id = 69999 RETURN count(*)"
+    with samyama.open(tmp_path / "graph") as imported:
+        assert imported.execute(query).value() == [70_000]
+
+
+@pytest.mark.parametrize(
+    ("people", "pairs", "message"),
+    [
+        (PEOPLE, knows(1, 2, 2, 3), r"relationships\['KNOWS'\], row 2: .*no node has the key 3"),
+        (pandas.concat([PEOPLE] * 2), knows(), r"nodes\['Person'\], row 3: "),
+        (PEOPLE, PEOPLE, r"relationships\['KNOWS'\]: .*cannot have :ID"),
+        (PEOPLE.assign(mixed=[1, "a"]), knows(), r"nodes\['Person'\]: column `mixed`"),
+        (object(), knows(), r"nodes\['Person'\]: "),
+    ],
+)
+def test_bad_input_creates_nothing(
+    tmp_path: Path, people: object, pairs: object, message: str
+) -> None:
+    with pytest.raises(CheckFailed, match=message):
+        import_tables(tmp_path / "graph", {"Person": people}, {"KNOWS": pairs})
+    assert not any(tmp_path.iterdir())
