@@ -49,6 +49,9 @@ def test_a_seek_sees_the_index_as_of_its_start() -> None:
 def test_the_order_survives_equalities_and_later_clauses(pattern: str, keys: str) -> None:
     tails = (
         "RETURN n.x ORDER BY n.x %s LIMIT 70",
+        f"RETURN n.x ORDER BY {'n.g DESC,' * ('g' in keys)} n.x %s LIMIT 5",
+        "WITH n {.*, .i} AS m RETURN m.x ORDER BY m.x %s LIMIT 5",
+        "RETURN n {.x} AS m ORDER BY m.x %s LIMIT 5",
         "RETURN DISTINCT n.x ORDER BY n.x %s LIMIT 3",
         "WITH n ORDER BY n.x %s WHERE n.i <> 7 UNWIND [1, 2] AS y RETURN n.x LIMIT 9",
         "CALL (n) { RETURN n.g AS g } RETURN n.x, g ORDER BY n.x %s SKIP 1 LIMIT 3",

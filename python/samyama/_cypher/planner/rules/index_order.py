@@ -13,7 +13,7 @@ index scan if entities without the property do not matter.
 The rule does not apply
 
 - without a LIMIT,
-- if the first sort key is not the first indexed property without an equality,
+- if the first sort key without an equality is not the first indexed property without an equality,
 - to a prefix in descending order,
 - if the seek runs for several rows, because the order restarts for each.
 """
@@ -61,6 +61,8 @@ def _rewrite_sort(operator: Any, context: Context) -> Any:
         return below and replace(operator, input=below)
     if not isinstance(operator, p.Sort) or operator.presorted:
         return None
+    while len(operator.keys) > 1 and _is_fixed(operator.input, operator.keys[0], context):
+        operator = replace(operator, keys=operator.keys[1:], descending=operator.descending[1:])
     below = _use_index_order(
         operator.input, operator.keys[0], operator.descending[0], context, skips_nulls=False
     )
@@ -116,10 +118,14 @@ def _as_index_scan(operator: Any, key: str, catalog: Catalog) -> Any:
     return operator
 
 
-def _has_order(seek: _Seek, key: p.Expression, descending: bool) -> bool:
+def _indexed(seek: _Seek) -> list[p.Expression]:
     entity = p.Slot(seek.slot if isinstance(seek, p.NodeIndexSeek) else seek.relationship)
+    return [p.Property(entity, name) for name in seek.keys]
+
+
+def _has_order(seek: _Seek, key: p.Expression, descending: bool) -> bool:
     return (
-        [key] == [p.Property(entity, name) for name in seek.keys[len(seek.equal) :][:1]]
+        [key] == _indexed(seek)[len(seek.equal) :][:1]
         and seek.descending in (None, descending)
         and not any((seek.in_list, seek.fragment, seek.area, descending and seek.prefix))
         and not is_volatile([bound for bound in (seek.lower, seek.upper) if bound is not None])
@@ -145,17 +151,42 @@ def _use_index_order(
         return _rewrite_sort(operator, context)
     if not _keeps_order(operator, context):
         return None
-    if (
-        isinstance(operator, p.Projection)
-        and isinstance(key, p.Slot)
-        and key.slot in operator.slots
-    ):
-        key = operator.expressions[operator.slots.index(key.slot)]
+    key = _key_below(operator, key)
     skips_nulls |= isinstance(operator, p.Filter) and operator.predicate == p.Unary(
         "is_not_null", key
     )
     below = _use_index_order(operator.input, key, descending, context, skips_nulls=skips_nulls)
     return below and replace(operator, input=below)
+
+
+def _key_below(operator: p.Operator, key: p.Expression) -> p.Expression:
+    """Returns a sort key in terms of the input of an operator."""
+    if not isinstance(operator, p.Projection):
+        return key
+    if isinstance(key, p.Slot) and key.slot in operator.slots:
+        return operator.expressions[operator.slots.index(key.slot)]
+    if not isinstance(key, p.Property):
+        return key
+    match _key_below(operator, key.entity):
+        case p.Slot() as entity:
+            return replace(key, entity=entity)
+        case p.Function(p.MAP_PROJECTION, [subject, *maps, p.MapLiteral(names, values)]):
+            # Any other value would become null with the subject.
+            own = p.Property(subject, key.key)
+            entries = dict(zip(names, values, strict=True))
+            return own if entries.get(key.key, own if maps else None) == own else key
+    return key
+
+
+def _is_fixed(operator: Any, key: p.Expression, context: Context) -> bool:
+    """Returns whether the equality of a seek gives ``key`` the same value in all rows."""
+    while _keeps_order(operator, context):
+        operator, key = operator.input, _key_below(operator, key)
+    return (
+        isinstance(operator, _Seek)
+        and key in _indexed(operator)[: len(operator.equal)]
+        and _is_one_row(operator.input)
+    )
 
 
 def _is_one_row(operator: p.Operator) -> bool:
