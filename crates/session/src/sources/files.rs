@@ -19,7 +19,8 @@ impl Files {
         Self { directory: (!directory.is_empty()).then(|| directory.into()) }
     }
 
-    /// Opens a file. `url` is `file:///name.csv` or a path, and both are relative to the directory.
+    /// Opens a file. `url` is `file:///name.csv` or a path. As in Neo4j, both are relative to the directory.
+    /// If there is no such file, the absolute path of one in the directory also works.
     ///
     /// # Errors
     /// The file may not be read, or cannot be opened.
@@ -50,6 +51,9 @@ impl Files {
         let unreadable = |error: std::io::Error| unreadable(url, error);
         // A symbolic link may point outside the directory, so check the resolved path.
         let root = directory.canonicalize().map_err(unreadable)?;
+        let inside =
+            [directory, &root].into_iter().find_map(|prefix| Path::new(&decoded).strip_prefix(prefix).ok());
+        let relative = inside.filter(|_| !root.join(relative).exists()).unwrap_or(relative);
         let found = root.join(relative).canonicalize().map_err(unreadable)?;
         if !found.starts_with(&root) {
             return Err(rejected(format!("`{url}` is outside load.csv_directory")));
@@ -84,6 +88,8 @@ mod tests {
         let files = Files::new(inside.to_str().expect("a readable path"));
         assert_eq!(text(&files, "file:///deep/a%20b.csv").as_deref(), Ok("1,2"));
         assert_eq!(text(&files, "deep/a b.csv").as_deref(), Ok("1,2"));
+        assert_eq!(text(&files, &format!("{}/deep/a b.csv", inside.display())).as_deref(), Ok("1,2"));
+        assert!(text(&files, &format!("{}/secret.csv", outside.path().display())).is_err());
         for url in ["../secret.csv", "file:///deep/../../secret.csv", "file:///%2e%2e/secret.csv", "link.csv"]
         {
             let rejected = text(&files, url).expect_err("outside the directory");

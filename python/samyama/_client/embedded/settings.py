@@ -21,6 +21,8 @@ LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
+#: The engine rounds the size of a history file up to this.
+_BLOCK_BYTES = 4_096
 #: The prefixes of the settings that do not apply, and what to use instead.
 _SERVER_SETTINGS = {
     ("node.id", "node.data_directory"): "the path",
@@ -93,5 +95,9 @@ def _with_defaults(overrides: dict[str, Any]) -> Settings:
 
 
 def _history_sizes(directory: Path) -> Iterator[int]:
+    """Yield the least limit that retains each history. A file is evicted once the later ones reach the limit."""
     for history in directory.glob("groups/*/history"):
-        yield sum(file.stat().st_size for file in history.iterdir())
+        later_files = sorted(history.glob("*.history"))[1:]
+        yield 1 + sum(
+            file.stat().st_size + -file.stat().st_size % _BLOCK_BYTES for file in later_files
+        )
