@@ -35,6 +35,9 @@ def _scalers() -> Iterator[str]:
         call = f"CALL gds.scaleProperties.stream({arguments}) YIELD nodeId, scaledProperty"
         yield f"{call} RETURN scaledProperty ORDER BY {_k('nodeId')} LIMIT 4"
         yield f"CALL gds.scaleProperties.stats({arguments}) YIELD scalerStatistics"
+    keys = "nodeProperties: ['f', 'l'], scaler: 'Max', writeProperty: 'scaled'"
+    yield f"CALL gds.scaleProperties.write('gaps', {{{keys}}}) YIELD nodePropertiesWritten"
+    yield "MATCH (n:A|B) RETURN n.scaled ORDER BY n.k LIMIT 4"
 
 
 def _filters() -> Iterator[str]:

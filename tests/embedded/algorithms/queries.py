@@ -214,6 +214,7 @@ def _similarities() -> Iterator[str]:
         yield f"{_ENDS} RETURN gds.similarity.{name}(a.vector, b.vector), gds.similarity.{name}([1, 2], [3, 3])"
     for name in ("jaccard", "overlap"):
         yield f"{_ENDS} RETURN gds.similarity.{name}(a.set, b.set), gds.similarity.{name}([1, 1, 2], [1, 2, 2, 3])"
+        yield f"RETURN gds.similarity.{name}([0, 0], [0, 0]), gds.similarity.{name}([1, 2, 2, 3], [2, 2, 4, 1])"
 
 
 def _catalog() -> Iterator[str]:

@@ -361,6 +361,9 @@ def test_embeddings_keep_their_precision_and_are_estimated(dtype: str, item_byte
             assert db.execute(f"CALL gds.graph.{call}").value() == pytest.approx(
                 [item_bytes * vectors.size], rel=0.1
             )
+        scaling = "scaleProperties.stream.estimate('g', {nodeProperties: 'v', scaler: 'Max'})"
+        [scaled_bytes] = db.execute(f"CALL gds.{scaling} YIELD bytesMax").value()
+        assert 24 * vectors.size < scaled_bytes < 48 * vectors.size
         streamed = db.execute(
             "CALL gds.graph.nodeProperty.stream('g', 'v') YIELD propertyValue"
         ).value()

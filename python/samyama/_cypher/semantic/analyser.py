@@ -12,7 +12,7 @@ from samyama._cypher import errors as e
 from samyama._cypher.errors import CypherError, Problem, did_you_mean
 from samyama._cypher.lexer import NAME, QUOTED, tokenize
 from samyama._cypher.semantic.graphs import UsedGraph
-from samyama._cypher.semantic.scope import Scope, Symbol, numbered
+from samyama._cypher.semantic.scope import Scope, Symbol, display_name, numbered
 from samyama._cypher.semantic.types import Type
 
 if TYPE_CHECKING:
@@ -134,7 +134,8 @@ class Analyser:
             return symbol
         if name in scope.hidden:
             problem, reason = scope.hidden[name]
-            self.fail(node, problem, f"Variable `{name}` not defined. `{name}` {reason}")
+            shown = display_name(name)
+            self.fail(node, problem, f"Variable `{shown}` not defined. `{shown}` {reason}")
         hint = did_you_mean(name, scope.visible())
         self.fail(node, e.UNDEFINED_VARIABLE, f"Variable `{name}` not defined{hint}")
 

@@ -39,6 +39,14 @@ def _bound_by(node: ast.Expr) -> set[str]:
     return {node.variable} if isinstance(node, ast.ListComprehension | ast.Quantifier) else set()
 
 
+def _declared_in(subquery: ast.Subquery) -> set[str]:
+    return {
+        node.variable if isinstance(node, ast.Unwind) else node.name
+        for node in walk(subquery)
+        if isinstance(node, ast.Unwind) or (isinstance(node, ast.Item) and node.aliased)
+    }
+
+
 class _Grouping:
     def __init__(
         self, analyser: Analyser, at: int, keys: list[ast.Expr], visible: Set[str]
@@ -51,9 +59,8 @@ class _Grouping:
             self._add(expression)
 
     def _add(self, node: ast.Expr) -> None:
-        name = (
-            node.name if isinstance(node, ast.Variable) else f"\0group{self._at}.{len(self.items)}"
-        )
+        name = f"{self._analyser.text[node.start : node.end]}\0group{self._at}.{len(self.items)}"
+        name = node.name if isinstance(node, ast.Variable) else name
         self.items.setdefault(signature(node), ast.Item(node.start, node.end, node, name, True))
 
     def _reject_hidden(self, node: ast.Node, shadowed: set[str]) -> None:
@@ -66,25 +73,30 @@ class _Grouping:
                 node, e.UNDEFINED_VARIABLE, f"Variable `{node.variable}` {NOT_A_KEY}"
             )
 
-    def rewrite(self, root: ast.Expr, shadowed: set[str]) -> ast.Expr:
+    def _is_column(self, node: ast.Expr, shadowed: set[str], *, in_subquery: bool) -> bool:
+        """A subquery has its own aggregates, and constants where no variable is allowed."""
+        if is_aggregate(node):
+            return not in_subquery
+        if signature(node) not in self.items:
+            return False
+        variables = _variables(node)
+        return not variables & shadowed and (not in_subquery or bool(variables & self._hidden))
+
+    def rewrite(self, root: ast.Expr, shadowed: set[str], *, in_subquery: bool = False) -> ast.Expr:
         """Replaces keys and aggregates with their columns, unless they use a name that has a new meaning."""
 
         def replace(node: ast.Node) -> ast.Node | None:
             if not isinstance(node, ast.Expr):
                 self._reject_hidden(node, shadowed)
                 return None
-            if is_aggregate(node) or (
-                signature(node) in self.items and not _variables(node) & shadowed
-            ):
+            if self._is_column(node, shadowed, in_subquery=in_subquery):
                 self._add(node)
                 return ast.Variable(node.start, node.end, self.items[signature(node)].name)
             if local := _bound_by(node) - shadowed:
-                return self.rewrite(node, shadowed | local)
-            if not isinstance(node, ast.Subquery):
-                return None
-            for part in walk(node):
-                self._reject_hidden(part, shadowed)
-            return node
+                return self.rewrite(node, shadowed | local, in_subquery=in_subquery)
+            if isinstance(node, ast.Subquery) and not in_subquery:
+                return self.rewrite(node, shadowed | _declared_in(node), in_subquery=True)
+            return None
 
         return cast("ast.Expr", transform(root, replace))
 

@@ -50,6 +50,10 @@ class Algorithm(Config, kw_only=True):
             + size.relationships * per_relationship
         )
 
+    def sampled_bytes(self, _graph: Subgraph) -> int:
+        """Returns the memory beyond ``memory_bytes`` that depends on the projected values."""
+        return 0
+
     def run(self, graph: Subgraph) -> Outcome:
         """Computes the result. Subclasses override this."""
         raise TypeError(f"{type(self).__name__} cannot run on {graph}")

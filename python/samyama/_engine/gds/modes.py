@@ -125,14 +125,15 @@ def _estimate(
     algorithm, _, selection, job = _read(kind, mode, config)
     counted: Subgraph | NativeProjection
     if isinstance(graph, str):
-        counted, projection_bytes = subgraph_of(caller, graph, selection), 0
+        counted = subgraph_of(caller, graph, selection)
+        data_bytes = algorithm.sampled_bytes(counted)
     else:
         counted, (size, _) = _native(caller, graph, SizeConfig, JobConfig)
         counted.override_counts(size)
-        projection_bytes = counted.estimate_bytes()
+        data_bytes = counted.estimate_bytes()
     nodes, relationships = counted.node_count, counted.relationship_count
     threads = min(caller.engine.threads, job.concurrency or caller.engine.threads)
-    size_bytes = projection_bytes + algorithm.memory_bytes(Size(nodes, relationships, threads))
+    size_bytes = data_bytes + algorithm.memory_bytes(Size(nodes, relationships, threads))
     yield estimate_row(caller, size_bytes, nodes, relationships)
 
 

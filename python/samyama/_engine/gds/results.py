@@ -36,7 +36,7 @@ __all__ = [
 def write_node_property(engine: Engine, ids: Array, key: str, values: Array) -> int:
     """Sets a property, and returns the number of nodes written. It skips null, NaN, and nodes that were deleted."""
     query = f"""
-        UNWIND $rows AS row WITH row WHERE row[1] = row[1]
+        UNWIND $rows AS row WITH row WHERE row[1] = row[1] OR row[1] IS :: LIST<ANY> NOT NULL
         MATCH (n) WHERE id(n) = row[0] SET n.{quoted_name(key)} = row[1] RETURN count(*)"""
     return engine.commit(query, ids, values)
 

@@ -22,6 +22,9 @@ _SCALERS = {
     "LOG": (),
     "NONE": (),
 }
+#: Each number is in a column while it is scaled, and then in a list.
+_NUMBER_BYTES = 8 + 24
+_SAMPLE_NODES = 100
 
 
 class _Scaler(Config, kw_only=True, forbid_unknown_fields=True):
@@ -49,13 +52,30 @@ class ScaleProperties(Algorithm, kw_only=True):
     node_properties: Names
     scaler: str | _Scaler
 
+    def _keys(self) -> list[str]:
+        if not (keys := parse_names(self.node_properties, "`nodeProperties`")):
+            raise ProcedureError("`nodeProperties` must not be empty")
+        return keys
+
+    def sampled_bytes(self, graph: Subgraph) -> int:
+        engine, count = graph.engine, graph.node_count
+        sample = engine.array(range(0, count, count // _SAMPLE_NODES + 1))
+        properties = tuple(
+            (key, engine.gather(graph.node_property(key), sample)) for key in self._keys()
+        )
+        _, moments = engine.compute(
+            ops.ScaleProperties(
+                count=sample.count, properties=properties, scaler="NONE", offset=0.0
+            )
+        )
+        return _NUMBER_BYTES * count * sum(map(len, moments))
+
     def run(self, graph: Subgraph) -> Outcome:
         scaler = _Scaler(type=self.scaler) if isinstance(self.scaler, str) else self.scaler
         name = choice(scaler.type, tuple(_SCALERS), "scaler")
         if scaler.offset and name != "LOG":
             raise ProcedureError("only the scaler LOG has an `offset`")
-        if not (keys := parse_names(self.node_properties, "`nodeProperties`")):
-            raise ProcedureError("`nodeProperties` must not be empty")
+        keys = self._keys()
         operation = ops.ScaleProperties(
             count=graph.node_count,
             properties=tuple((key, graph.node_property(key)) for key in keys),

@@ -23,12 +23,17 @@ pub(super) static FUNCTIONS: &[Function] = &[
         if a.iter().any(Value::is_null) {
             return Ok(Value::Float(0.0));
         }
-        let [common, left, right] = set_sizes(a)?;
-        Ok(Value::Float(if left + right == 0.0 { 1.0 } else { common / (left + right - common) }))
+        let [left, right] = [sorted(&a[0])?, sorted(&a[1])?];
+        let common = intersection_size(&left, &right);
+        let union = left.len() + right.len() - common;
+        Ok(Value::Float(if union == 0 { 1.0 } else { common as f64 / union as f64 }))
     }),
     lenient("gds.similarity.overlap", 2..=2, |a, _| {
-        let [common, left, right] = set_sizes(a)?;
-        Ok(Value::Float(common / left.min(right).max(1.0)))
+        let [mut left, right] = [sorted(&a[0])?, sorted(&a[1])?];
+        let shorter = left.len().min(right.len());
+        // As in GDS, duplicates count toward the length but not toward the intersection.
+        left.dedup_by(|first, second| order(first, second).is_eq());
+        Ok(Value::Float(intersection_size(&left, &right) as f64 / shorter.max(1) as f64))
     }),
 ];
 
@@ -67,14 +72,14 @@ fn centered(vector: Vec<f64>) -> Vec<f64> {
     vector.into_iter().map(|x| x - mean).collect()
 }
 
-/// Returns the sizes of the multiset intersection and of each list.
-fn set_sizes(arguments: &[Value]) -> Result<[f64; 3], ExecError> {
-    let sorted = |value| {
-        let mut items: Vec<_> = elements(value)?.iter().filter(|item| !item.is_null()).collect();
-        items.sort_unstable_by(|left, right| order(left, right));
-        Ok::<_, ExecError>(items)
-    };
-    let (left, right) = (sorted(&arguments[0])?, sorted(&arguments[1])?);
+fn sorted(value: &Value) -> Result<Vec<&Value>, ExecError> {
+    let mut items: Vec<_> = elements(value)?.iter().filter(|item| !item.is_null()).collect();
+    items.sort_unstable_by(|left, right| order(left, right));
+    Ok(items)
+}
+
+/// The arguments are sorted multisets.
+fn intersection_size(left: &[&Value], right: &[&Value]) -> usize {
     let (mut common, mut left_at, mut right_at) = (0, 0, 0);
     while let Some((first, second)) = left.get(left_at).zip(right.get(right_at)) {
         let ordering = order(first, second);
@@ -82,5 +87,5 @@ fn set_sizes(arguments: &[Value]) -> Result<[f64; 3], ExecError> {
         left_at += usize::from(ordering.is_le());
         right_at += usize::from(ordering.is_ge());
     }
-    Ok([common, left.len(), right.len()].map(|size| size as f64))
+    common
 }

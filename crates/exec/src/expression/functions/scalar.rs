@@ -66,9 +66,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
             return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
         };
         context.memory.ensure(value_bytes(&a[0]))?;
+        let keys =
+            keys.iter().filter_map(|key| if let Value::String(key) = key { Some(&**key) } else { None });
+        let keys: FxHashSet<&str> = keys.collect();
         let is_excluded = |key: &str, value: &Value| {
             value.is_null()
-                || keys.iter().any(|item| matches!(item, Value::String(item) if **item == *key))
+                || keys.contains(key)
                 || values.iter().any(|item| {
                     identical(item, value) || matches!(item, Value::String(text) if has_text(value, text))
                 })
