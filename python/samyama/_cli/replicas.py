@@ -179,6 +179,7 @@ def promote(
     state, leader = members.wait_for(lambda *found: found)
     client = connect(f"neo4j{'+s' * state.addresses[leader.id].startswith(HTTPS)}://{leader.bolt}")
     backup = backup_to or Path(f"{name}-{number}")
+    echo(f"Saving the replica in {backup.absolute()}. Keep that until `{name}` is writable again.")
     with status_line("saving the replica") as progress:
         lines = promotion.run(client, backup, progress, timeout_s)
     for line in lines:

@@ -20,7 +20,6 @@ from samyama._base.directory import node_id_of
 from samyama._client.base import BaseDatabase
 from samyama._client.embedded.engine import Endpoints, acquire
 from samyama._client.embedded.settings import LogLevel, Options, Overrides
-from samyama._engine.config.schema import Reads, Settings
 from samyama._engine.procedures import defined
 from samyama._engine.procedures.user_code import InProcess, UserCode, check_declaration
 
@@ -216,7 +215,7 @@ def open_lost_member(path: str | Path) -> Database:
 
     Reads are ``stale`` and may miss the latest acknowledged writes. Other members are never contacted.
     """
-    settings = Settings(reads=Reads(level="stale"))
+    settings = {"reads.level": "stale"}
     database = Database.__new__(Database)
     database._engine = acquire(Options(path, settings, False, "off"), database)
     return database

@@ -175,16 +175,19 @@ def test_a_restore_resumes_after_an_interruption_and_replaces_nothing(
     with secure_cluster(1, None) as cluster:
         node = cluster.node(1)
         for change, undo in (
-            ("USE neo4j CREATE ()", "USE neo4j MATCH (n) DELETE n"),
-            ("USE neo4j CREATE INDEX mine FOR (n:N) ON (n.i)", "USE neo4j DROP INDEX mine"),
             ("CREATE DATABASE films", "DROP DATABASE films"),
             ("GRANT ACCESS ON DATABASE * TO PUBLIC", "REVOKE ACCESS ON DATABASE * FROM PUBLIC"),
             (f"CREATE USER eve SET PASSWORD '{PASSWORD}'", "DROP USER eve"),
+            ("USE neo4j CREATE ()", "USE neo4j MATCH (n) DELETE n"),
+            ("USE neo4j CREATE INDEX mine FOR (n:N) ON (n.i)", "USE neo4j DROP INDEX mine"),
         ):
             run_query(node, change)
             with pytest.raises(Rejected, match="the cluster is not new"):
                 Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
             run_query(node, undo)
+        with pytest.raises(Rejected, match="is empty, but has a history"):
+            Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
+        run_query(node, "DROP DATABASE neo4j WAIT")
         for step in ("films: ", "users"):
             with pytest.raises(Unfinished, match="Run the same command again"):
                 Restore(

@@ -22,6 +22,7 @@ from tests.cluster.recovery.helpers import (
     restored_nodes,
 )
 
+import samyama
 from samyama._base.exit_codes import Exit
 from samyama._ops.inspect.identity import read_corrections
 from samyama._transfer.archive import open_store
@@ -95,6 +96,17 @@ def test_a_single_node_refuses_an_ambiguous_time(offset_s: int, tmp_path: Path) 
             assert reader.run(count, mode="r", tx_metadata={"samyama.as_of": 1}).value == 10
             with pytest.raises(BoltFailure, match="ambiguous"):
                 reader.run(count, mode="r", tx_metadata={"samyama.as_of": before_the_mistake})
+
+
+def test_a_tool_does_not_expire_the_history_of_a_stopped_server() -> None:
+    with instrument(Cluster(1, settings={"history": {"retention_ms": 10**10}})) as cluster:
+        with injected(cluster, ClockJump(-9 * EIGHT_HOURS_S)) as node:
+            node.restart(TIMEOUT_S)
+            query(cluster, ORDERS, count=1)
+            node.stop()
+        with samyama.open(node.directory / "data") as db:
+            db.execute("CALL apoc.util.sleep(2000)").consume()
+            assert db.execute("CALL samyama.history.range() YIELD earliest").value() == [0]
 
 
 @pytest.mark.parametrize("offset_s", [2, -2])

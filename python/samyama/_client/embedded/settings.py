@@ -21,6 +21,8 @@ LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
+#: The maximum, which is over 30 years.
+_RETENTION_MS = 1 << 40
 #: The engine rounds the size of a history file up to this.
 _BLOCK_BYTES = 4_096
 #: The prefixes of the settings that do not apply, and what to use instead.
@@ -42,10 +44,10 @@ class Options:
         if read_only and self.path is None:
             raise ValueError("read_only needs the path of a database")
         self.read_only, self.log_level = read_only, log_level
-        self._has_history_limit = True
+        self._unset: set[str] = set()
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
-            self._has_history_limit = "history.bytes_max" in overrides
+            self._unset = {"history.bytes_max", "history.retention_ms"} - overrides.keys()
             settings = _with_defaults(overrides)
         self.settings = with_absolute_paths(settings)
 
@@ -57,9 +59,11 @@ class Options:
             node = replace(
                 node, id=node_id_of(directory) or 1, data_directory=str(directory.resolve())
             )
-        if directory and not self._has_history_limit:
-            # Opening a server's directory must not evict the history that the server has kept.
+        # Opening a server's directory must not evict the history that the server has kept.
+        if directory and "history.bytes_max" in self._unset:
             history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
+        if directory and "history.retention_ms" in self._unset:
+            history = replace(history, retention_ms=_RETENTION_MS)
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)

@@ -49,8 +49,8 @@ class DatabaseState(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def seeding_advice(self) -> str:
         return (
-            "unless that command is still running, repeat the restore, or run"
-            f" ALTER DATABASE `{self.name}` SET ACCESS READ WRITE once it is online"
+            f"unless that command is still running, run ALTER DATABASE `{self.name}` SET ACCESS READ WRITE"
+            " once it is online. Resume the restore of a whole cluster by running it again"
         )
 
     @property

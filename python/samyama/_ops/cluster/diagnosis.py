@@ -182,8 +182,8 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
             yield Finding(
                 severity="note",
                 text=f"node {status.id} has discarded a quarantined replica, and kept its files in quarantine/{name}",
-                advice="check the machine's memory and disk, or report a bug; then delete that directory,"
-                " which `samyama log salvage` can read",
+                advice="check the machine's memory and disk, or report a bug; then delete that directory."
+                " After a promotion it may have writes that the database lacks: run `samyama log salvage` on it first",
             )
 
 

@@ -480,10 +480,12 @@ class Archiver:
         self._keep_s = retention.read(self._store)
         keep_us = int(self._keep_s * 1e6)
         before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
+        # If the clocks disagree, the later one errs toward keeping a dropped database.
+        latest_us = max(self._clock.observed_us, _core.now_us())
         self._store.remove_unfinished()
         for database, follower in list(self._followers.items()):
             is_dropped = self._listed_at >= self._system_last and self._is_dropped(database)
-            if is_dropped and follower.dropped_since_us(self._now_us) < before_us:
+            if is_dropped and follower.dropped_since_us(latest_us) < before_us:
                 follower.delete_all()
                 del self._followers[database]
             else:

@@ -50,7 +50,7 @@ class Promotion:
         if database.is_unreplicated:
             raise Rejected(
                 f"`{name}` has not reached its primaries, so it has accepted no writes:"
-                " drop it, and repeat the copy, import or restore"
+                " drop it, and repeat the copy, import or restore. After a promotion, restore the backup that it made"
             )
         if database.is_seeding and database.has_quorum:
             raise Rejected(
@@ -102,6 +102,9 @@ class Promotion:
         progress("verifying the replica")
         [source] = (member for member in members if member.id == self.node)
         _verify_files(source, name, timeout_s)
+        # That takes long, and a quarantined replica may have reloaded meanwhile. The STOP would hide it.
+        if recovered := (lost & _hosts(before)) - self._lost_database()[1]:
+            raise _host_returned(min(recovered), name)
         # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
         # stopped database also has the entries whose commit its survivors were not told of.
         has_stopped = False
@@ -117,9 +120,7 @@ class Promotion:
                 )
             # A host that has returned may have acknowledged writes that the backup lacks.
             if returned := lost & _hosts(before) & self._current_survivors(before):
-                raise Rejected(
-                    f"node {min(returned)} is back, so `{name}` was not replaced: run the command again"
-                )
+                raise _host_returned(min(returned), name)
             (restore := Restore(saved, client, progress, timeout_s)).replace(name)
         except BaseException as error:
             # After a rejected STOP, the database may belong to another promotion.
@@ -145,6 +146,10 @@ def _verify_files(source: Member, name: str, timeout_s: float) -> None:
         raise Rejected(
             f"node {source.id} is repairing `{name}`, so run the command again: {problems[0]}"
         )
+
+
+def _host_returned(node: int, name: str) -> Rejected:
+    return Rejected(f"node {node} is back, so `{name}` was not replaced: run the command again")
 
 
 def _describe_no_replica(database: DatabaseState, responding_hosts: set[int]) -> str:

@@ -208,8 +208,15 @@ class Restore:
         try:
             with self._client.session(database=DEFAULT_DATABASE) as session:
                 require_empty(session)
+                [latest] = session.run("CALL samyama.history.range() YIELD latest").value()
         except NotEmpty as error:
             raise _not_new_error(f"`{DEFAULT_DATABASE}`: {error}") from None
+        # It may have been emptied by the very mistake that this restore is meant to undo.
+        if latest:
+            raise _not_new_error(
+                f"`{DEFAULT_DATABASE}` is empty, but has a history (see `samyama history`), which"
+                f" DROP DATABASE {DEFAULT_DATABASE} would discard"
+            )
 
     def _drop_default(self, database: DatabaseNode) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
@@ -345,8 +352,9 @@ def _not_new_error(reason: str) -> Rejected:
 def _exists_error(database: DatabaseNode) -> str:
     if database.seeding:
         return (
-            f"the database `{database.name}` is left over from an unfinished restore or import, and no member has the"
-            " graph of this backup in it. It may come from another backup, be stopped, or still be opening."
-            f" If no other restore is running, run DROP DATABASE `{database.name}`"
+            f"the database `{database.name}` is left over from an unfinished restore, import or promotion, and no"
+            " member has the graph of this backup in it. It may be stopped, still be opening, or have NEWER data."
+            " To keep it, make it writable or choose another name with --as. To discard it, and only if no other"
+            f" restore is running, run DROP DATABASE `{database.name}`"
         )
     return f"the database `{database.name}` exists, and a restore replaces nothing: choose another name with --as"
