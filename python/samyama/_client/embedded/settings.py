@@ -15,14 +15,14 @@ from samyama._engine.config.load import ConfigError, from_mapping
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Listen, Settings
 
-__all__ = ["LogLevel", "Options", "Overrides"]
+__all__ = ["KEEP_HISTORY", "LogLevel", "Options", "Overrides"]
 
 LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
-#: The maximum, which is over 30 years.
-_RETENTION_MS = 1 << 40
+#: The maximum limits, for tools that must not evict anything from the directory that they read.
+KEEP_HISTORY = {"history.bytes_max": 1 << 50, "history.retention_ms": 1 << 40}
 #: The engine rounds the size of a history file up to this.
 _BLOCK_BYTES = 4_096
 #: The prefixes of the settings that do not apply, and what to use instead.
@@ -47,7 +47,7 @@ class Options:
         self._unset: set[str] = set()
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
-            self._unset = {"history.bytes_max", "history.retention_ms"} - overrides.keys()
+            self._unset = KEEP_HISTORY.keys() - overrides.keys()
             settings = _with_defaults(overrides)
         self.settings = with_absolute_paths(settings)
 
@@ -63,7 +63,7 @@ class Options:
         if directory and "history.bytes_max" in self._unset:
             history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
         if directory and "history.retention_ms" in self._unset:
-            history = replace(history, retention_ms=_RETENTION_MS)
+            history = replace(history, retention_ms=KEEP_HISTORY["history.retention_ms"])
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)

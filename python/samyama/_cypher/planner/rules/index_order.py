@@ -13,7 +13,7 @@ index scan if entities without the property do not matter.
 The rule does not apply
 
 - without a LIMIT,
-- if the first sort key without an equality is not the first indexed property without an equality,
+- if the first sort key is not the first indexed property, ignoring those that an equality fixes,
 - to a prefix in descending order,
 - if the seek runs for several rows, because the order restarts for each.
 """
