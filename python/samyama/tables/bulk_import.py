@@ -39,6 +39,14 @@ def import_tables(
     Raises:
         FileExistsError: the path exists.
         CheckFailed: a column or row is invalid, for example because of a duplicate id or a missing node.
+
+    Examples:
+        >>> import pyarrow
+        >>> from samyama.tables import import_tables
+        >>> import_tables("people", {"Person": pyarrow.table({"name:ID": ["Ada", "Charles"]})})
+        >>> with samyama.open("people") as people:
+        ...     people.execute("MATCH (p:Person) RETURN count(p)").value()
+        [2]
     """
     sink = NewDirectory(Path(path))
     groups = [_group(labels, table, of_nodes=True) for labels, table in nodes.items()]
