@@ -215,8 +215,8 @@ fn no_function_panics_on_any_type() {
             }
             let handles_null =
                 matches!(name, "exists" | "range" | "valuetype" | "nullif" | "apoc.util.validatepredicate");
-            // APOC functions have their own null handling.
-            if count > 0 && !handles_null && !name.starts_with("apoc.") {
+            // APOC and GDS functions have their own null handling, which is compared with the originals.
+            if count > 0 && !handles_null && !name.starts_with("apoc.") && !name.starts_with("gds.") {
                 // As in Neo4j.
                 let rejects_null = name.ends_with(".truncate") || name.starts_with("datetime.fromepoch");
                 let expected = if rejects_null { "TypeError: InvalidArgumentValue" } else { "null" };
