@@ -311,6 +311,7 @@ def large_commit(cluster: Cluster, database: str) -> Iterator[Callable[[], None]
     leader, commits = cluster.leader(TIMEOUT_S, database=database), []
 
     def start() -> None:
+        writer.run("CREATE (n {text: ''}) DELETE n", db=database)
         before = leader.status(database).applied_index
         write = "UNWIND range(1, 400) AS i CREATE ({text: $text + i})"
         commits.append(pool.submit(writer.run, write, {"text": "x" * 100_000}, db=database))
@@ -322,7 +323,6 @@ def large_commit(cluster: Cluster, database: str) -> Iterator[Callable[[], None]
         )
 
     with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as writer, ThreadPoolExecutor() as pool:
-        writer.run("CREATE (n {text: ''}) DELETE n", db=database)
         yield start
         commits[0].result()
 
@@ -342,7 +342,10 @@ def test_a_cluster_restore_does_not_drop_a_commit_in_progress(tmp_path: Path) ->
             if step.startswith("validating"):
                 start()
 
-        with large_commit(cluster, "neo4j") as start, pytest.raises(Rejected, match="not new"):
+        with (
+            large_commit(cluster, "neo4j") as start,
+            pytest.raises(Rejected, match="not new: .* 400 nodes"),
+        ):
             Restore(backup, client, write_after_the_first_check, TIMEOUT_S).whole_cluster()
         assert client.execute("RETURN COUNT { () }").value() == [400]
 
