@@ -344,7 +344,7 @@ def test_a_cluster_restore_does_not_drop_a_commit_in_progress(tmp_path: Path) ->
 
         with (
             large_commit(cluster, "neo4j") as start,
-            pytest.raises(Rejected, match="not new: .* 400 nodes"),
+            pytest.raises(Rejected, match=r"not new: .* 400 nodes"),
         ):
             Restore(backup, client, write_after_the_first_check, TIMEOUT_S).whole_cluster()
         assert client.execute("RETURN COUNT { () }").value() == [400]

@@ -10,7 +10,7 @@ from tests.cluster.sockets.disconnects import BEGIN, PULL, RUN
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster
-from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import HELLO, LOGON
 
 pytestmark = pytest.mark.cluster
@@ -147,3 +147,10 @@ def test_a_driver_can_tell_a_long_query_from_a_hung_server(cluster: Cluster) -> 
         received = b""
         while not received.endswith(bytes(6)):
             received += connection.receive_raw(1)
+
+
+def test_keep_alives_do_not_extend_the_timeout_of_a_test(cluster: Cluster) -> None:
+    with BoltConnection(cluster.leader().bolt) as connection:
+        connection._socket.settimeout(2)
+        with pytest.raises(ConnectionLost, match="timed out"):
+            connection.run("CALL apoc.util.sleep(600000)")

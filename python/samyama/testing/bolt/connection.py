@@ -10,9 +10,11 @@ from __future__ import annotations
 
 import array
 import fcntl
+import math
 import socket
 import struct
 import termios
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -331,12 +333,12 @@ class BoltConnection:
                 raise BoltFailure(metadata)
 
     def receive(self) -> Structure:
-        """Return the next message; NOOPs are skipped.
+        """Return the next message; NOOPs are skipped, and do not extend the timeout.
 
         Raises:
             ConnectionLost: The connection broke or timed out.
         """
-        body = bytearray()
+        body, started_s = bytearray(), time.monotonic()
         while True:
             size = struct.unpack(">H", self.receive_raw(2))[0]
             if size:
@@ -345,6 +347,8 @@ class BoltConnection:
                 message = unpack(body)
                 assert isinstance(message, Structure), f"expected a message, got {message!r}"
                 return message
+            elif time.monotonic() - started_s > (self._socket.gettimeout() or math.inf):
+                raise self._lost("timed out")
 
     def receive_raw(self, size: int) -> bytes:
         """Return exactly ``size`` bytes.
