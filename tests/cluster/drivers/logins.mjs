@@ -102,10 +102,11 @@ checks.one_connection_serves_several_users = async () => {
       assert.equal(await currentUser(driver, { auth: neo4j.auth.basic(name, FIRST) }), name)
       assert.equal(await currentUser(driver), 'neo4j')
     }
+    // The driver turns any failed login on a pooled connection into a protocol error. Its retry reports the cause.
     const error = await raised(() => currentUser(driver, { auth: neo4j.auth.basic(others[0], 'wrong') }))
     assert.equal(error.code, UNAUTHORIZED)
     assert.equal(await currentUser(driver), 'neo4j')
-  }, { maxConnectionPoolSize: 1 })
+  }, { maxConnectionPoolSize: 1, maxTransactionRetryTime: 30_000 })
 }
 
 checks.administrators_can_impersonate = async () => {
