@@ -810,6 +810,8 @@ class DefineDatabase(Administration):
     seed_memory_bytes: Expr | None = None
     #: The original UUID of a restored database.
     uuid: Expr | None = None
+    #: The group and node of each replica whose files a promotion keeps.
+    abandons: Expr | None = None
     #: The option ``txLogEnrichment``, which controls the change feed.
     capture_mode: Expr | None = None
     default_isolation: Expr | None = None

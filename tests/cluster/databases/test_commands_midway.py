@@ -428,7 +428,7 @@ def test_a_slow_promotion_does_not_replace_a_database_that_was_written_meanwhile
         admin.run("CREATE ()", db="one")
         admin.run("STOP DATABASE one WAIT")
         with pytest.raises(Rejected, match="another client has changed it"):
-            Restore(backup, client, print, TIMEOUT_S).replace("one")
+            Restore(backup, client, print, TIMEOUT_S).replace("one", set())
         admin.run("START DATABASE one WAIT")
         assert count(admin, "one") == 1
 

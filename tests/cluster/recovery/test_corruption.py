@@ -133,8 +133,9 @@ def test_a_promotion_saves_a_replica_whose_log_is_corrupt(tmp_path: Path) -> Non
         assert query(cluster, NOTE) == [text]
 
 
-def test_a_promotion_keeps_the_files_of_a_quarantined_primary(
-    cluster: Cluster, tmp_path: Path
+@pytest.mark.parametrize("is_quarantined", [False, True])
+def test_a_promotion_keeps_the_files_of_the_lost_primary(
+    cluster: Cluster, tmp_path: Path, is_quarantined: bool
 ) -> None:
     text = write_note(cluster, "TOPOLOGY 1 PRIMARY 1 SECONDARY")
     write_many(cluster)
@@ -143,15 +144,30 @@ def test_a_promotion_keeps_the_files_of_a_quarantined_primary(
     newest_snapshot(primary)
     directory = directory_of(primary)
     primary.stop()
-    flip_bit(max(directory.glob("snapshots/snap-*[0-9a-f]")), -15)
-    primary.start()
-    wait_until(
-        "the quarantine", lambda: (status := primary.try_status()) and status.quarantined, TIMEOUT_S
-    )
+    if is_quarantined:
+        flip_bit(max(directory.glob("snapshots/snap-*[0-9a-f]")), -15)
+        primary.start()
+        wait_until(
+            "the quarantine",
+            lambda: (status := primary.try_status()) and status.quarantined,
+            TIMEOUT_S,
+        )
     promote(cluster, tmp_path)
     assert query(cluster, NOTE) == [text]
-    kept = f"data/quarantine/{directory.name}-*/REASON"
-    wait_until("the kept files", lambda: any(primary.directory.glob(kept)), TIMEOUT_S)
+    if not is_quarantined:
+        # The files outlive the promoted database too.
+        query(cluster, "DROP DATABASE neo4j", "system")
+        primary.start()
+    kept = f"quarantine/{directory.name}-0"
+    wait_until("the kept files", lambda: kept in primary.log_text(), TIMEOUT_S)
+    [copy] = (path for node in cluster for path in node.directory.glob(f"data/{kept}"))
+    if not is_quarantined:
+        primary.stop()
+        cli("log", "salvage", copy, "--standalone", "--to", tmp_path / "salvaged")
+        primary.restart(TIMEOUT_S)
+        with samyama.open(tmp_path / "salvaged") as salvaged:
+            found = salvaged.execute_query(NOTE, database_=f"salvaged{directory.name}").records
+        assert [record[0] for record in found] == [text]
 
 
 def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:

@@ -248,18 +248,19 @@ def test_a_promotion_includes_a_replica_that_is_still_opening(
     assert query(cluster, COUNT, "solo") == [2]
 
 
-def test_a_promotion_is_abandoned_if_a_lost_host_returns(cluster: Cluster, tmp_path: Path) -> None:
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_a_promotion_is_abandoned_if_a_lost_host_returns(
+    cluster: Cluster, tmp_path: Path, is_stopped: bool
+) -> None:
     (lost := create_solo(cluster, 1)).kill()
     command = promotion.Promotion(Members([node.http for node in cluster], Login()), "solo")
 
-    def restart(_: str) -> None:
-        if not lost.alive:
+    def restart(step: str) -> None:
+        if not lost.alive and (step != "verifying the replica") == is_stopped:
             lost.restart(TIMEOUT_S)
 
-    with (
-        samyama.connect(cluster.uri) as client,
-        pytest.raises(Rejected, match=f"node {lost.id} is back"),
-    ):
+    reason = f"node {lost.id} is back" if is_stopped else "recovers without losing data"
+    with samyama.connect(cluster.uri) as client, pytest.raises(Rejected, match=reason):
         command.run(client, tmp_path / "solo", restart, TIMEOUT_S)
     wait_healthy(cluster)
     assert query(cluster, COUNT, "solo") == [1]

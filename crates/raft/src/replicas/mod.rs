@@ -73,6 +73,8 @@ pub struct DesiredState {
     pub groups: BTreeMap<GroupId, DesiredGroup>,
     /// The highest group that was ever listed. A group up to this one that is not in `groups` was dropped.
     pub last_group: u32,
+    /// The replicas of dropped groups that a promotion has given up on. Their nodes keep the files.
+    pub abandoned: BTreeSet<(GroupId, MemberId)>,
 }
 
 /// One database of the catalog.

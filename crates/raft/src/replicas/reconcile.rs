@@ -30,6 +30,7 @@ use crate::{GroupId, Leadership};
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// For this long after a replica was opened, the task frequently checks whether its leader has added it.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
+const ABANDONED: &str = "another replica was promoted while this one was unavailable";
 
 struct Reconciler<T: Runtime> {
     node: Arc<ReplicaManager<T>>,
@@ -37,8 +38,6 @@ struct Reconciler<T: Runtime> {
     records: ReplicaRecords,
     open: BTreeMap<GroupId, OpenReplica<T>>,
     failures: BTreeMap<GroupId, Failure>,
-    /// Why the replicas of stopped databases were quarantined before the stop.
-    failures_before_stop: BTreeMap<GroupId, Arc<str>>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
 }
@@ -84,8 +83,8 @@ struct Failure {
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
-    let (open, failures, failures_before_stop, erased) = Default::default();
-    let mut reconciler = Reconciler { node, records, open, failures, failures_before_stop, erased };
+    let (open, failures, erased) = Default::default();
+    let mut reconciler = Reconciler { node, records, open, failures, erased };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -115,7 +114,8 @@ impl<T: Runtime> Reconciler<T> {
         }
         let desired = self.node.desired();
         for group in self.dropped(&desired) {
-            match self.drop_group(group).await {
+            let is_abandoned = desired.abandoned.contains(&(group, self.node.id()));
+            match self.drop_group(group, is_abandoned).await {
                 Ok(()) => tracing::info!(%group, "deleted the data of a dropped database"),
                 Err(error) => tracing::warn!(%group, "could not delete a dropped database yet: {error}"),
             }
@@ -229,14 +229,10 @@ impl<T: Runtime> Reconciler<T> {
         self.record_divergence(group).await?;
         match self.phase(group) {
             Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
-                let failure = self.failures.remove(&group).filter(|_| !self.open.contains_key(&group));
-                self.failures_before_stop.extend(failure.map(|failure| (group, failure.reason)));
+                self.failures.remove(&group);
                 self.close(group).await;
             }
-            Some(Phase::InitialMember | Phase::Member) => {
-                self.failures_before_stop.remove(&group);
-                self.open_with_backoff(group, desired).await;
-            }
+            Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
             Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
             Some(Phase::Quarantined(_) | Phase::SoleCopy) | None => {}
         }
@@ -478,16 +474,17 @@ impl<T: Runtime> Reconciler<T> {
             .collect()
     }
 
-    async fn drop_group(&mut self, group: GroupId) -> io::Result<()> {
+    async fn drop_group(&mut self, group: GroupId, is_abandoned: bool) -> io::Result<()> {
         self.close(group).await;
-        // A promotion drops the group, and a quarantined replica may have writes that the promoted one lacks.
-        let quarantine_reason = match self.node.state(group) {
-            Some(ReplicaStatus::Quarantined(reason)) => Some(reason),
-            _ => self.failures_before_stop.remove(&group),
+        // What may be the only copy of acknowledged writes is never deleted.
+        let reason_to_keep = match self.phase(group) {
+            Some(Phase::SoleCopy) => Some(LOST_WRITES),
+            Some(Phase::Removed) | None => None,
+            Some(_) => is_abandoned.then_some(ABANDONED),
         };
-        if self.phase(group) == Some(&Phase::SoleCopy) {
-            self.node.preserve(group, 0, LOST_WRITES.into()).await?;
-        } else if let Some(reason) = quarantine_reason
+        if let Some(reason) = reason_to_keep {
+            self.node.preserve(group, 0, reason.into()).await?;
+        } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
             && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
         {
             tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");

@@ -160,6 +160,8 @@ impl SystemCatalog {
         }
         for node in nodes(graph, "Cluster") {
             catalog.last_group = node.get("lastGroup", number).unwrap_or(0) as u32;
+            let groups = node.list("abandonedGroups", number).into_iter().map(|group| GroupId(group as u32));
+            catalog.abandoned = groups.zip(node.list("abandonedNodes", number)).collect();
             catalog.members.extend(node.list("voters", number).into_iter().map(|id| (id, true)));
             catalog.members.extend(node.list("learners", number).into_iter().map(|id| (id, false)));
         }

@@ -36,6 +36,8 @@ pub struct SystemCatalog {
     pub version: u128,
     /// The highest group id assigned so far. Ids are never reused.
     pub last_group: u32,
+    /// The replicas that promotions have given up on.
+    pub abandoned: Vec<(GroupId, MemberId)>,
     /// The cluster members for which placements were computed, mapped to their voter status.
     members: BTreeMap<MemberId, bool>,
     pub users: BTreeMap<Arc<str>, User>,

@@ -58,6 +58,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         DesiredState {
             groups: catalog.standard_databases().map(desired).collect(),
             last_group: catalog.last_group,
+            abandoned: catalog.abandoned.iter().copied().collect(),
         }
     }
 

@@ -58,7 +58,7 @@ impl Catalog {
     pub fn desired(&self, cluster: &RaftStatus) -> DesiredState {
         let groups =
             self.databases.iter().map(|(group, database)| (*group, database.desired(*group, cluster)));
-        DesiredState { groups: groups.collect(), last_group: self.last_group }
+        DesiredState { groups: groups.collect(), last_group: self.last_group, ..DesiredState::default() }
     }
 }
 

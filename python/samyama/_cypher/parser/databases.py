@@ -22,7 +22,10 @@ OPTIONS = {
     "seed": "seed",
     "seedMemoryBytes": "seed_memory_bytes",
     "uuid": "uuid",
+    "abandons": "abandons",
 }
+#: The options that are only valid together with another one.
+_PREREQUISITES = {"uuid": "seed", "seedMemoryBytes": "seed", "abandons": "seed", "asOf": "copyOf"}
 #: The options that ALTER DATABASE can change, with the values that REMOVE OPTION restores.
 _DEFAULTS = {"txLogEnrichment": "OFF", "defaultIsolation": "serializable"}
 
@@ -130,7 +133,7 @@ class Databases(Accounts):
             self.fail(
                 "Options cannot be repeated, and a seed cannot be combined with copyOf", at=at
             )
-        for key, needed in (("uuid", "seed"), ("seedMemoryBytes", "seed"), ("asOf", "copyOf")):
+        for key, needed in _PREREQUISITES.items():
             if key in keys and needed not in keys:
                 self.fail(f"The option {key} needs {needed}", e.NOT_SUPPORTED, at)
         for key, value in zip(options.keys, options.values, strict=True):

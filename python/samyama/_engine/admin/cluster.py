@@ -71,6 +71,10 @@ class Cluster:
         (stored,) = nodes(context, "Cluster") or [{"lastGroup": 0, "voters": []}]
         self._placed_voters = set(stored["voters"])
         self.last_group: int = stored["lastGroup"]
+        #: The group and node of each replica that a promotion has given up on. The node keeps its files.
+        self.abandoned: set[tuple[int, int]] = set(
+            zip(stored.get("abandonedGroups", ()), stored.get("abandonedNodes", ()), strict=True)
+        )
         self.members = {member["id"]: member for member in context.call("engine.members")}
         self.voters = sorted(id for id, member in self.members.items() if member["voter"])
         self.databases = {
@@ -114,6 +118,9 @@ class Cluster:
             self._context.run("MATCH (database:Database {name: $name}) DELETE database", name=name)
         learners = sorted(self.members.keys() - self.voters)
         cluster = {"lastGroup": self.last_group, "voters": self.voters, "learners": learners}
+        if abandoned := sorted(pair for pair in self.abandoned if pair[1] in self.members):
+            groups, hosts = map(list, zip(*abandoned, strict=True))
+            cluster |= {"abandonedGroups": groups, "abandonedNodes": hosts}
         changed = [db for name, db in after.items() if db != self._before.get(name)]
         self._context.run(_SAVE, cluster=cluster, changed=changed)
 

@@ -105,6 +105,13 @@ def _copy(
     SeedAdmission(context, operation, cluster).admit_copy(source, as_of)
 
 
+def _abandon(operation: Operation, cluster: Cluster, replicas: list[tuple[int, int]]) -> None:
+    in_use = {database.group for database in cluster.databases.values()}
+    if any(group in in_use or not 0 < group <= cluster.last_group for group, _ in replicas):
+        raise operation.failed("The option `abandons` must list replicas of dropped databases.")
+    cluster.abandoned.update(replicas)
+
+
 def _drop(context: Context, operation: Operation, cluster: Cluster, aliases: list[str]) -> None:
     """Drops a database with its privileges, its constituents and these aliases.
 
@@ -136,6 +143,7 @@ def define_database(
     seed: str | None = None,
     seed_memory_bytes: int = 0,
     uuid: str | None = None,
+    abandons: list[tuple[int, int]] | None = None,
     capture_mode: str | None = None,
     default_isolation: str | None = None,
     copy_of: str | None = None,
@@ -161,6 +169,7 @@ def define_database(
             # With an unknown seed the database never opens.
             context.call("engine.require", "server_management")
             seed = _unused_id(operation, cluster, "seed", seed)
+        _abandon(operation, cluster, abandons or [])
         if exists:
             _drop(context, operation, cluster, [])
         cluster.create(name, is_composite=is_composite, seed=seed)

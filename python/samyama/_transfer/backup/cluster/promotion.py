@@ -69,22 +69,15 @@ class Promotion:
         lost, number = " or ".join(map(str, sorted(self._lost))), self.replica.transaction_number
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
-            f"Any later transaction that only node {lost} has will be LOST. If that node returns, its replica"
-            " is deleted, so copy its directory first. An archive may have more:"
+            f"Any later transaction that only node {lost} has will be LOST from the database. If that node returns,"
+            " it moves its replica to quarantine/, for `samyama log salvage`. An archive may have more:"
             " see `samyama history --until TIME`.\n"
             "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
         )
 
     def run(self, client: Client, backup: Path, progress: Progress, timeout_s: float) -> list[str]:
         """Save the replica in the new directory ``backup``, and restore it from there. Returns the report."""
-        name, (before, lost) = self._name, self._lost_database()
-        if lost - self._lost:
-            raise Rejected(
-                f"node {min(lost - self._lost)} has failed meanwhile, so `{name}` was not replaced"
-            )
-        members = sorted(list_members(client), key=lambda member: member.id not in before.replicas)
-        # A member that is down must not block the backup, unless it is a host that was expected to survive.
-        lost |= {member.id for member in members} - self._current_survivors(before) - _hosts(before)
+        name, members = self._name, list_members(client)
 
         def same_database(catalog: Catalog, *, is_stopped: bool) -> DatabaseNode:
             found = catalog.databases.get(name)
@@ -102,16 +95,20 @@ class Promotion:
         progress("verifying the replica")
         [source] = (member for member in members if member.id == self.node)
         _verify_files(source, name, timeout_s)
-        # That takes long, and a quarantined replica may have reloaded meanwhile. The STOP would hide it.
-        if recovered := (lost & _hosts(before)) - self._lost_database()[1]:
-            raise _host_returned(min(recovered), name)
+        # That takes long, so the hosts are checked afterwards. The STOP hides which replicas are quarantined.
+        before, lost_hosts = self._lost_database()
+        if failed := lost_hosts - self._lost:
+            raise Rejected(f"node {min(failed)} has failed meanwhile, so `{name}` was not replaced")
+        members.sort(key=lambda member: member.id not in before.replicas)
+        # A member that is down must not block the backup, unless it is a host that was expected to survive.
+        down = {member.id for member in members} - self._current_survivors(before) - _hosts(before)
         # This fences a primary that returns now, and frees the memory of the old replicas. The backup of a
         # stopped database also has the entries whose commit its survivors were not told of.
         has_stopped = False
         try:
             switch("STOP")
             has_stopped = True
-            saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost)
+            saved, _ = create_backup(client, backup, [name], progress, timeout_s, lost_hosts | down)
             same_database(saved.catalog, is_stopped=True)
             number = saved.graphs[name].transaction_number
             if number < self.replica.transaction_number:
@@ -119,9 +116,11 @@ class Promotion:
                     f"node {self.node} has lost its replica, so `{name}` was not replaced"
                 )
             # A host that has returned may have acknowledged writes that the backup lacks.
-            if returned := lost & _hosts(before) & self._current_survivors(before):
-                raise _host_returned(min(returned), name)
-            (restore := Restore(saved, client, progress, timeout_s)).replace(name)
+            if returned := lost_hosts & self._current_survivors(before):
+                raise Rejected(
+                    f"node {min(returned)} is back, so `{name}` was not replaced: run the command again"
+                )
+            (restore := Restore(saved, client, progress, timeout_s)).replace(name, lost_hosts)
         except BaseException as error:
             # After a rejected STOP, the database may belong to another promotion.
             if has_stopped or not isinstance(error, Rejected):
@@ -146,10 +145,6 @@ def _verify_files(source: Member, name: str, timeout_s: float) -> None:
         raise Rejected(
             f"node {source.id} is repairing `{name}`, so run the command again: {problems[0]}"
         )
-
-
-def _host_returned(node: int, name: str) -> Rejected:
-    return Rejected(f"node {node} is back, so `{name}` was not replaced: run the command again")
 
 
 def _describe_no_replica(database: DatabaseState, responding_hosts: set[int]) -> str:

@@ -77,7 +77,8 @@ class Restore:
             # Placement balances by count, so large databases are only spread out if they are created first.
             for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
                 if name not in unfinished:
-                    self._commit([self._upload(name, saved.databases[name], seed, keeps_uuid=True)])
+                    database = saved.databases[name]
+                    self._commit([self._upload(name, database, seed, uuid=database.uuid)])
                 self._wait(name, seed)
             self._progress("users, roles and privileges")
             current = self._current_catalog()
@@ -120,9 +121,8 @@ class Restore:
                     database.uuid != saved.uuid for database in current.databases.values()
                 )
                 needed_bytes = self._check_memory(name, saved, seed, without(current, [name]))
-                create = self._upload(
-                    name, saved, seed, needed_bytes, keeps_uuid=is_free and name == source
-                )
+                uuid = saved.uuid if is_free and name == source else None
+                create = self._upload(name, saved, seed, needed_bytes, uuid=uuid)
                 commands = (
                     replacement_commands(self._current_catalog(), name, create) if old else [create]
                 )
@@ -132,11 +132,12 @@ class Restore:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
         self.notes += [f"Skipped, because the role does not exist: {denial}" for denial in skipped]
 
-    def replace(self, name: str) -> None:
-        """Replace a stopped database with its saved graph. Privileges and aliases stay."""
+    def replace(self, name: str, lost_hosts: set[int]) -> None:
+        """Replace a stopped database with its saved graph. Privileges, aliases and the files of ``lost_hosts`` stay."""
         seed, saved = self._checked_seed(name), self._saved.databases[name]
         self._check_memory(name, saved, seed, self._saved)
-        create = self._upload(name, saved, seed, keeps_uuid=False)
+        abandons = [[saved.group, host] for host in sorted(lost_hosts)]
+        create = self._upload(name, saved, seed, abandons=abandons)
         commands = replacement_commands(self._current_catalog(), name, create)
         with self._report_unfinished(
             f"`samyama restore {self._backup.location} --to URI --database {name}`"
@@ -232,26 +233,26 @@ class Restore:
         self._commit([("DROP DATABASE $name", name)], unchanged=frozen)
 
     def _upload(
-        self, name: str, saved: DatabaseNode, seed: Seed, needed_bytes: int = 0, *, keeps_uuid: bool
+        self, name: str, saved: DatabaseNode, seed: Seed, needed_bytes: int = 0, **options: object
     ) -> Command:
-        """Send a seed to a future host, so that no other member needs memory for it. Returns its command."""
+        """Send a seed to a future host, so that no other member needs memory for it.
+
+        Returns the command that creates the database, with those of the ``options`` that are not None.
+        """
         new, down = self._fit_topology(name, saved), {member.id for member in self._seeder.down}
         placement = self._future_placement(new, self._current_catalog())
         host = min({*placement.primaries} - down, default=None)
         id = self._seeder.send(seed, lambda text: self._progress(f"{name}: {text}"), host)
-        options = "seed: $seed, seedMemoryBytes: $bytes, txLogEnrichment: $mode, defaultIsolation: $isolation"
-        options += ", uuid: $uuid" * keeps_uuid
-        language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
-        statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{options}}}"
-        parameters = {
-            "name": name,
+        options = {key: value for key, value in options.items() if value is not None} | {
             "seed": id,
-            "bytes": needed_bytes,
-            "uuid": saved.uuid,
-            "mode": saved.tx_log_enrichment or "OFF",
-            "isolation": saved.default_isolation or "serializable",
+            "seedMemoryBytes": needed_bytes,
+            "txLogEnrichment": saved.tx_log_enrichment or "OFF",
+            "defaultIsolation": saved.default_isolation or "serializable",
         }
-        return statement, parameters
+        entries = ", ".join(f"{key}: ${key}" for key in options)
+        language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
+        statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{entries}}}"
+        return statement, {"name": name, **options}
 
     def _fit_topology(self, name: str, saved: DatabaseNode) -> DatabaseNode:
         """Return a new database with the saved topology, reduced if this cluster is too small."""
