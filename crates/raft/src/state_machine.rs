@@ -49,10 +49,11 @@ pub trait SnapshotSource: Send + Sync {
 /// snapshot itself. Only `open`, `receive` and `close` may block.
 pub trait HistoryFiles: Send + Sync {
     fn list(&self) -> Vec<String>;
-    /// Returns the name of a corrupt file whose content is still missing.
+    /// Returns the name of a file that would have the content that is missing here, if it is time to ask for it.
     fn lost(&self) -> Option<String>;
-    /// Returns the files with any content of another member's file.
-    fn overlapping(&self, name: &str) -> Vec<String>;
+    /// Returns the files with any content of another member's file, newest first. Content that is not in a
+    /// file yet is written to one soon, for the member's next request.
+    fn offer(&self, name: &str) -> Vec<String>;
 
     /// Returns None if the file was deleted since it was listed.
     fn open(&self, name: &str) -> io::Result<Option<Arc<dyn DiskFile>>>;

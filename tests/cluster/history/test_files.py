@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 import time
 from pathlib import Path
@@ -10,7 +11,7 @@ from typing import Any
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.history.outage import archiver_outage
-from tests.cluster.recovery.helpers import archive_once, cli, query, restored_nodes
+from tests.cluster.recovery.helpers import archive_once, cli, local, query, restored_nodes
 
 import samyama
 from samyama._client.admin import Admin, Member
@@ -139,7 +140,7 @@ def test_a_late_response_vouches_only_for_the_time_of_its_request() -> None:
     assert complete_us <= received_us[-1]
 
 
-def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:
+def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot_or_lost_their_files() -> None:
     with (
         Cluster(3, spares=1, settings=FREQUENT_SNAPSHOTS) as cluster,
         samyama.connect(cluster.uri) as db,
@@ -168,6 +169,12 @@ def test_cursors_are_valid_on_members_that_caught_up_from_a_snapshot() -> None:
                     for change in samyama.ChangeFeed(member, after=cursor, follow=False)
                 ]
                 assert [state["properties"]["number"] for state in states] == [*range(60)]
+
+        new.stop()
+        shutil.rmtree(new.directory / "data/groups/1/history")
+        new.restart()
+        earliest = "CALL samyama.history.range() YIELD earliest"
+        wait_until("the repair", lambda: local(new, earliest) == 0, 120)
 
 
 def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path: Path) -> None:

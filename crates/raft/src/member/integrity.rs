@@ -63,13 +63,13 @@ impl<T: Runtime> Member<T> {
         &self.inner.watched.applying
     }
 
-    /// Asks a peer for a history file that was lost here. `attempt` selects the peer.
+    /// Asks a peer for the history that is missing here. `attempt` selects the peer.
     pub(crate) async fn request_lost_history(&self, attempt: usize) {
         let inner = &self.inner;
         let Some(name) = inner.server.history.as_ref().and_then(|files| files.lost()) else { return };
         let others = inner.cluster_membership.others();
         if let Some(node) = others.iter().nth(attempt % others.len().max(1)) {
-            // The file stays lost until it has arrived, so the next attempt retries a failure.
+            // It stays missing until it has arrived, so a later attempt retries a failure.
             drop(inner.call(*node, Channel::Read, &Request::History { name }, REPAIR_TIMEOUT).await);
         }
     }
@@ -94,7 +94,7 @@ impl<T: Runtime> MemberState<T> {
         else {
             return Response::Rejected("this node cannot send history files now".into());
         };
-        let (peer, names) = (self.network.client(to, Channel::Snapshot), files.overlapping(name));
+        let (peer, names) = (self.network.client(to, Channel::Snapshot), files.offer(name));
         // The receiver ignores the term: a history has only committed transactions.
         let vote = Vote { leader: Leadership { term: 0, node: self.id }, committed: false };
         drop(T::Rt::spawn(async move {

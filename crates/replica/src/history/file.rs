@@ -14,7 +14,7 @@ const VERSION: u8 = 1;
 const HEADER_BYTES: u64 = 89;
 const CHUNK_BYTES: usize = 1 << 20;
 /// A file occupies whole file system blocks. Counting them also bounds the number of files.
-const BLOCK_BYTES: u64 = 4_096;
+pub(super) const BLOCK_BYTES: u64 = 4_096;
 
 /// A complete file, with the transactions after `base` up to `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +31,10 @@ pub(super) struct Extent {
     pub last: Position,
     offset: u64,
     pub bytes: u64,
+}
+
+pub(super) fn file_name((base, last): (u64, u64)) -> String {
+    format!("{base:020}-{last:020}.history")
 }
 
 /// Returns the transaction numbers before and at the end of a file.
@@ -69,7 +73,7 @@ fn read_range(content: &dyn DiskFile, offset: u64, bytes: u64) -> io::Result<Byt
 
 impl HistoryFile {
     pub fn name(&self) -> String {
-        format!("{:020}-{:020}.history", self.base.number, self.last.number)
+        file_name((self.base.number, self.last.number))
     }
 
     pub fn disk_bytes(&self) -> u64 {

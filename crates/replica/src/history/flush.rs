@@ -40,7 +40,7 @@ impl History {
                     Err(error) => return Err(error),
                 },
                 None if name.ends_with(TEMPORARY_SUFFIX) => disk.remove(name)?,
-                None => self.index.lock().lost.extend(name.strip_suffix(CORRUPT_SUFFIX).map(String::from)),
+                None => self.index.lock().corrupt.extend(name.strip_suffix(CORRUPT_SUFFIX).map(String::from)),
             }
         }
         if !names.is_empty() {
@@ -67,7 +67,9 @@ impl History {
         );
         // If this fails, the file is found to be corrupt again after a restart.
         drop(directory.publish(name, &format!("{name}{CORRUPT_SUFFIX}")));
-        self.index.lock().lost.push(name.into());
+        let mut index = self.index.lock();
+        index.corrupt.push(name.into());
+        index.repair_rounds = 0;
     }
 
     /// Releases the directory. The newest unarchived files stay readable, even if the database is dropped.

@@ -31,7 +31,9 @@ pub(super) struct HistoryIndex {
     pub next_expiry_us: u64,
     pub anomalies: Anomalies,
     /// The corrupt files that were set aside, until a peer has sent their transactions.
-    pub lost: Vec<String>,
+    pub corrupt: Vec<String>,
+    /// For how many rounds of the repair task transactions have been missing.
+    pub repair_rounds: u64,
     /// The last transaction that an archiver has confirmed, and that number as stored on disk.
     pub archived: Option<u64>,
     pub stored_archived: Option<u64>,
@@ -43,6 +45,8 @@ pub(super) struct HistoryIndex {
     pub unflushed_bytes: usize,
     /// Owned by the scheduled flush, so it also ends if no thread can be started.
     pub scheduled_flush: Weak<()>,
+    /// Set if a peer lacks transactions that are only in the buffer here.
+    pub is_flush_requested: bool,
     /// Set after a failed write.
     pub retry_at: Option<Instant>,
     /// Set if a flush or the archiver has met a corrupt record in memory.

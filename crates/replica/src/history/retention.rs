@@ -6,7 +6,7 @@ use samyama_bytes::{read_block, write_block};
 use samyama_raft::disk::{Disk, read_file};
 
 use super::directory::{CORRUPT_SUFFIX, HistoryDirectory};
-use super::file::{HistoryFile, parse_name};
+use super::file::{BLOCK_BYTES, HistoryFile, parse_name};
 use super::index::HistoryIndex;
 use super::memory::RecordMemory;
 use super::segment::Position;
@@ -54,6 +54,11 @@ impl Default for DiskShare {
     fn default() -> Self {
         Self { bytes: u64::MAX, unarchived_bytes: u64::MAX }
     }
+}
+
+/// Returns the least `bytes_max` that evicts none of the files with these sizes, which begin with the oldest.
+pub fn least_limit_bytes(file_bytes: &[u64]) -> u64 {
+    1 + file_bytes.iter().skip(1).map(|bytes| bytes.next_multiple_of(BLOCK_BYTES)).sum::<u64>()
 }
 
 /// A corrupt file means that nothing is known to be archived.
@@ -134,8 +139,9 @@ impl History {
         index.disk_share = disk_share;
         index.shrink_buffer(memory_bytes_max as usize);
         let unused = index.loaded.take_if(|(_, used_at)| self.host.now() > *used_at + HISTORY_LOADED_TTL);
-        let (is_persistent, needs_flush) =
-            (index.is_persistent, index.unflushed_bytes as u64 > memory_bytes_max);
+        let needs_flush =
+            std::mem::take(&mut index.is_flush_requested) || index.unflushed_bytes as u64 > memory_bytes_max;
+        let is_persistent = index.is_persistent;
         drop((index, unused));
         let Some(directory) = self.directory.get().filter(|_| is_persistent) else { return };
         // Eviction does not back off, because it may be what lets writes succeed again.
@@ -164,7 +170,10 @@ impl History {
         // After an error, the next call tries again.
         if let Ok(Some((expired, next))) = self.boundary(&is_retained, Io::Allowed) {
             let mut index = self.index.lock();
-            index.expire_through(expired);
+            // Otherwise this is the edge of a gap, which a peer can fill.
+            if !is_retained(&expired) {
+                index.expire_through(expired);
+            }
             index.next_expiry_us = next.commit_us;
         }
     }
@@ -172,10 +181,10 @@ impl History {
     pub(super) fn evict_files(&self, directory: &HistoryDirectory) -> io::Result<()> {
         let mut index = self.index.lock();
         let (held_after, evicted) = (index.held_after(), index.take_evicted());
-        let (lost, settled): (Vec<_>, _) = std::mem::take(&mut index.lost)
+        let (missing, settled): (Vec<_>, _) = std::mem::take(&mut index.corrupt)
             .into_iter()
             .partition(|name| parse_name(name).is_some_and(|range| index.lacks(range)));
-        index.lost = lost;
+        index.corrupt = missing;
         drop(index);
         // Only the file that opens the gap is reported.
         if let Some(archived) = held_after

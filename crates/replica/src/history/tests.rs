@@ -185,6 +185,26 @@ fn the_history_begins_after_a_corrupt_file() {
 }
 
 #[test]
+fn files_that_were_deleted_are_fetched_again_unless_they_have_expired() {
+    let (from, to) = (directory(), directory());
+    let (peer, member) = (create(Some(&from), u64::MAX, 50, 7), create(Some(&to), u64::MAX, 50, 10));
+    let checkpoint = member.checkpoint();
+    for name in &member.list()[..3] {
+        std::fs::remove_file(to.path().join(name)).expect("it exists");
+    }
+    let member = open(Some(&to), u64::MAX, checkpoint);
+    expire(&member, 12);
+    assert_retains(&member, 30, 50);
+    for name in peer.offer(&member.lost().expect("transactions are missing")) {
+        let content = std::fs::read(from.path().join(&name)).expect("it exists");
+        member.receive(&name, 0, content.len() as u64, &content).expect("the disk works");
+        expire(&member, 12);
+    }
+    assert_retains(&member, 11, 50);
+    assert_eq!(member.lost(), None);
+}
+
+#[test]
 fn corrupt_log_files_are_detected() {
     let segments = create(None, u64::MAX, 8, u64::MAX).segments_after(4, usize::MAX).ok().flatten();
     let mut encoded = Vec::new();

@@ -1,4 +1,5 @@
-//! Copies history files to a member before it installs a snapshot, so that cursors are valid there too.
+//! Copies history files to a member, so that cursors are valid there too: before it installs a snapshot, and
+//! whenever its history begins later than retention requires.
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -8,10 +9,13 @@ use samyama_raft::disk::{DiskFile, FileWriter, is_corruption};
 
 use super::History;
 use super::directory::HistoryDirectory;
-use super::file::{HistoryFile, parse_name};
+use super::file::{HistoryFile, file_name, parse_name};
 use super::index::HistoryIndex;
 
 const RECEIVING: &str = "receive.tmp";
+/// Often no peer has more, so the requests slow down. The period is prime so that they reach every peer.
+const EAGER_REPAIR_ROUNDS: u64 = 10;
+const REPAIR_PERIOD_ROUNDS: u64 = 13;
 
 pub(super) struct IncomingFile {
     name: String,
@@ -31,17 +35,23 @@ impl HistoryFiles for History {
 
     fn lost(&self) -> Option<String> {
         let mut index = self.index.lock();
-        // One file that no peer has must not block the others.
-        let name = index.lost.pop()?;
-        index.lost.insert(0, name.clone());
-        Some(name)
+        let range = (index.expired.number, index.base().number);
+        if !index.lacks(range) {
+            return None;
+        }
+        index.repair_rounds += 1;
+        let is_due = index.repair_rounds <= EAGER_REPAIR_ROUNDS
+            || index.repair_rounds.is_multiple_of(REPAIR_PERIOD_ROUNDS);
+        is_due.then(|| file_name(range))
     }
 
-    fn overlapping(&self, name: &str) -> Vec<String> {
-        let ((base, last), index) = (parse_name(name).unwrap_or_default(), self.index.lock());
+    fn offer(&self, name: &str) -> Vec<String> {
+        let ((base, last), mut index) = (parse_name(name).unwrap_or_default(), self.index.lock());
+        index.is_flush_requested |= last > index.flushed;
         index
             .files
             .iter()
+            .rev()
             .filter(|file| file.last.number > base && file.base.number < last)
             .map(HistoryFile::name)
             .collect()
@@ -98,7 +108,10 @@ impl History {
         match HistoryFile::read_header(&*out.finish()?, &name) {
             Ok(file) => {
                 directory.publish(RECEIVING, &name)?;
-                self.index.lock().insert(file);
+                let mut index = self.index.lock();
+                index.insert(file);
+                index.next_expiry_us = 0;
+                drop(index);
                 self.evict_files(directory)
             }
             // A shorter history is better than a member that can never catch up.

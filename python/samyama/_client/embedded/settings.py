@@ -13,7 +13,7 @@ from samyama import _core
 from samyama._base.directory import node_id_of
 from samyama._engine.config.load import ConfigError, from_mapping
 from samyama._engine.config.paths import with_absolute_paths
-from samyama._engine.config.schema import Listen, Settings
+from samyama._engine.config.schema import HISTORY_BYTES_MAX, RETENTION_MS_MAX, Listen, Settings
 
 __all__ = ["KEEP_HISTORY", "LogLevel", "Options", "Overrides"]
 
@@ -22,9 +22,7 @@ Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
 #: The maximum limits, for tools that must not evict anything from the directory that they read.
-KEEP_HISTORY = {"history.bytes_max": 1 << 50, "history.retention_ms": 1 << 40}
-#: The engine rounds the size of a history file up to this.
-_BLOCK_BYTES = 4_096
+KEEP_HISTORY = {"history.bytes_max": HISTORY_BYTES_MAX, "history.retention_ms": RETENTION_MS_MAX}
 #: The prefixes of the settings that do not apply, and what to use instead.
 _SERVER_SETTINGS = {
     ("node.id", "node.data_directory"): "the path",
@@ -63,7 +61,7 @@ class Options:
         if directory and "history.bytes_max" in self._unset:
             history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
         if directory and "history.retention_ms" in self._unset:
-            history = replace(history, retention_ms=KEEP_HISTORY["history.retention_ms"])
+            history = replace(history, retention_ms=RETENTION_MS_MAX)
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)
@@ -99,9 +97,7 @@ def _with_defaults(overrides: dict[str, Any]) -> Settings:
 
 
 def _history_sizes(directory: Path) -> Iterator[int]:
-    """Yield the least limit that retains each history. A file is evicted once the later ones reach the limit."""
+    """Yield the least limit that retains each history."""
     for history in directory.glob("groups/*/history"):
-        later_files = sorted(history.glob("*.history"))[1:]
-        yield 1 + sum(
-            file.stat().st_size + -file.stat().st_size % _BLOCK_BYTES for file in later_files
-        )
+        files = sorted(history.glob("*.history"))
+        yield _core.least_history_limit_bytes([file.stat().st_size for file in files])

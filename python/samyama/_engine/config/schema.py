@@ -13,6 +13,8 @@ import msgspec
 from msgspec import Meta
 
 __all__ = [
+    "HISTORY_BYTES_MAX",
+    "RETENTION_MS_MAX",
     "Advertise",
     "Cluster",
     "History",
@@ -266,12 +268,16 @@ class Storage(_Section, frozen=True):
     ] = 0
 
 
+HISTORY_BYTES_MAX = 1 << 50
+RETENTION_MS_MAX = 1 << 40
+
+
 class History(_Section, frozen=True):
     bytes_max: Annotated[
         int,
         Meta(
             ge=0,
-            le=1 << 50,
+            le=HISTORY_BYTES_MAX,
             description="Disk space per database for the history, which serves archiving, change data capture and"
             " time travel. All histories together leave as much space free as they use. 0 disables history.",
         ),
@@ -280,7 +286,7 @@ class History(_Section, frozen=True):
         int,
         Meta(
             ge=0,
-            le=1 << 50,
+            le=HISTORY_BYTES_MAX,
             description="Disk space per database for transactions that `samyama archive` has not confirmed, whatever"
             " their age. Applies once an archiver has run. 0 disables this.",
         ),
@@ -289,7 +295,7 @@ class History(_Section, frozen=True):
         int,
         Meta(
             ge=1,
-            le=1 << 40,
+            le=RETENTION_MS_MAX,
             description="How long transactions, including deleted values, are retained.",
         ),
     ] = 24 * 3_600_000
