@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 from tests.cluster.history.archives import run
@@ -305,6 +306,10 @@ def test_the_retention_of_a_dropped_database_begins_at_the_drop(source: Source) 
     status, clock = read_status(source.store)
     films = max(entry for entry in status if entry.name == "films")
     write_status(source.store, status | {films: Progress(status[films].last, 1)}, clock)
+    # The archiver's clock is a day behind when it first sees the drop.
+    with patch("samyama._core.now_us", lambda: time.time_ns() // 1_000 - 86_400_000_000):
+        source.archiver(keep_s=3_600).run(threading.Event(), 2)
+    assert read_status(source.store).databases[films].dropped_us
     for _ in range(2):
         source.archive(keep_s=3_600)
     assert list_timelines(source.store)[films].snapshots

@@ -483,9 +483,11 @@ class Archiver:
         # If the clocks disagree, the later one errs toward keeping a dropped database.
         latest_us = max(self._clock.observed_us, _core.now_us())
         self._store.remove_unfinished()
+        is_listing_current = self._listed_at >= self._system_last
         for database, follower in list(self._followers.items()):
-            is_dropped = self._listed_at >= self._system_last and self._is_dropped(database)
-            if is_dropped and follower.dropped_since_us(latest_us) < before_us:
+            if is_listing_current:
+                follower.update_drop_time(latest_us, is_dropped=self._is_dropped(database))
+            if is_listing_current and follower.was_dropped_before(before_us):
                 follower.delete_all()
                 del self._followers[database]
             else:

@@ -322,8 +322,11 @@ class Follower:
     def _set_progress(self, last: int, complete_us: int) -> None:
         if self._first is None and (base := self.timeline.oldest_base()):
             self._first = base.number
-        lost = self.progress.lost if self.progress and self.progress.lost > last else 0
-        self.progress = Progress(last, complete_us, self.verified_us, self._first, lost)
+        before = self.progress or Progress(0, 0)
+        lost = before.lost if before.lost > last else 0
+        self.progress = Progress(
+            last, complete_us, self.verified_us, self._first, lost, before.dropped_us
+        )
 
     def mark_dropped(self) -> None:
         """Record a missing tail in ``STATUS``, because no later snapshot or member will reveal it."""
@@ -337,12 +340,14 @@ class Follower:
                     f"it was dropped before transaction {self._reported_last} was archived"
                 )
 
-    def dropped_since_us(self, now_us: int) -> int:
-        """Return when the drop was first seen. The last transaction may be much older, if the database was down."""
-        if self.progress is None:
-            return now_us
-        self.progress = replace(self.progress, dropped_us=self.progress.dropped_us or now_us)
-        return self.progress.dropped_us
+    def update_drop_time(self, now_us: int, *, is_dropped: bool) -> None:
+        """Keep when the drop was first seen. The last transaction may be much older, if the database was down."""
+        if self.progress:
+            dropped_us = (self.progress.dropped_us or now_us) if is_dropped else 0
+            self.progress = replace(self.progress, dropped_us=dropped_us)
+
+    def was_dropped_before(self, time_us: int) -> bool:
+        return self.progress is not None and 0 < self.progress.dropped_us < time_us
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from copy import deepcopy
 from functools import partial
+from typing import NamedTuple
 
 from samyama._base.directory import scratch_directory
 from samyama._core import LoadedGraph
@@ -76,13 +77,38 @@ def _check_objects(
         )
 
 
+def _repair(follower: Follower, error: CorruptBackup) -> None:
+    follower.corrupt_logs += error.logs if isinstance(error, _CorruptObjects) else []
+    follower.require_base(f"verification failed: {error}")
+
+
+def _report_dropped(follower: Follower, error: CorruptBackup) -> None:
+    follower.report_failure(f"it was dropped, and its archive is corrupt: {error}")
+
+
+class _Check(NamedTuple):
+    follower: Follower
+    outcome: Future[None]
+    on_success: Callable[[], None] = lambda: None
+    on_corruption: Callable[[Follower, CorruptBackup], None] = _repair
+
+    def finish(self) -> None:
+        try:
+            self.outcome.result()
+            self.on_success()
+        except CorruptBackup as error:
+            self.on_corruption(self.follower, error)
+        except OSError as error:
+            name = self.follower.timeline.database.name
+            log.warning("%s: verification or expiry will be retried: %s", name, error)
+
+
 class Verifier:
     """Runs one check at a time in the background. A failed one makes the follower store a new snapshot."""
 
     def __init__(self, store: Store, every_s: float) -> None:
         self._store, self._every_s = store, every_s
-        #: The running check, and what follows if it succeeds. Nothing does for a dropped database.
-        self._running: tuple[Follower, Future[None], Callable[[], None] | None] | None = None
+        self._running: _Check | None = None
         #: The snapshots whose predecessors can expire, and those that turned out to be corrupt.
         self._successors: dict[Follower, SnapshotFile] = {}
         self._corrupt: set[str] = set()
@@ -109,16 +135,16 @@ class Verifier:
 
     def step(self, followers: list[Follower], dropped: list[Follower], now_us: int) -> None:
         previous = self._running
-        if previous is not None and previous[1].done():
+        if previous is not None and previous.outcome.done():
             self._running = None
-            self._collect(*previous)
+            previous.finish()
         # Dropped and existing databases alternate, so that neither starves.
-        if previous is None or previous[0] not in dropped:
+        if previous is None or previous.follower not in dropped:
             self._start_dropped(dropped, now_us)
         if self._running is None and self._successors:
             follower, base = self._successors.popitem()
             check = in_background(partial(self._check_successor, follower.timeline.database, base))
-            self._running = (follower, check, partial(follower.expire, base))
+            self._running = _Check(follower, check, partial(follower.expire, base))
         for follower in sorted(followers, key=lambda follower: follower.verified_us):
             if (
                 self._running is None
@@ -135,10 +161,8 @@ class Verifier:
                         range(self._turn(progress.verified_us), self._turn(progress.complete_us)),
                     )
                 )
-                self._running = (
-                    follower,
-                    check,
-                    partial(follower.mark_verified, progress.complete_us),
+                self._running = _Check(
+                    follower, check, partial(follower.mark_verified, progress.complete_us)
                 )
 
     def _start_dropped(self, followers: list[Follower], now_us: int) -> None:
@@ -149,7 +173,7 @@ class Verifier:
             if self._running is None and last < turn:
                 timeline, turns[follower] = deepcopy(follower.timeline), turn
                 read = partial(_check_objects, self._store, timeline, None, range(last, turn))
-                self._running = (follower, in_background(read), None)
+                self._running = _Check(follower, in_background(read), on_corruption=_report_dropped)
         self._dropped_turns = turns
 
     def _turn(self, time_us: int) -> int:
@@ -177,23 +201,3 @@ class Verifier:
         except CorruptBackup:
             self._corrupt.add(base.name(database))
             raise
-
-    def _collect(
-        self, follower: Follower, check: Future[None], on_success: Callable[[], None] | None
-    ) -> None:
-        try:
-            check.result()
-            if on_success:
-                on_success()
-        except CorruptBackup as error:
-            if on_success is None:
-                follower.report_failure(f"it was dropped, and its archive is corrupt: {error}")
-                return
-            follower.corrupt_logs += error.logs if isinstance(error, _CorruptObjects) else []
-            follower.require_base(f"verification failed: {error}")
-        except OSError as error:
-            log.warning(
-                "%s: verification or expiry will be retried: %s",
-                follower.timeline.database.name,
-                error,
-            )
