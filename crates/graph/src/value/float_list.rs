@@ -39,7 +39,8 @@ impl FloatList {
         })
     }
 
-    pub(crate) fn can_pack(items: &[Value]) -> bool {
+    /// Returns whether the graph stores a list as a packed copy.
+    pub fn can_pack(items: &[Value]) -> bool {
         LENGTHS.contains(&items.len()) && items.iter().all(|item| matches!(item, Value::Float(_)))
     }
 

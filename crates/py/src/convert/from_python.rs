@@ -127,9 +127,12 @@ fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResu
     } else if let Ok(bytes) = value.cast::<PyByteArray>() {
         Ok(Value::Bytes(Arc::from(bytes.to_vec())))
     } else if value.is_instance_of::<PyList>() || value.is_exact_instance_of::<PyTuple>() {
-        let items: PyResult<Vec<Value>> =
-            value.try_iter()?.map(|item| to_rust(&item?, depth + 1, other)).collect();
-        Ok(items?.into())
+        // Collecting results would round the capacity up to a power of two.
+        let mut items = Vec::with_capacity(value.cast_exact::<PyList>().map_or(0, |list| list.len()));
+        for item in value.try_iter()? {
+            items.push(to_rust(&item?, depth + 1, other)?);
+        }
+        Ok(items.into())
     } else {
         other(value, depth)
     }

@@ -78,7 +78,7 @@ impl Context<'_> {
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;
         self.throttle_for_builds(&effect)?;
         self.require_for(&effect);
-        unshare_values(&mut effect);
+        unshare_values(&mut effect, self.graph());
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
         let (applied, bytes) = measured(|| self.apply_to_draft(effect));
         applied?;

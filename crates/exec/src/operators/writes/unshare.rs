@@ -6,19 +6,30 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Effect, Value, Zone};
+use samyama_graph::{Effect, FloatList, Graph, IndexKind, KeyId, Value, Zone};
 
 /// Copies what the values of an effect share with other values.
-pub(super) fn unshare_values(effect: &mut Effect) {
+pub(super) fn unshare_values(effect: &mut Effect, graph: &Graph) {
+    let unshare_stored = |key: KeyId, value: &mut Value| {
+        if !is_copied_by(graph, key, value) {
+            unshare(value);
+        }
+    };
     match effect {
         Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
-            properties.iter_mut().for_each(|(_, value)| unshare(value));
+            properties.iter_mut().for_each(|(key, value)| unshare_stored(*key, value));
         }
-        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
-            unshare(value)
+        Effect::SetNodeProperty { key, value, .. } | Effect::SetRelationshipProperty { key, value, .. } => {
+            unshare_stored(*key, value);
         }
         _ => {}
     }
+}
+
+/// The graph stores a packed copy of an embedding, but a range index would keep the list itself.
+fn is_copied_by(graph: &Graph, key: KeyId, value: &Value) -> bool {
+    matches!(value, Value::List(items) if FloatList::can_pack(items))
+        && !graph.indexes().any(|index| index.kind == IndexKind::Range && index.keys.contains(&key))
 }
 
 fn unshare(value: &mut Value) {
@@ -35,5 +46,40 @@ fn unshare(value: &mut Value) {
             }
         }
         _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use samyama_graph::{Draft, EntityKind, IndexDefinition, IndexId, LabelId, NodeId, TokenKind};
+
+    use super::*;
+
+    #[test]
+    fn an_embedding_is_copied_only_for_a_range_index() {
+        let mut draft = Draft::default();
+        let token = |kind, id, name: &str| Effect::CreateToken { kind, id, name: name.into() };
+        let index = IndexDefinition {
+            id: IndexId(0),
+            name: "index".into(),
+            kind: IndexKind::Range,
+            entity: EntityKind::Node(LabelId(0)),
+            keys: vec![KeyId(0)],
+            owner: None,
+        };
+        let schema = [
+            token(TokenKind::Label, 0, "A"),
+            token(TokenKind::PropertyKey, 0, "indexed"),
+            token(TokenKind::PropertyKey, 1, "plain"),
+            Effect::CreateIndex(index),
+        ];
+        schema.iter().for_each(|effect| draft.apply(effect).expect("valid effects"));
+        for (key, references) in [(KeyId(0), 1), (KeyId(1), 2)] {
+            let list = Arc::new(vec![Value::Float(0.5); 64]);
+            let mut effect =
+                Effect::SetNodeProperty { id: NodeId(0), key, value: Value::List(Arc::clone(&list)) };
+            unshare_values(&mut effect, &draft);
+            assert_eq!(Arc::strong_count(&list), references);
+        }
     }
 }
