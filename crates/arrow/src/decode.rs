@@ -8,7 +8,7 @@ use arrow_array::types::{Date32Type, Float32Type, Float64Type, Int64Type, Interv
 use arrow_array::{Array, StructArray};
 use arrow_ipc::reader::StreamReader;
 use arrow_schema::{DataType, IntervalUnit, TimeUnit};
-use samyama_exec::expression::functions::zone_of_timestamp;
+use samyama_exec::expression::functions::TimestampZone;
 use samyama_graph::{Date, DateTime, Duration, LocalDateTime, LocalTime, Map, Value};
 
 use crate::ConversionError;
@@ -70,8 +70,9 @@ pub fn values(array: &dyn Array) -> Decoded {
             Value::LocalDateTime(LocalDateTime { seconds, nanoseconds })
         }),
         DataType::Timestamp(unit, Some(name)) => {
+            let column_zone = TimestampZone::new(name);
             let zoned = from_ticks(array, *unit, |seconds, nanoseconds| {
-                let zone = zone_of_timestamp(name, seconds)?;
+                let zone = column_zone.at(seconds)?;
                 Some(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
             });
             let unknown = || ConversionError(format!("the time zone `{name}` is unknown"));

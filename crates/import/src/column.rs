@@ -1,9 +1,9 @@
 //! Reads values from the buffers of an Arrow array.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
-use samyama_exec::expression::functions::zone_of_timestamp;
+use samyama_exec::expression::functions::TimestampZone;
 use samyama_exec::make_storable;
 use samyama_graph::{
     CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, TypedVector, Value, Zone,
@@ -43,6 +43,8 @@ pub struct Column<'a> {
     pub kind: ColumnType,
     /// The default time zone or coordinate system.
     pub default: Option<&'a str>,
+    /// `default` as a time zone, once a timestamp has needed it.
+    pub zone: OnceLock<TimestampZone>,
     /// The resolution of numeric time values.
     pub ticks_per_second: i64,
     /// One bit for each row, which is 0 for null. None if there are no nulls.
@@ -120,12 +122,16 @@ impl<'a> Column<'a> {
             ColumnType::Boolean => Ok(Value::Boolean(number != 0)),
             ColumnType::Date => Ok(Value::Date(Date { days: number })),
             kind => self.convert_ticks(number).ok_or_else(|| match self.default {
-                Some(name) if zone_of_timestamp(&name.into(), 0).is_none() => {
+                Some(name) if self.zone_at(0).is_none() => {
                     format!("the time zone `{name}` is unknown")
                 }
                 _ => format!("{number} is out of range for {}", kind.name()),
             }),
         }
+    }
+
+    fn zone_at(&self, utc_seconds: i64) -> Option<Zone> {
+        self.zone.get_or_init(|| TimestampZone::new(self.default.unwrap_or("UTC"))).at(utc_seconds)
     }
 
     fn convert_ticks(&self, ticks: i64) -> Option<Value> {
@@ -139,11 +145,7 @@ impl<'a> Column<'a> {
             }
             ColumnType::LocalDateTime => Value::LocalDateTime(LocalDateTime { seconds, nanoseconds }),
             ColumnType::DateTime => {
-                let zone = match self.default {
-                    Some(name) => zone_of_timestamp(&name.into(), seconds)?,
-                    None => Zone::Offset(0),
-                };
-                Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone }))
+                Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: self.zone_at(seconds)? }))
             }
             ColumnType::Duration => Value::Duration(Arc::new(Duration {
                 months: 0,

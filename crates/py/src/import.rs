@@ -1,5 +1,7 @@
 //! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama._transfer.encoder`.
 
+use std::sync::OnceLock;
+
 use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -47,6 +49,7 @@ impl Buffers {
             name: &self.name,
             kind: ColumnType::from_name(&self.kind).ok_or_else(|| unknown_type(&self.kind))?,
             default: self.default.as_deref(),
+            zone: OnceLock::new(),
             ticks_per_second: self.ticks_per_second,
             valid: self.valid.as_deref(),
             cells,

@@ -45,7 +45,7 @@ pub use self::entity::{element_id, names_in};
 pub(crate) use self::list::{Range, concatenate, range_of};
 pub use self::spatial::{crs_name, point as point_from_map};
 pub(crate) use self::string::SplitIter;
-pub use self::temporal::{parse_temporal, zone_of_timestamp, zone_offset_at_instant, zone_offset_at_local};
+pub use self::temporal::{TimestampZone, parse_temporal, zone_offset_at_instant, zone_offset_at_local};
 pub use self::text::{coordinate_texts, excerpt, to_text};
 pub use self::uuids::parse_uuid;
 

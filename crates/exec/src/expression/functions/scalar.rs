@@ -1,10 +1,10 @@
 //! Miscellaneous functions: null checks, `timestamp`, maps, types.
 
-use rustc_hash::FxHashSet;
-use samyama_graph::compare::{equals, identical};
+use rustc_hash::{FxHashMap, FxHashSet};
+use samyama_graph::compare::{Equivalent, equals, identical};
 use samyama_graph::{Map, Value, ValueType, simple_type};
 
-use super::text::{has_text, to_unquoted};
+use super::text::{text_up_to, to_unquoted};
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::{Context, node_of, value_bytes};
@@ -59,32 +59,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("fail on argument", 1..=1, |a, _| {
         Err(ExecError::argument_error("InvalidArgumentValue", to_unquoted(&a[0])))
     }),
-    // Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
-    // value also matches a string that equals its text.
-    strict("apoc.map.clean", 3..=3, |a, context| {
-        let [Value::Map(map), Value::List(keys), Value::List(values)] = a else {
-            return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(a.to_vec())));
-        };
-        context.memory.ensure(value_bytes(&a[0]))?;
-        let keys =
-            keys.iter().filter_map(|key| if let Value::String(key) = key { Some(&**key) } else { None });
-        let keys: FxHashSet<&str> = keys.collect();
-        let is_excluded = |key: &str, value: &Value| {
-            value.is_null()
-                || keys.contains(key)
-                || values.iter().any(|item| {
-                    identical(item, value) || matches!(item, Value::String(text) if has_text(value, text))
-                })
-        };
-        let mut clean = Map::new();
-        for (key, value) in map.iter() {
-            context.check()?;
-            if !is_excluded(key, value) {
-                clean.insert(key.clone(), value.clone());
-            }
-        }
-        Ok(Value::from(clean))
-    }),
+    strict("apoc.map.clean", 3..=3, clean_map),
     // Converts a list such as [[key, value], ...] to a map.
     lenient("map from pairs", 1..=1, |a, _| {
         let Value::List(pairs) = &a[0] else { return Ok(Value::Null) };
@@ -124,6 +99,39 @@ pub(super) static FUNCTIONS: &[Function] = &[
     })
     .without_copies(),
 ];
+
+/// Removes entries from a map: those with a null value, with one of the keys, or with one of the values. A
+/// value also matches a string that equals its text.
+fn clean_map(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
+    fn strings(list: &[Value]) -> FxHashSet<&str> {
+        list.iter()
+            .filter_map(|item| if let Value::String(text) = item { Some(&**text) } else { None })
+            .collect()
+    }
+    let [Value::Map(map), Value::List(keys), Value::List(values)] = arguments else {
+        return Err(wrong_type("apoc.map.clean", "a Map and two Lists", &Value::from(arguments.to_vec())));
+    };
+    context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
+    let (keys, texts) = (strings(keys), strings(values));
+    let text_bytes_max = texts.iter().map(|text| text.len()).max();
+    let mut candidates = FxHashMap::<Equivalent, Vec<&Value>>::default();
+    for value in values.iter() {
+        context.check()?;
+        candidates.entry(Equivalent(value.clone())).or_default().push(value);
+    }
+    let is_listed = |value: &Value| {
+        candidates.get(&Equivalent(value.clone())).into_iter().flatten().any(|item| identical(item, value))
+            || text_bytes_max.is_some_and(|bytes_max| texts.contains(&*text_up_to(value, bytes_max)))
+    };
+    let mut clean = Map::new();
+    for (key, value) in map.iter() {
+        context.check()?;
+        if !(value.is_null() || keys.contains(&**key) || is_listed(value)) {
+            clean.insert(key.clone(), value.clone());
+        }
+    }
+    Ok(Value::from(clean))
+}
 
 /// Returns the graphs of the composite database on which the statement runs: names and properties.
 fn graphs(context: &Context<'_>) -> Result<Vec<(Value, Value)>, ExecError> {

@@ -1,5 +1,6 @@
 //! String formatting of values, for `toString` and error messages.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use samyama_graph::{CoordinateType, Copied, Point, TypedVector, Value};
@@ -26,14 +27,14 @@ pub fn to_text(value: &Value) -> String {
     out
 }
 
-/// Returns whether the value or its [`to_text`] form equals `text`. Formatting stops soon after that length.
-pub(crate) fn has_text(value: &Value, text: &str) -> bool {
+/// Returns a string, or the [`to_text`] form of another value. Formatting stops soon after `bytes_max`.
+pub(crate) fn text_up_to(value: &Value, bytes_max: usize) -> Cow<'_, str> {
     if let Value::String(string) = value {
-        return **string == *text;
+        return Cow::Borrowed(string);
     }
     let mut out = String::new();
-    write(value, &mut out, text.len() + 1);
-    out == text
+    write(value, &mut out, bytes_max + 1);
+    Cow::Owned(out)
 }
 
 /// Returns the beginning of [`to_text`], for an error message. The whole string can be far larger than the value.

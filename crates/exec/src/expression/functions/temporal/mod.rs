@@ -36,7 +36,7 @@ pub(crate) use self::arithmetic::arithmetic;
 pub(crate) use self::component::component;
 pub(crate) use self::duration::add_durations;
 pub(crate) use self::format::format;
-pub use self::zone::{zone_of_timestamp, zone_offset_at_instant, zone_offset_at_local};
+pub use self::zone::{TimestampZone, zone_offset_at_instant, zone_offset_at_local};
 
 fn invalid(message: impl Into<String>) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)

@@ -138,12 +138,19 @@ pub fn zone_offset_at_instant(name: &str, utc_seconds: i64) -> Option<i32> {
     Some(offset_seconds(&zone))
 }
 
-/// Returns the zone of an Arrow timestamp, whose type has an offset or a name. None if the name is unknown.
-pub fn zone_of_timestamp(name: &Arc<str>, utc_seconds: i64) -> Option<Zone> {
-    if let Some(offset) = if &**name == "UTC" { Some(0) } else { parse_offset(name) } {
-        return Some(Zone::Offset(offset));
+/// The time zone of an Arrow timestamp column, which is an offset or a name.
+pub struct TimestampZone(ZoneName);
+
+impl TimestampZone {
+    pub fn new(text: &str) -> Self {
+        let offset = if text == "UTC" { Some(0) } else { parse_offset(text) };
+        Self(offset.map_or_else(|| ZoneName::Named(text.into()), ZoneName::Offset))
     }
-    Some(Zone::Named { name: Arc::clone(name), offset_seconds: zone_offset_at_instant(name, utc_seconds)? })
+
+    /// Returns None if the name is unknown.
+    pub fn at(&self, utc_seconds: i64) -> Option<Zone> {
+        at_instant(&self.0, utc_seconds).ok()
+    }
 }
 
 /// Returns the offset of a named zone at a local time. If the time occurred twice, the first one is used; if
