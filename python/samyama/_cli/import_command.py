@@ -20,7 +20,7 @@ from samyama._cli.failures import on_failure
 from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
 from samyama._cli.transfer import require_pyarrow, snapshot_sink
-from samyama._transfer.importer.rejects import Rejects
+from samyama._transfer.importer.rejects import RejectsFile
 
 __all__ = ["command"]
 
@@ -130,7 +130,9 @@ def command(
 
     _check_source(nodes, export)
     skips = {"duplicate node": skip_duplicate_nodes, "missing node": skip_bad_relationships}
-    rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
+    rejects = RejectsFile(
+        rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on]
+    )
     dialect = Dialect(**csv)
     with (
         on_failure("Nothing was imported."),

@@ -46,9 +46,7 @@ def three_nodes() -> Iterator[Cluster]:
 def seed(tmp_path: Path) -> EncodedSeed:
     (tmp_path / "n.csv").write_text("n:int\n1\n2\n")
     group = parse_group(f"N={tmp_path}/n.csv", Dialect(), of_nodes=True)
-    return FileSource([group], Dialect(), Rejects(tmp_path / "rejects", 0)).encode(
-        io.BytesIO(), print
-    )
+    return FileSource([group], Dialect(), Rejects()).encode(io.BytesIO(), print)
 
 
 def run_query(node: Node, database: str, query: str, **parameters: Any) -> list[list[Any]]:

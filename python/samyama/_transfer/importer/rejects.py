@@ -1,4 +1,4 @@
-"""Logs rejected rows to a file, as JSON lines."""
+"""Decides what happens to the rows that an import rejects."""
 
 from __future__ import annotations
 
@@ -12,22 +12,30 @@ from typing import IO
 from samyama._base.directory import create_private
 from samyama._transfer.errors import BadInput
 
-__all__ = ["Rejects"]
+__all__ = ["Rejects", "RejectsFile"]
 
 #: A failing import continues for this many rejected rows, so that several errors can be fixed at once.
 EXCESS_MAX = 1000
 
 
 class Rejects:
-    """A thread-safe log of rejected rows. The file is created on the first one.
+    """Fails the import at the first rejected row."""
+
+    def add(self, path: Path, row: int, reason: str, content: object, kind: str = "other") -> bool:  # noqa: ARG002
+        """Record a row, and return whether the import should continue."""
+        raise BadInput(_describe(path, row, reason))
+
+    def check(self) -> None:
+        """Raises: BadInput: more rows were rejected than are tolerated."""
+
+
+class RejectsFile(Rejects):
+    """A thread-safe log of rejected rows, as JSON lines. The file is created on the first one.
 
     Rows whose reason is of a kind in ``skipped_kinds`` are listed, but do not count against ``tolerated``.
-    Without a file, the first rejected row fails the import.
     """
 
-    def __init__(
-        self, path: Path | None = None, tolerated: int = 0, skipped_kinds: Collection[str] = ()
-    ) -> None:
+    def __init__(self, path: Path, tolerated: int, skipped_kinds: Collection[str]) -> None:
         self.path, self.tolerated, self._skipped_kinds = path, tolerated, skipped_kinds
         #: The number of logged rows, and how many count against ``tolerated``.
         self.count = self._bad = 0
@@ -36,10 +44,6 @@ class Rejects:
         self._lock = threading.Lock()
 
     def add(self, path: Path, row: int, reason: str, content: object, kind: str = "other") -> bool:
-        """Record a row, and return whether the import should continue."""
-        problem = f"{path}, row {row}: {reason}"
-        if self.path is None:
-            raise BadInput(problem)
         record = {"file": str(path), "row": row, "reason": reason, "content": content}
         with self._lock:
             if self._file is None:
@@ -48,11 +52,10 @@ class Rejects:
             self.count += 1
             if kind not in self._skipped_kinds:
                 self._bad += 1
-                self._first = self._first or problem
+                self._first = self._first or _describe(path, row, reason)
             return self._bad < self.tolerated + EXCESS_MAX
 
     def check(self) -> None:
-        """Raises: BadInput: more rows were rejected than are tolerated."""
         if self._bad > self.tolerated:
             more = " or more" if self._bad >= self.tolerated + EXCESS_MAX else ""
             raise BadInput(
@@ -63,6 +66,10 @@ class Rejects:
     def close(self) -> None:
         if self._file is not None:
             self._file.close()
+
+
+def _describe(path: Path, row: int, reason: str) -> str:
+    return f"{path}, row {row}: {reason}"
 
 
 def _text(value: object) -> str:
