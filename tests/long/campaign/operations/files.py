@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pyarrow as pa
 from tests.long.campaign.generators import draw_batch
 from tests.long.campaign.model import DEFAULT, Database
 from tests.long.campaign.operations.backups import as_backed_up
 from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
+
+from samyama.tables import import_tables
 
 #: These commands handle each node in Python, so they are only used on small databases.
 NODES_MAX = 5_000
@@ -104,6 +107,26 @@ def import_batch(run: Run, database: Database, *, is_large: bool) -> bool:
 def import_files(run: Run) -> None:
     database = Database(f"db{run.model.number()}")
     keep_or_drop(run, database, import_batch(run, database, is_large=run.pick([False, True])))
+
+
+@operation(0.5)
+def import_tables_and_restore(run: Run) -> None:
+    """Tables become an embedded database, whose backup is restored into the cluster."""
+    if run.has_fault:
+        run.recover()
+    database, number = Database(f"db{run.model.number()}"), run.model.number()
+    batch = draw_batch(run, database, is_large=False)
+    database.batches[number] = {batch}
+    ids, text = range(batch.nodes), "x" * batch.characters
+    same = {"batch": number, "version": 0, "title": f"batch{number}", "text": text}
+    items = [same | {":ID": i, "number": i, "at:point": f"{{x:{number},y:{i}}}"} for i in ids]
+    loops = pa.table({":START_ID": ids, ":END_ID": ids})
+    path, file = run.directory / f"{database.name}.tables", f"{database.name}.file"
+    run.trace(f"import_tables of {batch} as {database.name}")
+    import_tables(path, {"Item": pa.Table.from_pylist(items)}, {"OF": loops})
+    target = ("--to", run.cluster.uri, "--database", database.name)
+    is_saved = run.command("backup create", "--path", path, "--to", file)
+    keep_or_drop(run, database, is_saved and run.command("restore", file, *target))
 
 
 @operation(0.5)
