@@ -47,27 +47,3 @@ gds.similarity.euclidean(vector1 :: ANY, vector2 :: ANY) :: FLOAT
 // 1 if two nodes have the same value of a property, and otherwise 0.
 gds.alpha.linkprediction.sameCommunity(node1 :: NODE, node2 :: NODE, communityProperty = 'community' :: STRING) :: FLOAT -- PROPERTIES
     CASE WHEN node1[communityProperty] = node2[communityProperty] THEN 1.0 ELSE 0.0 END
-
-// The name that the Python client uses for gds.alpha.linkprediction.adamicAdar.
-gds.linkprediction.adamicAdar(node1 :: NODE, node2 :: NODE, config = {} :: MAP) :: FLOAT -- RELATIONSHIPS
-    gds.alpha.linkprediction.adamicAdar(node1, node2, config)
-
-// The name that the Python client uses for gds.alpha.linkprediction.commonNeighbors.
-gds.linkprediction.commonNeighbors(node1 :: NODE, node2 :: NODE, config = {} :: MAP) :: FLOAT -- RELATIONSHIPS
-    gds.alpha.linkprediction.commonNeighbors(node1, node2, config)
-
-// The name that the Python client uses for gds.alpha.linkprediction.preferentialAttachment.
-gds.linkprediction.preferentialAttachment(node1 :: NODE, node2 :: NODE, config = {} :: MAP) :: FLOAT -- RELATIONSHIPS
-    gds.alpha.linkprediction.preferentialAttachment(node1, node2, config)
-
-// The name that the Python client uses for gds.alpha.linkprediction.resourceAllocation.
-gds.linkprediction.resourceAllocation(node1 :: NODE, node2 :: NODE, config = {} :: MAP) :: FLOAT -- RELATIONSHIPS
-    gds.alpha.linkprediction.resourceAllocation(node1, node2, config)
-
-// The name that the Python client uses for gds.alpha.linkprediction.totalNeighbors.
-gds.linkprediction.totalNeighbors(node1 :: NODE, node2 :: NODE, config = {} :: MAP) :: FLOAT -- RELATIONSHIPS
-    gds.alpha.linkprediction.totalNeighbors(node1, node2, config)
-
-// The name that the Python client uses for gds.alpha.linkprediction.sameCommunity.
-gds.linkprediction.sameCommunity(node1 :: NODE, node2 :: NODE, communityProperty = 'community' :: STRING) :: FLOAT -- PROPERTIES
-    gds.alpha.linkprediction.sameCommunity(node1, node2, communityProperty)

@@ -436,7 +436,18 @@ def _read() -> tuple[Function, ...]:
         category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
         function = _function(name.strip("`"), category, written, result, description, flags)
         found.append(replace(function, body=body))
+    # The Python client of GDS calls these without their tier.
+    found += [
+        _alias(function, function.name.replace(".alpha.", "."))
+        for function in found
+        if function.name.startswith("gds.alpha.linkprediction.")
+    ]
     return tuple(sorted(found, key=lambda function: function.name.lower()))
+
+
+def _alias(function: Function, name: str) -> Function:
+    call = f"{function.name}({', '.join(argument.name for argument in function.arguments)})"
+    return replace(function, name=name, description=f"An alias of {function.name}.", body=call)
 
 
 _ALL = _read()

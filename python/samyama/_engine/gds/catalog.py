@@ -86,7 +86,7 @@ class Caller:
                 "`graphName` must not be empty or very long, nor begin or end with a space"
             )
         if self.find(name):
-            raise ProcedureError(f"A graph with name '{name}' already exists.")
+            raise _already_exists(name)
         if (
             sum(owner == self._user_id for owner, _ in list(self._catalog.entries))
             >= PROJECTIONS_MAX
@@ -105,7 +105,7 @@ class Caller:
             self.engine.context.send(AwaitCommitted())
         entry = Entry(name, projection, self.user, self._scope)
         if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
-            raise ProcedureError(f"A graph with name '{name}' already exists.")
+            raise _already_exists(name)
 
     def _may_manage(self, user_id: str, user: str) -> bool:
         return user_id == self._user_id or self.engine.context.send(MayTerminate(user))
@@ -141,3 +141,10 @@ class Caller:
             yield
         finally:
             self._catalog.jobs.pop(token, None)
+
+
+def _already_exists(name: str) -> ProcedureError:
+    return ProcedureError(
+        f"A graph with name '{name}' already exists. Drop it first. If this transaction also writes, it may be"
+        " the retry of a conflict: project the graph in a transaction of its own"
+    )

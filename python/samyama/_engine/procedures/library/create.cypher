@@ -81,3 +81,7 @@ apoc.atomic.subtract(container :: ANY, propertyName :: STRING, number :: ANY, re
 // Create a virtual node, which is not stored in the graph.
 apoc.create.vNode(labels :: LIST<STRING>, props :: MAP) :: (node :: NODE)
     RETURN apoc.create.vNode($labels, $props) AS node
+
+// Create a virtual node for each map.
+apoc.create.vNodes(labels :: LIST<STRING>, props :: LIST<MAP>) :: (node :: NODE)
+    UNWIND $props AS properties RETURN apoc.create.vNode($labels, properties) AS node
