@@ -108,12 +108,6 @@ fn now_us() -> u64 {
     samyama_base::clock::microseconds(samyama_base::clock::now_ns())
 }
 
-/// Returns the least `history.bytes_max` that keeps the history files with these sizes, oldest first.
-#[pyfunction]
-fn least_history_limit_bytes(file_bytes: Vec<u64>) -> u64 {
-    samyama_replica::history::retention::least_limit_bytes(&file_bytes)
-}
-
 /// Returns the bounds of the commit times that a clock correction moves to the other side of `time_us`.
 #[pyfunction]
 fn clock_crossing(from_us: u64, until_us: u64, offset_us: i64, time_us: u64) -> Option<(u64, u64)> {
@@ -161,8 +155,7 @@ mod _core {
     use super::session::Session;
     #[pymodule_export]
     use super::{
-        built_in_procedures, clock_crossing, flush_stderr, functions, is_optimized,
-        least_history_limit_bytes, log_stores, meter_process, move_log, now_us, prepare_thread,
-        reserve_standard_streams, version, write_stderr,
+        built_in_procedures, clock_crossing, flush_stderr, functions, is_optimized, log_stores,
+        meter_process, move_log, now_us, prepare_thread, reserve_standard_streams, version, write_stderr,
     };
 }

@@ -25,7 +25,9 @@ from samyama._cli.failures import DiskFailed, NodeFailed, report
 from samyama._cli.output import echo
 from samyama._engine import CONSOLE
 from samyama._engine.config import ConfigError, load
+from samyama._engine.config.history_limits import write_history_limits
 from samyama._engine.config.paths import with_absolute_paths
+from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
@@ -132,7 +134,7 @@ def command(
             with _invalid_settings():
                 procedures = UserProcedures(settings)
             with closing(procedures):
-                run(msgspec.json.encode(settings).decode(), procedures.definitions)
+                run(settings, procedures.definitions)
         except Exception as error:
             code = report("server", error)
     # Skip interpreter shutdown: it restores default signal handlers, so a late signal would change the exit code.
@@ -173,7 +175,7 @@ def _invalid_settings() -> Iterator[None]:
         raise ConfigError(str(error)) from None
 
 
-def run(document: str, procedures: Definitions) -> None:
+def run(settings: Settings, procedures: Definitions) -> None:
     """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
@@ -193,10 +195,12 @@ def run(document: str, procedures: Definitions) -> None:
     for number in numbers:
         signal.signal(number, stop)
     with _invalid_settings():
-        if directory := msgspec.json.decode(document)["node"]["data_directory"]:
+        if directory := settings.node.data_directory:
             check_not_foreign(Path(directory))
         compilers = CompilerPool(meter_process)
-        node = Node.start(document, procedures, CONSOLE, compilers)
+        node = Node.start(msgspec.json.encode(settings).decode(), procedures, CONSOLE, compilers)
+    if directory:
+        write_history_limits(Path(directory), settings.history)
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
     trimmed_at = time.monotonic()

@@ -12,7 +12,6 @@ import click
 from samyama._cli.connection import check_local, connect, reject_options
 from samyama._client.base import BaseDatabase
 from samyama._client.database import Database, open_lost_member
-from samyama._client.embedded.settings import KEEP_HISTORY
 from samyama._transfer.graph_source import GraphSource
 from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory, SnapshotSink
 from samyama.errors import Rejected
@@ -36,7 +35,7 @@ def open_graph(
         server = connect(uri, scans=True)
     else:
         check_local()
-        server = open_lost_member(path) if rescue else Database(path, settings=KEEP_HISTORY)
+        server = open_lost_member(path) if rescue else Database(path)
     with server, server.session(database=database, default_access_mode="READ") as session:
         yield GraphSource(session.begin_transaction())
 

@@ -19,7 +19,7 @@ from samyama import _core
 from samyama._base.directory import node_id_of
 from samyama._client.base import BaseDatabase
 from samyama._client.embedded.engine import Endpoints, acquire
-from samyama._client.embedded.settings import KEEP_HISTORY, LogLevel, Options, Overrides
+from samyama._client.embedded.settings import LogLevel, Options, Overrides
 from samyama._engine.procedures import defined
 from samyama._engine.procedures.user_code import InProcess, UserCode, check_declaration
 
@@ -215,7 +215,7 @@ def open_lost_member(path: str | Path) -> Database:
 
     Reads are ``stale`` and may miss the latest acknowledged writes. Other members are never contacted.
     """
-    settings = {"reads.level": "stale", **KEEP_HISTORY}
+    settings = {"reads.level": "stale"}
     database = Database.__new__(Database)
     database._engine = acquire(Options(path, settings, False, "off"), database)
     return database

@@ -194,6 +194,18 @@ def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path:
         assert f"{file.name} is corrupt" in node.log_text()
 
 
+def test_opening_the_directory_of_a_server_evicts_no_history() -> None:
+    with Cluster(1, settings=FREQUENT_SNAPSHOTS) as cluster:
+        query(cluster, "CREATE ()")
+        for number in range(24):
+            query(cluster, "MATCH (n) SET n.text = $text", text=chr(65 + number) * (1 << 20))
+        (node := cluster.node(1)).kill()
+        for _ in range(2):
+            with samyama.open(node.directory / "data") as db:
+                db.execute("MATCH (n) SET n.text = $text", text="z" * (8 << 20))
+                assert db.execute("CALL samyama.history.range() YIELD earliest").value() == [0]
+
+
 def test_a_transaction_that_would_break_the_feed_is_rejected() -> None:
     settings = {"limits": {"memory_bytes_max": 512 << 20}}
     with Cluster(1, settings=settings) as cluster, samyama.connect(cluster.uri) as db:

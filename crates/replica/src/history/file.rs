@@ -14,7 +14,7 @@ const VERSION: u8 = 1;
 const HEADER_BYTES: u64 = 89;
 const CHUNK_BYTES: usize = 1 << 20;
 /// A file occupies whole file system blocks. Counting them also bounds the number of files.
-pub(super) const BLOCK_BYTES: u64 = 4_096;
+const BLOCK_BYTES: u64 = 4_096;
 
 /// A complete file, with the transactions after `base` up to `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use samyama_bytes::{read_block, write_block};
 use samyama_raft::disk::{Disk, read_file};
 
 use super::directory::{CORRUPT_SUFFIX, HistoryDirectory};
-use super::file::{BLOCK_BYTES, HistoryFile, parse_name};
+use super::file::{HistoryFile, parse_name};
 use super::index::HistoryIndex;
 use super::memory::RecordMemory;
 use super::segment::Position;
@@ -56,11 +56,6 @@ impl Default for DiskShare {
     }
 }
 
-/// Returns the least `bytes_max` that evicts none of the files with these sizes, which begin with the oldest.
-pub fn least_limit_bytes(file_bytes: &[u64]) -> u64 {
-    1 + file_bytes.iter().skip(1).map(|bytes| bytes.next_multiple_of(BLOCK_BYTES)).sum::<u64>()
-}
-
 /// A corrupt file means that nothing is known to be archived.
 pub(super) fn read_archived(disk: &dyn Disk) -> io::Result<Option<u64>> {
     Ok(read_block(&mut &read_file(disk, ARCHIVED)?[..], ARCHIVED, 16).unwrap_or(Some(0)))
@@ -85,6 +80,14 @@ impl HistoryIndex {
         }
     }
 
+    /// Returns whether a file that precedes the retained transactions would be evicted at once.
+    pub(super) fn is_full(&self) -> bool {
+        let base = self.base().number;
+        let retained = self.files.iter().filter(|file| file.last.number > base);
+        let is_held = self.held_after().is_some_and(|archived| archived < base);
+        retained.map(HistoryFile::disk_bytes).sum::<u64>() >= self.bytes_max(is_held)
+    }
+
     /// A file is evicted once the later ones alone reach the limit, so a transaction of any size fits.
     fn take_evicted(&mut self) -> Vec<HistoryFile> {
         let (mut evicted, mut bytes) =
@@ -96,8 +99,10 @@ impl HistoryIndex {
             {
                 break;
             }
-            self.expire_through(oldest.last);
             evicted.extend(self.files.pop_front());
+            // The next file may overlap this one.
+            let next = self.files.front().map_or(oldest.last, |next| next.base);
+            self.expire_through(std::cmp::min_by_key(oldest.last, next, |position| position.number));
         }
         self.shrink_buffer(usize::MAX);
         evicted

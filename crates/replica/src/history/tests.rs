@@ -205,6 +205,19 @@ fn files_that_were_deleted_are_fetched_again_unless_they_have_expired() {
 }
 
 #[test]
+fn an_overlapping_file_never_shortens_a_full_history() {
+    let (from, to) = (directory(), directory());
+    let (peer, member) = (create(Some(&from), 1, 20, 20), create(Some(&to), 1, 20, 10));
+    let member = open(Some(&to), 1, member.checkpoint());
+    assert_eq!(member.lost(), None);
+    peer.checkpoint();
+    let name = &peer.list()[0];
+    let content = std::fs::read(from.path().join(name)).expect("it exists");
+    member.receive(name, 0, content.len() as u64, &content).expect("the disk works");
+    assert_retains(&member, 10, 20);
+}
+
+#[test]
 fn corrupt_log_files_are_detected() {
     let segments = create(None, u64::MAX, 8, u64::MAX).segments_after(4, usize::MAX).ok().flatten();
     let mut encoded = Vec::new();

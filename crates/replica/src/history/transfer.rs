@@ -36,7 +36,7 @@ impl HistoryFiles for History {
     fn lost(&self) -> Option<String> {
         let mut index = self.index.lock();
         let range = (index.expired.number, index.base().number);
-        if !index.lacks(range) {
+        if !index.lacks(range) || index.is_full() {
             return None;
         }
         index.repair_rounds += 1;

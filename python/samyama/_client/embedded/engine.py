@@ -16,6 +16,7 @@ from samyama._base.directory import check_not_foreign, is_data_directory, scratc
 from samyama._client.embedded.read_only import copy_database
 from samyama._client.embedded.settings import Options
 from samyama._engine import CONSOLE
+from samyama._engine.config.history_limits import write_history_limits
 from samyama._engine.procedures import host
 from samyama._engine.procedures.user_code import InProcess, ThreadState
 from samyama._engine.procedures.user_procedures import UserProcedures
@@ -66,6 +67,8 @@ class Engine:
             self.node = _core.Node.start(
                 document, self.procedures.definitions, CONSOLE, read_only=options.read_only
             )
+            if directory:
+                write_history_limits(directory, settings.history)
             self._resources = stack.pop_all()
         self._is_stopped = False
 

@@ -11,18 +11,17 @@ from msgspec.structs import replace
 
 from samyama import _core
 from samyama._base.directory import node_id_of
+from samyama._engine.config.history_limits import read_history_limits
 from samyama._engine.config.load import ConfigError, from_mapping
 from samyama._engine.config.paths import with_absolute_paths
-from samyama._engine.config.schema import HISTORY_BYTES_MAX, RETENTION_MS_MAX, Listen, Settings
+from samyama._engine.config.schema import RETENTION_MS_MAX, History, Listen, Settings
 
-__all__ = ["KEEP_HISTORY", "LogLevel", "Options", "Overrides"]
+__all__ = ["LogLevel", "Options", "Overrides"]
 
 LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 Overrides = Settings | Mapping[str, Any] | None
 
 _HISTORY_BYTES = 32 << 20
-#: The maximum limits, for tools that must not evict anything from the directory that they read.
-KEEP_HISTORY = {"history.bytes_max": HISTORY_BYTES_MAX, "history.retention_ms": RETENTION_MS_MAX}
 #: The prefixes of the settings that do not apply, and what to use instead.
 _SERVER_SETTINGS = {
     ("node.id", "node.data_directory"): "the path",
@@ -42,10 +41,11 @@ class Options:
         if read_only and self.path is None:
             raise ValueError("read_only needs the path of a database")
         self.read_only, self.log_level = read_only, log_level
-        self._unset: set[str] = set()
+        #: The names of the given settings, or None if all were given.
+        self._given: set[str] | None = None
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
-            self._unset = KEEP_HISTORY.keys() - overrides.keys()
+            self._given = set(overrides)
             settings = _with_defaults(overrides)
         self.settings = with_absolute_paths(settings)
 
@@ -57,11 +57,12 @@ class Options:
             node = replace(
                 node, id=node_id_of(directory) or 1, data_directory=str(directory.resolve())
             )
-        # Opening a server's directory must not evict the history that the server has kept.
-        if directory and "history.bytes_max" in self._unset:
-            history = replace(history, bytes_max=max([_HISTORY_BYTES, *_history_sizes(directory)]))
-        if directory and "history.retention_ms" in self._unset:
-            history = replace(history, retention_ms=RETENTION_MS_MAX)
+        if directory and self._given is not None:
+            defaults = _history_defaults(directory).items()
+            history = replace(
+                history,
+                **{key: value for key, value in defaults if f"history.{key}" not in self._given},
+            )
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)
@@ -96,8 +97,11 @@ def _with_defaults(overrides: dict[str, Any]) -> Settings:
     return replace(settings, limits=replace(settings.limits, query_memory_bytes_max=query_bytes))
 
 
-def _history_sizes(directory: Path) -> Iterator[int]:
-    """Yield the least limit that retains each history."""
-    for history in directory.glob("groups/*/history"):
-        files = sorted(history.glob("*.history"))
-        yield _core.least_history_limit_bytes([file.stat().st_size for file in files])
+def _history_defaults(directory: Path) -> dict[str, int]:
+    """Opening a directory must not evict the history that a server, or an earlier open, has kept."""
+    bytes_max, unarchived_bytes_max = read_history_limits(directory) or (0, 0)
+    return {
+        "bytes_max": max(bytes_max, _HISTORY_BYTES),
+        "unarchived_bytes_max": max(unarchived_bytes_max, History().unarchived_bytes_max),
+        "retention_ms": RETENTION_MS_MAX,
+    }
