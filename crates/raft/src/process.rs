@@ -42,6 +42,7 @@ use crate::network::secrets::Secrets;
 use crate::network::tcp::TcpTransport;
 use crate::network::{PeerStream, Transport};
 use crate::replica_records::RecordFile;
+use crate::replicas::PRESERVED_ENTRIES;
 use crate::replicas::{GroupDisks, ReplicaHost, Replicas};
 use crate::runtime::Tokio;
 use crate::startup::{StartupProgress, StartupStep};
@@ -122,22 +123,30 @@ impl GroupDisks for GroupDirectories {
         Ok(Some(Arc::new(open_disk(&self.data, &format!("groups/{group}/history"))?)))
     }
 
-    fn preserve(&self, group: GroupId, name: &str) -> io::Result<Arc<dyn Disk>> {
-        let target = open_disk(&open_disk(&self.data, QUARANTINE)?.0, name)?;
+    fn open_preserved(&self, name: &str) -> io::Result<Arc<dyn Disk>> {
+        Ok(Arc::new(open_disk(&open_disk(&self.data, QUARANTINE)?.0, name)?))
+    }
+
+    fn preserve(&self, group: GroupId, name: &str) -> io::Result<()> {
+        let target = self.open_preserved(name)?;
         match self.data.rename(format!("groups/{group}"), format!("{QUARANTINE}/{name}/files")) {
             // An earlier attempt has moved them.
             Err(error)
                 if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::DirectoryNotEmpty) => {}
             moved => moved?,
         }
-        target.sync_directory()?;
-        Ok(Arc::new(target))
+        target.sync_directory()
     }
 
     fn preserved(&self) -> io::Result<Vec<String>> {
         match self.data.open_directory(QUARANTINE) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-            opened => RealDisk(Arc::new(opened?)).list(),
+            opened => {
+                let quarantine = RealDisk(Arc::new(opened?));
+                let is_complete =
+                    |name: &String| quarantine.0.path().join(name).join(PRESERVED_ENTRIES).exists();
+                Ok(quarantine.list()?.into_iter().filter(is_complete).collect())
+            }
         }
     }
 

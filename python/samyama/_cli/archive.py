@@ -65,6 +65,11 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     callback=_seconds,
     help="How often each database is restored as a test, in this process's memory.",
 )
+@click.option(
+    "--replace-archive",
+    is_flag=True,
+    help="Switch a cluster that has another archive to this one. What the other one lacks is no longer retained.",
+)
 @click.option("--once", is_flag=True, help="Exit after catching up, or with 1 if that fails.")
 def command(
     uri: str | None,
@@ -73,6 +78,7 @@ def command(
     snapshot_every: float,
     interval: float,
     verify_every: float,
+    replace_archive: bool,
     once: bool,
 ) -> None:
     """Archive continuously for point-in-time recovery.
@@ -89,7 +95,8 @@ def command(
     log, stop = logging.getLogger("samyama.archive"), threading.Event()
     log.addHandler(EchoHandler())
     log.setLevel(logging.WARNING if once else logging.INFO)
-    store, policy = archive_store(target), Policy(keep, snapshot_every, interval, verify_every)
+    store = archive_store(target)
+    policy = Policy(keep, snapshot_every, interval, verify_every, replace_archive)
     archiver = Archiver(connect(uri), store, policy, BACKUP_TIMEOUT_S)
     for number in (signal.SIGINT, signal.SIGTERM):
         # The handler may interrupt this thread while it holds the lock of the event.

@@ -113,11 +113,9 @@ class Admin:
         """Verify a replica's graph and files. Returns the problems, which the node starts to repair."""
         return self._decode(self._post(f"/scrub?database={database}", timeout_s), _REPLY).problems
 
-    def report_archived(
-        self, archived: Mapping[str, tuple[int, int | None, int]], timeout_s: float
-    ) -> str:
+    def report_archived(self, report: Mapping[str, object], timeout_s: float) -> str:
         """Report the archive's progress, and return the JSON reply (``docs/format/archive.md``)."""
-        return self._post("/archive", timeout_s, msgspec.json.encode(archived))
+        return self._post("/archive", timeout_s, msgspec.json.encode(report))
 
     def send_seed(self, chunks: Iterable[bytes], size_bytes: int, timeout_s: float) -> str:
         """Upload a new database's initial graph and return its id. An empty upload only checks privileges."""

@@ -75,7 +75,7 @@ class Source:
         return Archiver(
             samyama.connect(self.cluster.uri),
             self.store,
-            Policy(interval_s=0.02, **policy),
+            Policy(interval_s=0.02, replaces_archive=True, **policy),
             60,
         )
 
@@ -296,6 +296,18 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     )
     assert set(read_status(source.store).databases) == set(list_timelines(source.store))
     assert Database("system", 0) in read_status(source.store).databases
+
+
+def test_a_database_that_is_newer_than_the_listing_does_not_expire(source: Source) -> None:
+    """An archiver in a partition shares the archive with one that sees new databases."""
+    source.archive()
+    status, clock = read_status(source.store)
+    films, newer = max(entry for entry in status if entry.name == "films"), Database("newer", 9_999)
+    shutil.copytree(*(source.directory / "archive" / entry.folder for entry in (films, newer)))
+    write_status(source.store, status | {newer: status[films]}, clock)
+    for _ in range(3):
+        source.archive(keep_s=0.001)
+    assert list_timelines(source.store)[newer].snapshots
 
 
 def test_the_retention_of_a_dropped_database_begins_at_the_drop(source: Source) -> None:

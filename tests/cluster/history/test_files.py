@@ -57,7 +57,10 @@ def test_stopping_a_database_does_not_release_its_unarchived_history(tmp_path: P
             archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
             assert archiver.run(threading.Event(), 60)
         database = Database("neo4j", 1)
-        assert (archiver.status[database].last, archiver._positions()[database].last) == (1, 0)
+        assert (
+            archiver.status[database].last,
+            archiver._positions(archiver._members[0])[database].last,
+        ) == (1, 0)
 
 
 def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
@@ -79,7 +82,10 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         snapshot = take_snapshot(store, archiver._members, 60, database, None, None)
         following.add_snapshot(snapshot, 0)
         archiver._written[database] = 1
-        assert (following.timeline.restorable(), archiver._positions()[database].last) == (1, 0)
+        assert (
+            following.timeline.restorable(),
+            archiver._positions(archiver._members[0])[database].last,
+        ) == (1, 0)
         following._delete(snapshot)
 
         query(cluster, "DROP DATABASE neo4j WAIT", "system")
@@ -192,6 +198,35 @@ def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path:
         node.restart()
         assert "neo4j: transaction 20, complete" in run(*archive)
         assert f"{file.name} is corrupt" in node.log_text()
+
+
+def test_the_backlog_of_an_archive_survives_another_archiver_and_a_new_member(
+    tmp_path: Path,
+) -> None:
+    with Cluster(1, spares=1, settings={"history": {"retention_ms": 500}}) as cluster:
+        archive_once(cluster, previous := tmp_path / "previous")
+        with samyama.connect(cluster.uri) as client:
+            replaced = Archiver(client, open_store(str(previous)), Policy(interval_s=0.02), 60)
+            archive_once(cluster, archive := tmp_path / "archive")
+            for _ in range(3):
+                query(cluster, "CREATE ()")
+            replaced.run(threading.Event(), 0)
+            (stop := threading.Event()).set()
+            replaced.run(stop)
+        assert "it was replaced" in replaced.problems["the archive"][0]
+        for other in (previous, tmp_path / "unmounted"):
+            assert "--replace-archive" in run("archive", cluster.uri, "--to", other, code=4)
+        assert not [*tmp_path.glob("unmounted/*")]
+
+        old, new = cluster.node(1), cluster.start_spare()
+        cli("cluster", "replace", old.id, new.http, old.http, "--timeout-s", 120)
+        wait_until(
+            "the alert of the new member",
+            lambda: new.metrics("neo4j").get("samyama_archive_lag_ms", 0) > 2_000,
+            120,
+        )
+        run("archive", new.neo4j_uri, "--to", archive, "--once")
+        assert restored_nodes(archive, 2) == 1
 
 
 def test_opening_the_directory_of_a_server_evicts_no_history() -> None:

@@ -30,7 +30,9 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
 def test_the_table_and_a_live_node_agree() -> None:
     with Cluster(3) as cluster:
         for node in cluster:
-            Admin(node.http).report_archived({"system/0": (0, 0, 0)}, 60)
+            Admin(node.http).report_archived(
+                {"archive": "any", "databases": {"system/0": (0, 0, 0)}}, 60
+            )
         _, leader_metrics = Admin(cluster.leader().http).get("/metrics")
         _, follower_metrics = Admin(cluster.followers()[0].http).get("/metrics")
     exposed, follower_families = families(leader_metrics), families(follower_metrics)

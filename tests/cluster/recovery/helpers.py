@@ -74,7 +74,9 @@ def wait_healthy(cluster: Cluster) -> None:
 
 
 def archive_once(cluster: Cluster, archive: Path, *options: str) -> str:
-    return cli("archive", cluster.uri, "--to", archive, "--once", "--interval", "100ms", *options)
+    """Tests share clusters, so the archive replaces any earlier one."""
+    once = ("--once", "--interval", "100ms", "--replace-archive")
+    return cli("archive", cluster.uri, "--to", archive, *once, *options)
 
 
 def now() -> str:

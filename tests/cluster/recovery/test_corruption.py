@@ -37,7 +37,14 @@ from samyama._client.admin import Admin, Member
 from samyama._ops.inspect import verify
 from samyama._transfer.archive import Archiver, Policy, open_store
 from samyama._transfer.archive.follower import Follower
-from samyama._transfer.archive.layout import SYSTEM, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.layout import (
+    SYSTEM,
+    Database,
+    Progress,
+    SnapshotFile,
+    Timeline,
+    list_timelines,
+)
 from samyama._transfer.archive.sources import Source
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
@@ -143,6 +150,7 @@ def test_a_promotion_keeps_the_files_of_the_lost_primary(
     primary = cluster.leader()
     newest_snapshot(primary)
     directory = directory_of(primary)
+    kept = f"quarantine/{directory.name}-0"
     primary.stop()
     if is_quarantined:
         flip_bit(max(directory.glob("snapshots/snap-*[0-9a-f]")), -15)
@@ -157,9 +165,18 @@ def test_a_promotion_keeps_the_files_of_the_lost_primary(
     if not is_quarantined:
         # The files outlive the promoted database too.
         query(cluster, "DROP DATABASE neo4j", "system")
-        primary.start()
-    kept = f"quarantine/{directory.name}-0"
-    wait_until("the kept files", lambda: kept in primary.log_text(), TIMEOUT_S)
+        (obstacle := primary.directory / f"data/{kept}/entries.tmp").mkdir(parents=True)
+        primary.restart(TIMEOUT_S)
+        wait_until("a failed copy", lambda: "could not delete a" in primary.log_text(), TIMEOUT_S)
+        primary.stop()
+        assert any(directory.glob("snapshots/snap-*"))
+        obstacle.rmdir()
+        primary.restart(TIMEOUT_S)
+    wait_until(
+        "the kept files",
+        lambda: f"{directory.name}-0" in primary.status().preserved_replicas,
+        TIMEOUT_S,
+    )
     [copy] = (path for node in cluster for path in node.directory.glob(f"data/{kept}"))
     if not is_quarantined:
         primary.stop()
@@ -376,6 +393,11 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
         retained = "CALL samyama.history.transactions() YIELD txId RETURN txId"
         wait_until("expiry", lambda: 2 not in query(cluster, retained), TIMEOUT_S)
         min(tmp_path.glob("neo4j_*/*.run")).unlink()
+        store = open_store(str(tmp_path))
+        follower = Follower(store, list_timelines(store)[Database("neo4j", 1)], None)
+        follower._repair(3, sources=[])
+        assert follower.unreported_failures == 1
+        assert [follower.confirmed(base) for base in (1, 2)] == [1, 3], "only if it cannot help"
         assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
         assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
 

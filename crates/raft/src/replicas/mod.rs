@@ -60,6 +60,8 @@ pub use self::reports::Reports;
 pub use self::stopped::{StoppedCopy, replay, replay_entries};
 pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus, SeedReport};
 
+/// The file with the log of a replica that is kept for analysis.
+pub(crate) const PRESERVED_ENTRIES: &str = "entries";
 /// The pause between two rounds of each task while nothing changes.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two rounds while a replica moves.
@@ -142,9 +144,11 @@ pub trait GroupDisks: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// Moves the files of a group into a directory for analysis, and returns that. Can be repeated.
-    fn preserve(&self, group: GroupId, name: &str) -> io::Result<Arc<dyn Disk>>;
-    /// Returns the names of these directories.
+    /// Opens or creates a directory for a replica that is kept for analysis.
+    fn open_preserved(&self, name: &str) -> io::Result<Arc<dyn Disk>>;
+    /// Moves the files of a group into such a directory. Can be repeated.
+    fn preserve(&self, group: GroupId, name: &str) -> io::Result<()>;
+    /// Returns the names of these directories, if they have their copy of the log.
     fn preserved(&self) -> io::Result<Vec<String>>;
     /// Removes the directory of a group durably, if there is one.
     fn remove(&self, group: GroupId) -> io::Result<()>;

@@ -8,8 +8,8 @@ use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 use samyama_bytes::write_block;
 
-use super::ReplicaManager;
-use crate::disk::{Disk, FileWriter, write_atomically};
+use super::{PRESERVED_ENTRIES, ReplicaManager};
+use crate::disk::{Disk, FileWriter, is_no_space, write_atomically};
 use crate::limits::APPEND_BYTES_MAX;
 use crate::log::Log;
 use crate::runtime::Runtime;
@@ -18,6 +18,7 @@ use crate::{GroupId, LogIndex};
 const INTERVAL: Duration = Duration::from_secs(5);
 /// A replica that is damaged more often needs an operator, and its copies must not fill the disk.
 const PRESERVED_MAX: usize = 3;
+const COPYING: &str = "entries.tmp";
 
 /// Requests lost history files, and notices when the operator deletes preserved directories.
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
@@ -56,9 +57,12 @@ impl<T: Runtime> ReplicaManager<T> {
         let (disks, log) = (Arc::clone(&self.disks), self.environment.log.group(group)?);
         let reading = log.clone();
         let preserving = self.run_disk_io(move || {
-            let disk = disks.preserve(group, &format!("{group}-{removed_at}"))?;
+            let name = format!("{group}-{removed_at}");
+            let disk = disks.open_preserved(&name)?;
             write_atomically(&*disk, "REASON", format!("{reason}\n").as_bytes())?;
-            copy_entries(&reading, &*disk).map(|()| disk.describe(""))
+            // The replica stays whole until its log is copied, which can fill the disk.
+            copy_entries(&reading, &*disk).inspect_err(|_| drop(disk.remove(COPYING)))?;
+            disks.preserve(group, &name).map(|()| disk.describe(""))
         });
         let preserved = preserving.await;
         log.close().await;
@@ -68,19 +72,23 @@ impl<T: Runtime> ReplicaManager<T> {
     }
 }
 
-/// Copies the entries up to the first that cannot be read. All groups share the log's own files.
+/// Copies the entries up to the first that is unreadable for good. All groups share the log's own files.
 fn copy_entries(log: &Log, disk: &dyn Disk) -> io::Result<()> {
-    let mut out = FileWriter::new(disk.open("entries")?);
+    let mut out = FileWriter::new(disk.open(COPYING)?);
     let mut next = log.bounds().0.map_or(0, |purged| purged.index + 1);
     let mut bytes_max = APPEND_BYTES_MAX;
-    while let Ok(entries) = log.read(next..LogIndex::MAX, bytes_max).or_else(|_| {
-        // A batch fails as a whole.
-        bytes_max = 1;
-        log.read(next..next + 1, bytes_max)
-    }) && let Some(last) = entries.last()
-    {
+    loop {
+        let batch = log.read(next..LogIndex::MAX, bytes_max).or_else(|_| {
+            // A batch fails as a whole.
+            bytes_max = 1;
+            log.read(next..next + 1, bytes_max)
+        });
+        let entries = batch.or_else(|error| if is_no_space(&error) { Err(error) } else { Ok(Vec::new()) })?;
+        let Some(last) = entries.last() else { break };
         entries.iter().try_for_each(|entry| write_block(entry, &mut out))?;
         next = last.id.index + 1;
     }
-    out.finish().and_then(|_| disk.sync_directory())
+    out.finish()?;
+    disk.rename(COPYING, PRESERVED_ENTRIES)?;
+    disk.sync_directory()
 }

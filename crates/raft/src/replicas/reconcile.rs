@@ -30,6 +30,8 @@ use crate::{GroupId, Leadership};
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// For this long after a replica was opened, the task frequently checks whether its leader has added it.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
+/// Each failed attempt to copy a log fills the disk for a moment.
+const PRESERVE_RETRY_INTERVAL: Duration = Duration::from_secs(15);
 const ABANDONED: &str = "another replica was promoted while this one was unavailable";
 
 struct Reconciler<T: Runtime> {
@@ -40,6 +42,8 @@ struct Reconciler<T: Runtime> {
     failures: BTreeMap<GroupId, Failure>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
+    /// Set after the files of a dropped replica could not be set aside.
+    preserve_retry_at: Option<Instant>,
 }
 
 struct OpenReplica<T: Runtime> {
@@ -83,8 +87,8 @@ struct Failure {
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
-    let (open, failures, erased) = Default::default();
-    let mut reconciler = Reconciler { node, records, open, failures, erased };
+    let (open, failures, erased, preserve_retry_at) = Default::default();
+    let mut reconciler = Reconciler { node, records, open, failures, erased, preserve_retry_at };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -116,7 +120,8 @@ impl<T: Runtime> Reconciler<T> {
         for group in self.dropped(&desired) {
             let is_abandoned = desired.abandoned.contains(&(group, self.node.id()));
             match self.drop_group(group, is_abandoned).await {
-                Ok(()) => tracing::info!(%group, "deleted the data of a dropped database"),
+                Ok(true) => tracing::info!(%group, "deleted the data of a dropped database"),
+                Ok(false) => {}
                 Err(error) => tracing::warn!(%group, "could not delete a dropped database yet: {error}"),
             }
         }
@@ -474,7 +479,8 @@ impl<T: Runtime> Reconciler<T> {
             .collect()
     }
 
-    async fn drop_group(&mut self, group: GroupId, is_abandoned: bool) -> io::Result<()> {
+    /// Returns false if that has to wait.
+    async fn drop_group(&mut self, group: GroupId, is_abandoned: bool) -> io::Result<bool> {
         self.close(group).await;
         // What may be the only copy of acknowledged writes is never deleted.
         let reason_to_keep = match self.phase(group) {
@@ -483,7 +489,12 @@ impl<T: Runtime> Reconciler<T> {
             Some(_) => is_abandoned.then_some(ABANDONED),
         };
         if let Some(reason) = reason_to_keep {
-            self.node.preserve(group, 0, reason.into()).await?;
+            if self.preserve_retry_at.is_some_and(|at| T::now() < at) {
+                return Ok(false);
+            }
+            let preserved = self.node.preserve(group, 0, reason.into()).await;
+            self.preserve_retry_at = preserved.is_err().then(|| T::now() + PRESERVE_RETRY_INTERVAL);
+            preserved?;
         } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
             && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
         {
@@ -501,6 +512,6 @@ impl<T: Runtime> Reconciler<T> {
         }
         self.record(|records| drop(records.groups.remove(&group))).await?;
         self.erased.remove(&group);
-        Ok(())
+        Ok(true)
     }
 }

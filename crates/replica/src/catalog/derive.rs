@@ -151,6 +151,7 @@ impl SystemCatalog {
             roles: nodes(graph, "Role").map(|node| (node.text("name"), Vec::new())).collect(),
             databases: nodes(graph, "Database").map(|node| (node.text("name"), node.database())).collect(),
             aliases: nodes(graph, "Alias").map(|node| (node.text("name"), node.alias())).collect(),
+            archive: nodes(graph, "Archive").next().map(|node| node.text("id")),
             ..Self::default()
         };
         for node in nodes(graph, "Privilege") {

@@ -38,6 +38,8 @@ pub struct SystemCatalog {
     pub last_group: u32,
     /// The replicas that promotions have given up on.
     pub abandoned: Vec<(GroupId, MemberId)>,
+    /// The id of the archive for which the members retain their history.
+    pub archive: Option<Arc<str>>,
     /// The cluster members for which placements were computed, mapped to their voter status.
     members: BTreeMap<MemberId, bool>,
     pub users: BTreeMap<Arc<str>, User>,

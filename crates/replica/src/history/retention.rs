@@ -126,6 +126,14 @@ impl History {
         self.index.lock().archived = Some(number);
     }
 
+    /// Retains everything for an archiver that has not reported on this replica yet.
+    pub fn await_archiver(&self) {
+        let mut index = self.index.lock();
+        if index.limits.unarchived_bytes_max > 0 {
+            index.archived.get_or_insert(0);
+        }
+    }
+
     pub fn usage(&self) -> HistoryUsage {
         let index = self.index.lock();
         let held = index.files.iter().filter(|file| index.is_held(file));

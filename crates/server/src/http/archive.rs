@@ -15,8 +15,12 @@ use hyper::body::Incoming;
 use hyper::{Response, StatusCode};
 use parking_lot::Mutex;
 use samyama_base::clock::{microseconds, now_ns};
+use samyama_graph::Value;
 use samyama_replica::history::log_file;
+use samyama_session::controller::run_command;
+use samyama_session::node::NodeContext;
 use samyama_session::node::archive_sources::ArchiveSource;
+use serde::Deserialize;
 use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
@@ -25,6 +29,7 @@ use super::routes::PostRoute;
 use super::{HEADER_TIMEOUT, Handlers, error_response, json};
 
 const BODY_BYTES_MAX: usize = 1 << 20;
+const ID_BYTES_MAX: usize = 64;
 /// A response ends with the segment that reaches this size.
 const LOG_FILE_BYTES_TARGET: usize = 8 << 20;
 /// The archiver polls every second, so identical requests are audited once per interval.
@@ -75,32 +80,62 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
         .collect()
 }
 
-/// Takes the last archived transaction of each database, the age of its last verified restore point, and the
-/// number of new verification failures. Responds with the range of each history.
-pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
-    let body = tokio::time::timeout(HEADER_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
-    if let Err(rejection) = origin.check(handlers).await {
-        return rejection;
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ArchiverReport {
+    /// The id of the archive. None only asks for the response.
+    archive: Option<String>,
+    /// The id of the registered archive, if the operator has chosen to replace it.
+    replaces: Option<String>,
+    /// The last archived transaction, the age of the last verified restore point, and the number of new
+    /// verification failures.
+    databases: BTreeMap<String, (u64, Option<u64>, u64)>,
+}
+
+/// Ignores all archives but one, because another must not release the history that this one lacks.
+async fn accept_report(node_context: &Arc<NodeContext>, report: ArchiverReport) {
+    let Some(archive) = report.archive else { return };
+    let registered = node_context.catalog().archive.clone();
+    let is_registered = registered.as_deref() == Some(&*archive);
+    if !is_registered && registered.is_some() && registered.as_deref() != report.replaces.as_deref() {
+        return;
     }
-    let archived = body
-        .ok()
-        .and_then(Result::ok)
-        .map(|body| serde_json::from_slice::<BTreeMap<String, (u64, Option<u64>, u64)>>(&body.to_bytes()));
-    let Some(Ok(archived)) = archived else {
-        return error_response(
-            StatusCode::BAD_REQUEST,
-            "the body must be a JSON object with a transaction number, an age and a count for each database",
-            None,
-        );
-    };
-    for database in handlers.node_context.databases() {
-        if let Some((number, verified_age_ms, failures)) = archived.get(&*database.bookmark_prefix) {
+    for database in node_context.databases() {
+        if let Some((number, verified_age_ms, failures)) = report.databases.get(&*database.bookmark_prefix) {
             database.replica.history.set_archived(*number);
             database.archived.failures.fetch_add(*failures, Ordering::Relaxed);
             verified_age_ms
                 .inspect(|age_ms| database.archived.record_verified(Duration::from_millis(*age_ms)));
         }
     }
+    if !is_registered && node_context.system().raft.current_leader() == Some(node_context.settings.node) {
+        let arguments = vec![archive.into(), registered.map_or(Value::Null, Value::String)];
+        // The next report retries a failure.
+        if let Err(reason) = run_command(node_context, "admin.registerArchive", arguments).await {
+            tracing::debug!("could not register the archive yet: {reason}");
+        }
+    }
+}
+
+/// Takes an [`ArchiverReport`], and responds with the range of each history.
+pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incoming) -> Response<Full<Bytes>> {
+    let body = tokio::time::timeout(HEADER_TIMEOUT, Limited::new(body, BODY_BYTES_MAX).collect()).await;
+    if let Err(rejection) = origin.check(handlers).await {
+        return rejection;
+    }
+    let report =
+        body.ok().and_then(Result::ok).map(|body| serde_json::from_slice::<ArchiverReport>(&body.to_bytes()));
+    let is_valid =
+        |report: &ArchiverReport| report.archive.as_ref().is_none_or(|id| id.len() <= ID_BYTES_MAX);
+    let Some(report) = report.and_then(Result::ok).filter(is_valid) else {
+        return error_response(
+            StatusCode::BAD_REQUEST,
+            "the body must be a JSON object with the id of the `archive`, and for each of the `databases` a \
+             transaction number, an age and a count",
+            None,
+        );
+    };
+    accept_report(&handlers.node_context, report).await;
     let describe = |ArchiveSource { name, history, complete_us, .. }| {
         let (base, last) = (history.base().number, history.last());
         let (check, diverged) = (last.fingerprint as u32, history.anomalies().last_diverged);
@@ -114,8 +149,9 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let corrections = handlers.node_context.clock_corrections().into_iter();
     let corrections: Vec<_> =
         corrections.map(|period| (period.from_us, period.until_us, period.offset_us)).collect();
+    let archive = handlers.node_context.catalog().archive.clone();
     json(
-        json!({ "cluster": cluster, "now_us": now_us, "corrections": corrections, "databases": databases })
+        json!({ "cluster": cluster, "archive": archive.as_deref(), "now_us": now_us, "corrections": corrections, "databases": databases })
             .to_string(),
     )
 }

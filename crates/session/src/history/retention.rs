@@ -85,11 +85,11 @@ pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration
 
 fn enforce(node_context: &NodeContext, oldest_us: u64) {
     let mut histories = node_context.closed_histories.evict_expired();
-    let has_archiver = node_context.system().replica.history.archived().is_some();
+    let has_archiver = node_context.catalog().archive.is_some();
     for database in node_context.databases() {
         // A replica that is created while the archiver is down gets no report.
-        if has_archiver && database.replica.history.archived().is_none() {
-            database.replica.history.set_archived(0);
+        if has_archiver {
+            database.replica.history.await_archiver();
         }
         database.historical_graphs.drop_unused();
         database.archived.update(&database.replica.history);

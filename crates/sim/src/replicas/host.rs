@@ -110,8 +110,12 @@ impl GroupDisks for Host {
     }
 
     /// Simulated directories cannot be renamed, so only the reason and the log are kept.
-    fn preserve(&self, _: GroupId, name: &str) -> io::Result<Arc<dyn Disk>> {
+    fn preserve(&self, _: GroupId, _: &str) -> io::Result<()> {
         self.process.world.count("replicas rebuilt");
+        Ok(())
+    }
+
+    fn open_preserved(&self, name: &str) -> io::Result<Arc<dyn Disk>> {
         Ok(self.process.drive.directory(format!("quarantine-{name}").leak(), Some(&self.process)))
     }
 

@@ -8,6 +8,7 @@ transaction of the database ``system``, whose graph has these nodes::
     (:Privilege {denied, action, graph, segment, pattern, resource, part})-[:OF_ROLE]->(:Role)
     (:Database {name, uuid, group, primaries, secondaries, leader, ...})
     (:Alias {name, database})
+    (:Archive {id})
 
 The engine derives its typed catalog from them (``crates/replica/src/catalog``). It checks the privileges for a command
 and hashes its passwords before the procedure runs, and it moves the replicas afterwards.

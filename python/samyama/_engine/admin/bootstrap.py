@@ -62,3 +62,12 @@ def create_first_user(context: Context, name: str, password: str, must_change: b
         CREATE (:User {id: randomUUID(), name: $name, password: $password,
           passwordChangeRequired: $must_change, suspended: false})-[:HAS_ROLE]->(role)"""
     context.run(query, name=name, password=password, must_change=must_change)
+
+
+@procedure("admin.registerArchive", mode="WRITE", is_internal=True)
+def register_archive(context: Context, id: str, previous: str | None) -> None:
+    """Makes the members retain their history for an archive, unless one other than ``previous`` is registered."""
+    query = """
+        MERGE (archive:Archive) WITH archive WHERE archive.id IS NULL OR archive.id = $previous
+        SET archive.id = $id"""
+    context.run(query, id=id, previous=previous)

@@ -199,7 +199,9 @@ def _membership(state: ClusterState) -> Iterator[Finding]:
             yield Finding(
                 severity="note",
                 text=f"node {status.id} was removed from the cluster and serves no clients",
-                advice="stop it; its id cannot be reused",
+                advice="stop it; its id cannot be reused. If a database was promoted while it was down, it may have"
+                " writes that the database lacks: run `samyama log salvage --standalone`"
+                " on its directory before you delete that",
             )
     leader = state.leader
     learners = [m for m in leader.members if not m.voter] if leader is not None else []

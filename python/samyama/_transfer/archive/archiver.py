@@ -2,7 +2,7 @@
 
 Each round polls the members' history ranges, stores the new transactions, and then writes ``STATUS``.
 Snapshots and the lists of members and databases are fetched in the background, so they never delay a round. The
-archiver has no state but the archive: it can be killed at any time, and two can run concurrently.
+archiver has no state but the archive: it can be killed at any time, and two can write to it concurrently.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from collections import Counter, defaultdict
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from typing import TypeVar
 
 from samyama import _core
@@ -28,6 +29,7 @@ from samyama._transfer.archive.snapshots import take_snapshot
 from samyama._transfer.archive.sources import Archived, Report, Source, request_report
 from samyama._transfer.archive.store import Store
 from samyama._transfer.archive.verifier import Verifier
+from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.download import download_catalog
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import AuthError, Rejected, SamyamaError, Unavailable
@@ -58,6 +60,16 @@ def _milestones(progress: Progress) -> tuple[int | None, ...]:
     return progress.first, progress.lost, progress.dropped_us
 
 
+def _stop_times_us(catalog: Catalog) -> dict[Database, int | None]:
+    """Return when each database was stopped, or None if it is running."""
+    return {SYSTEM: None} | {
+        Database(database.name, database.group or 0): database.changed_millis * 1_000
+        if database.stopped
+        else None
+        for database in catalog.standard.values()
+    }
+
+
 class Archiver:
     """Raises: SamyamaError, OSError: startup failed.
 
@@ -73,7 +85,8 @@ class Archiver:
         #: The id of the cluster, and its clock when the archiver began.
         self._id, self._began_us = first.cluster, first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
-        layout.claim(store, self._id)
+        self._replaces = first.archive if policy.replaces_archive else None
+        self._marker = layout.claim(store, self._id, None if self._replaces else first.archive)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         status = self._read_status()
@@ -84,11 +97,13 @@ class Archiver:
         self._leader_seen_at: dict[Database, float] = {}
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
         self._listed: dict[Database, int | None] = {}
-        self._listed_at = -1
-        self._catalog: tuple[int, Future[dict[Database, int | None]]] | None = None
+        self._listed_at = self._last_group = -1
+        self._catalog: tuple[int, Future[Catalog]] | None = None
         self._lookup: Future[list[Member]] | None = None
         self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
         self._written: dict[Database, int] = {}
+        #: Where the history of each database began in the last report of each member.
+        self._bases: dict[tuple[int, Database], int] = {}
         self._system_last = 0
         #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
         self._lacks_dropped = False
@@ -194,15 +209,18 @@ class Archiver:
             self._done_at[task] = time.monotonic()
         return is_due
 
-    def _positions(self) -> dict[Database, Archived]:
-        """Return what the members are told. A position of 0 raises their alert.
+    def _positions(self, member: Member) -> dict[Database, Archived]:
+        """Return what a member is told. A position of 0 raises its alert.
 
         Nodes have no metrics for a stopped or dropped database, so ``system`` raises its alerts.
         """
         archived = {
             database: 0
             if follower.has_diverged or follower.needs_base or database not in self._written
-            else min(self._written[database], follower.confirmed())
+            else min(
+                self._written[database],
+                follower.confirmed(self._bases.get((member.id, database), 0)),
+            )
             for database, follower in self._followers.items()
         }
         stopped = (
@@ -227,18 +245,21 @@ class Archiver:
 
     def _exchange(self, pool: ThreadPoolExecutor) -> list[Report]:
         """Tell the members the state of the archive, and return their reports."""
-        self._login_error, archived = None, self._positions()
+        self._login_error = None
+        archived = {member: self._positions(member) for member in self._members}
         reports = pool.map(
             lambda member: self._attempt(
-                f"node {member.id}", lambda: request_report(member, archived)
+                f"node {member.id}",
+                lambda: request_report(member, archived[member], self._marker.id, self._replaces),
             ),
-            list(self._members),
+            archived,
         )
         valid = [report for report in reports if report is not None and report.cluster == self._id]
         if valid:
             for follower in self._followers.values():
                 follower.unreported_failures = 0
             self._observe_clock(valid)
+            self._check_registration(valid)
         # A download would wait for a member that hangs.
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
@@ -246,6 +267,17 @@ class Archiver:
         if not valid and self._login_error:
             raise self._login_error
         return valid
+
+    def _check_registration(self, reports: list[Report]) -> None:
+        registered = {report.archive for report in reports}
+        if self._marker.id in registered:
+            self._replaces = None
+            self.problems.pop("the archive", None)
+        elif registered - {None, self._replaces}:
+            reason = (
+                "it was replaced, so the members neither retain history nor raise alerts for it"
+            )
+            self._record_problem("the archive", reason)
 
     def _observe_clock(self, reports: list[Report]) -> None:
         for report in reports:
@@ -285,6 +317,7 @@ class Archiver:
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
+            self._bases[source.member.id, database] = source.base
         stepped = pool.map(self._step, [*map(self._follower, sources)], sources.values())
         failed = [database for database, is_ok in zip(sources, stepped, strict=True) if not is_ok]
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
@@ -311,8 +344,8 @@ class Archiver:
         return bool(self._attempt(follower.timeline.database.name, step))
 
     def _is_dropped(self, database: Database) -> bool:
-        """Also true for a database that is newer than the last listing."""
-        return bool(self._listed) and database not in self._listed
+        """The listing may be stale, and another archiver may have stored a newer database."""
+        return database.group <= self._last_group and database not in self._listed
 
     def _dropped(self) -> list[Follower]:
         return [self._followers[database] for database in filter(self._is_dropped, self._followers)]
@@ -326,17 +359,8 @@ class Archiver:
             self._lookup = in_background(self._look_up_members)
         if self._catalog is None and self._listed_at < self._system_last:
             self._done_at.pop("members", None)
-            self._catalog = (self._system_last, in_background(self._databases))
-
-    def _databases(self) -> dict[Database, int | None]:
-        standard = download_catalog(self._members, self._timeout_s).standard.values()
-        stopped_us = {
-            Database(database.name, database.group or 0): database.changed_millis * 1_000
-            if database.stopped
-            else None
-            for database in standard
-        }
-        return {SYSTEM: None} | stopped_us
+            download = partial(download_catalog, self._members, self._timeout_s)
+            self._catalog = (self._system_last, in_background(download))
 
     def _collect(self) -> None:
         """Collect the results of finished background tasks."""
@@ -351,11 +375,12 @@ class Archiver:
             ]:
                 del self.problems[task]
         if self._catalog is not None and self._catalog[1].done():
-            if listed := self._attempt("the databases", self._catalog[1].result):
+            if catalog := self._attempt("the databases", self._catalog[1].result):
                 if not self._listed:
                     # Only now is it known which databases were dropped.
                     self._done_at.pop("expiry", None)
-                self._listed_at, self._listed = self._catalog[0], listed
+                self._listed_at, self._last_group = self._catalog[0], catalog.last_group
+                self._listed = _stop_times_us(catalog)
             self._catalog = None
         if self._snapshot is not None and self._snapshot[2].done():
             (database, began_us, future), self._snapshot = self._snapshot, None
@@ -466,13 +491,13 @@ class Archiver:
 
     def _check_marker(self) -> None:
         try:
-            cluster = layout.check_marker(self._store)
+            marker = layout.read_marker(self._store)
         except CorruptBackup as error:
-            layout.repair_marker(self._store, self._id)
+            layout.repair_marker(self._store, self._marker)
             self._follower(SYSTEM).report_failure(str(error))
             return
-        if cluster != self._id:
-            raise Rejected(f"{self._store} has become the archive of another cluster")
+        if marker != self._marker:
+            raise Rejected(f"{self._store} has become another archive")
 
     def _expire(self) -> None:
         self._list(self._read_status())
@@ -483,11 +508,10 @@ class Archiver:
         # If the clocks disagree, the later one errs toward keeping a dropped database.
         latest_us = max(self._clock.observed_us, _core.now_us())
         self._store.remove_unfinished()
-        is_listing_current = self._listed_at >= self._system_last
+        for follower in self._dropped():
+            follower.record_drop_time(latest_us)
         for database, follower in list(self._followers.items()):
-            if is_listing_current:
-                follower.update_drop_time(latest_us, is_dropped=self._is_dropped(database))
-            if is_listing_current and follower.was_dropped_before(before_us):
+            if self._is_dropped(database) and follower.was_dropped_before(before_us):
                 follower.delete_all()
                 del self._followers[database]
             else:

@@ -17,12 +17,20 @@ GAP_US_MIN = 600_000_000
 
 
 def observe(clock: ClockRecord, now_us: int, keep_us: int) -> ClockRecord:
+    """Return the record after a reading of the cluster's time.
+
+    >>> ahead = observe(ClockRecord(1_000), now_us=10**12, keep_us=10)
+    >>> ahead.gap_us, observe(ahead, now_us=2_000, keep_us=10).gap_us
+    ((1000, 1000000000000), (1000, 2000))
+    """
     previous_us = clock.observed_us or now_us
     gap_us, doubted_until_us = clock.gap_us, clock.doubted_until_us
     if now_us < previous_us - SKEW_US_MAX:
         # Unless this undoes a step forward, the times up to the previous one occur twice.
         repeated_until_us = 0 if gap_us[0] <= now_us < gap_us[1] else previous_us
         doubted_until_us = max(doubted_until_us, repeated_until_us, now_us + DOUBT_US)
+        # The part of a gap that was undone would stop all expiry until the time has caught up with it.
+        gap_us = (min(gap_us[0], now_us), min(gap_us[1], now_us))
     elif now_us - previous_us > max(GAP_US_MIN, _discount_us(gap_us, now_us, keep_us)):
         gap_us = (previous_us, now_us)
     return ClockRecord(now_us, gap_us, doubted_until_us, clock.corrections)

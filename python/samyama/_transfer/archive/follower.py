@@ -44,6 +44,8 @@ class Policy:
     interval_s: float = 1.0
     #: How often each database is restored in memory.
     verify_every_s: float = 3_600
+    #: Whether to proceed if the cluster retains its history for another archive.
+    replaces_archive: bool = False
 
 
 class Diverged(Rejected):
@@ -51,7 +53,7 @@ class Diverged(Rejected):
 
     def __init__(self, reason: str) -> None:
         super().__init__(
-            f"{reason}. If the cluster's disks were rolled back, it needs a new archive"
+            f"{reason}. If the cluster's disks were rolled back, it needs a new archive (--replace-archive)"
         )
 
 
@@ -144,7 +146,7 @@ class Follower:
             ):
                 self._reported_gaps.add((first, last))
                 self.report_failure(
-                    f"transactions {first} to {last} are missing, and no member has them"
+                    f"transactions {first} to {last} are missing, and no reachable member has them"
                 )
 
     def report_failure(self, reason: str) -> None:
@@ -200,10 +202,13 @@ class Follower:
     def _trusted(self, end: tuple[int, int | None]) -> tuple[int, int | None]:
         return end if end[0] > self._untrusted_until else (end[0], None)
 
-    def confirmed(self) -> int:
-        """Return the last transaction that members may evict. A snapshot does not replace the ones before it."""
+    def confirmed(self, base: int) -> int:
+        """Return the last transaction that a member may evict, if its history begins after ``base``.
+
+        A snapshot does not replace the transactions before it, so the member keeps any gap that it can fill.
+        """
         last = self.timeline.restorable() or 0
-        gaps = (gap[0] for gap in self.timeline.gaps(last) if gap not in self._reported_gaps)
+        gaps = (first for first, _ in self.timeline.gaps(last) if base < first)
         return min(last, next(gaps, last + 1) - 1)
 
     def committed_end(self) -> tuple[int, int | None] | None:
@@ -340,10 +345,10 @@ class Follower:
                     f"it was dropped before transaction {self._reported_last} was archived"
                 )
 
-    def update_drop_time(self, now_us: int, *, is_dropped: bool) -> None:
+    def record_drop_time(self, now_us: int) -> None:
         """Keep when the drop was first seen. The last transaction may be much older, if the database was down."""
         if self.progress:
-            dropped_us = (self.progress.dropped_us or now_us) if is_dropped else 0
+            dropped_us = self.progress.dropped_us or now_us
             self.progress = replace(self.progress, dropped_us=dropped_us)
 
     def was_dropped_before(self, time_us: int) -> bool:

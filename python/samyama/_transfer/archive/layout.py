@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import reduce
 from typing import NamedTuple
+from uuid import uuid4
 
 import msgspec
 
@@ -31,7 +32,7 @@ __all__ = [
     "LogFile",
     "SnapshotFile",
     "Timeline",
-    "check_marker",
+    "read_marker",
     "short_fingerprint",
     "claim",
     "repair_marker",
@@ -43,7 +44,7 @@ __all__ = [
 ]
 
 STATUS = "STATUS"
-FORMAT, STATUS_FORMAT = ("samyama-archive", 3), ("samyama-archive-status", 2)
+FORMAT, STATUS_FORMAT = ("samyama-archive", 4), ("samyama-archive-status", 2)
 #: A time this far ahead of the local clock is unreliable.
 FUTURE_US_MAX = 60_000_000
 #: The error of a commit time that only its neighbors bound.
@@ -232,37 +233,53 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
     return timelines
 
 
-class _Marker(msgspec.Struct, forbid_unknown_fields=True):
+class Marker(msgspec.Struct, forbid_unknown_fields=True):
     format: str
     version: int
     cluster: str
+    id: str
 
 
-def check_marker(store: Store) -> str:
-    """Return the id of the cluster to which an archive belongs. Raises: CorruptBackup, OSError."""
+def read_marker(store: Store) -> Marker:
+    """Raises: CorruptBackup, OSError."""
     try:
-        return load_checked(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
+        return load_checked(store.read(MARKER), Marker, FORMAT, f"{store}/{MARKER}")
     except FileNotFoundError:
         raise CorruptBackup(f"{store}/{MARKER} is missing, so this is not an archive") from None
 
 
-def repair_marker(store: Store, cluster: str) -> None:
-    store.write(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
+def repair_marker(store: Store, marker: Marker) -> None:
+    store.write(MARKER, dump_checked(marker))
 
 
-def claim(store: Store, cluster: str) -> None:
-    """Make a store the archive of a cluster, if it is empty. Raises: Rejected, CorruptBackup, OSError."""
+def claim(store: Store, cluster: str, required_id: str | None) -> Marker:
+    """Make a store the archive of a cluster, if it is empty and no existing archive is required.
+
+    Raises: Rejected, CorruptBackup, OSError.
+    """
     if MARKER not in (names := store.sizes()):
         if other := [name for name in names if not name.endswith(".part")]:
             raise Rejected(
                 f"{store} is not an archive, and contains {other[0]}: use an empty location"
             )
-        store.write_if_absent(MARKER, dump_checked(_Marker(*FORMAT, cluster)))
-    if check_marker(store) != cluster:
+        if required_id:
+            raise _has_another_archive(store)
+        store.write_if_absent(MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()))))
+    if (marker := read_marker(store)).cluster != cluster:
         raise Rejected(
             f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
             " so it needs an archive of its own: use an empty location"
         )
+    if required_id not in (None, marker.id):
+        raise _has_another_archive(store)
+    return marker
+
+
+def _has_another_archive(store: Store) -> Rejected:
+    return Rejected(
+        f"the cluster already has an archive, and it is not {store}. Check the location, and that it is mounted."
+        " To switch, pass --replace-archive: the members then stop retaining what the previous archive lacks"
+    )
 
 
 class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

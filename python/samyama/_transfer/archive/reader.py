@@ -54,7 +54,7 @@ class Archive:
 
     def __init__(self, store: Store, report: Callable[[str], None]) -> None:
         self._store, self._report = store, report
-        layout.check_marker(store)
+        layout.read_marker(store)
         #: Warnings about harmless corruption and omitted data.
         self.notes: list[str] = []
         self._status, self._clock = layout.Status({})

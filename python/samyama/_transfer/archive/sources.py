@@ -52,6 +52,8 @@ class Archived(NamedTuple):
 
 class Report(NamedTuple):
     cluster: str
+    #: The id of the archive for which the member retains its history.
+    archive: str | None
     now_us: int
     sources: dict[Database, Source]
     #: The least by which its clock differs from the local one.
@@ -61,6 +63,7 @@ class Report(NamedTuple):
 
 class _Response(msgspec.Struct):
     cluster: str
+    archive: str | None
     now_us: int
     corrections: list[ClockCorrection]
     databases: dict[str, _Range]
@@ -69,8 +72,15 @@ class _Response(msgspec.Struct):
 _DECODER = msgspec.json.Decoder(_Response)
 
 
-def request_report(member: Member, archived: dict[Database, Archived]) -> Report:
+def request_report(
+    member: Member,
+    archived: dict[Database, Archived],
+    archive: str | None = None,
+    replaces: str | None = None,
+) -> Report:
     """Send a member the state of each database's archive.
+
+    It only accepts that from the ``archive`` that the cluster has registered, or from one that ``replaces`` it.
 
     ``complete_us`` is capped at the time of the request. Neither a fast clock nor a deposed leader that responds
     late can then vouch for transactions that the other members have yet to report.
@@ -78,9 +88,9 @@ def request_report(member: Member, archived: dict[Database, Archived]) -> Report
     Raises: Rejected, Unavailable, Unreachable.
     """
     positions = {str(database): position for database, position in archived.items()}
-    sent_us = now_us()
+    request, sent_us = {"archive": archive, "replaces": replaces, "databases": positions}, now_us()
     try:
-        response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))
+        response = _DECODER.decode(member.admin.report_archived(request, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
         raise Unreachable(f"{member.http}: invalid response: {error}") from None
     sources = {
@@ -95,7 +105,9 @@ def request_report(member: Member, archived: dict[Database, Archived]) -> Report
         for name, span in response.databases.items()
     }
     skew_us = max(0, sent_us - response.now_us, response.now_us - now_us())
-    return Report(response.cluster, response.now_us, sources, skew_us, response.corrections)
+    return Report(
+        response.cluster, response.archive, response.now_us, sources, skew_us, response.corrections
+    )
 
 
 def fetch_log(database: Database, after: int, sources: list[Source]) -> tuple[HistoryLog, bytes]:

@@ -26,6 +26,8 @@ class Catalog:
     #: The former names of each role, by its current name.
     roles: dict[str, list[str]]
     privileges: list[dict[str, Any]]
+    #: The highest Raft group that any database has had.
+    last_group: int
 
     @classmethod
     def read(cls, file: Path) -> Catalog:
@@ -41,6 +43,7 @@ class Catalog:
             {user["name"]: user for user in nodes("User")},
             {role["name"]: role.get("formerNames", []) for role in nodes("Role")},
             nodes("Privilege"),
+            max((cluster["lastGroup"] for cluster in nodes("Cluster")), default=0),
         )
 
     @property

@@ -70,8 +70,8 @@ class Promotion:
         return (
             f"Node {self.node} has `{self._name}` up to transaction {number}.\n"
             f"Any later transaction that only node {lost} has will be LOST from the database. If that node returns,"
-            " it moves its replica to quarantine/, for `samyama log salvage`. An archive may have more:"
-            " see `samyama history --until TIME`.\n"
+            " it moves its replica to quarantine/, for `samyama log salvage`. If you replace the node first,"
+            " salvage its data directory instead. An archive may have more: see `samyama history --until TIME`.\n"
             "Privileges, aliases and options stay. The history, change feed cursors and idempotency keys do not."
         )
 
