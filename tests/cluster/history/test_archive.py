@@ -298,6 +298,22 @@ def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     assert Database("system", 0) in read_status(source.store).databases
 
 
+def test_a_database_that_was_down_before_its_drop_can_be_restored(source: Source) -> None:
+    number = source.write()
+    source.archive()
+    status, _ = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    administer(source.node, "CREATE ROLE oncall", "DROP ROLE oncall")
+    source.archive(snapshot_every_s=0.001)
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    # As if it had had no leader since the first run, and `system` had expired up to then.
+    later, clock = read_status(source.store)
+    write_status(source.store, later | {films: status[films]}, clock)
+    min(source.directory.glob("archive/system_0/*.graph")).unlink()
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
 def test_a_database_that_is_newer_than_the_listing_does_not_expire(source: Source) -> None:
     """An archiver in a partition shares the archive with one that sees new databases."""
     source.archive()

@@ -113,6 +113,8 @@ def test_a_tool_does_not_expire_the_history_of_a_stopped_server() -> None:
 def test_a_step_between_two_commits_is_noticed(offset_s: int, tmp_path: Path) -> None:
     with instrument(Cluster(1)) as cluster:
         archive_once(cluster, tmp_path)
+        # The earlier time must still lie within the archive.
+        time.sleep(max(0, -offset_s))
         with injected(cluster, ClockJump(offset_s)):
             [stamp] = query(cluster, "CREATE () RETURN toString(datetime())")
         # An idle database has no later commit, so only the size of the step ends the ambiguity.

@@ -393,13 +393,14 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
         retained = "CALL samyama.history.transactions() YIELD txId RETURN txId"
         wait_until("expiry", lambda: 2 not in query(cluster, retained), TIMEOUT_S)
         min(tmp_path.glob("neo4j_*/*.run")).unlink()
+        assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
+        assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
+
         store = open_store(str(tmp_path))
         follower = Follower(store, list_timelines(store)[Database("neo4j", 1)], None)
         follower._repair(3, sources=[])
         assert follower.unreported_failures == 1
         assert [follower.confirmed(base) for base in (1, 2)] == [1, 3], "only if it cannot help"
-        assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
-        assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
 
 
 @pytest.mark.parametrize("is_dropped", [False, True])

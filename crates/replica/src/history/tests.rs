@@ -156,6 +156,7 @@ fn a_member_receives_only_the_files_that_it_lacks() {
         if receive(0, &[]) == Some(0) {
             assert_eq!(receive(9, &content[9..]), None, "out of order");
             assert_eq!(receive(0, &content[..9]), Some(9));
+            assert_eq!(receive(5, &content[5..]), None, "another sender does not abort the transfer");
             assert_eq!(receive(9, &content[9..]), Some(content.len() as u64));
             sent += 1;
         }

@@ -3,6 +3,7 @@
 
 use std::io::{self, Write};
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use samyama_raft::HistoryFiles;
 use samyama_raft::disk::{DiskFile, FileWriter, is_corruption};
@@ -13,6 +14,8 @@ use super::file::{HistoryFile, file_name, parse_name};
 use super::index::HistoryIndex;
 
 const RECEIVING: &str = "receive.tmp";
+/// A transfer without a chunk for this long was abandoned.
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// Often no peer has more, so the requests slow down. The period is prime so that they reach every peer.
 const EAGER_REPAIR_ROUNDS: u64 = 10;
 const REPAIR_PERIOD_ROUNDS: u64 = 13;
@@ -21,6 +24,7 @@ pub(super) struct IncomingFile {
     name: String,
     received_bytes: u64,
     out: FileWriter,
+    last_chunk_at: Instant,
 }
 
 impl HistoryFiles for History {
@@ -34,6 +38,11 @@ impl HistoryFiles for History {
     }
 
     fn lost(&self) -> Option<String> {
+        // A second sender would abort the transfer in progress.
+        let last_chunk_at = self.incoming.try_lock()?.as_ref().map(|file| file.last_chunk_at);
+        if last_chunk_at.is_some_and(|at| self.host.now() < at + CHUNK_TIMEOUT) {
+            return None;
+        }
         let mut index = self.index.lock();
         let range = (index.expired.number, index.base().number);
         if !index.lacks(range) || index.is_full() {
@@ -67,13 +76,19 @@ impl HistoryFiles for History {
             return Ok(total);
         };
         let mut incoming = self.incoming.lock();
-        let mut append = || {
-            let mut file = match incoming.take() {
-                Some(file) if file.name == name && file.received_bytes == offset => file,
-                _ if offset > 0 => {
-                    return Err(io::Error::other("history chunk out of order: restart the transfer"));
+        let continued = incoming.take_if(|file| file.name == name && file.received_bytes == offset);
+        if continued.is_none() && offset > 0 {
+            return Err(io::Error::other("history chunk out of order: restart the transfer"));
+        }
+        *incoming = None;
+        let append = || {
+            let last_chunk_at = self.host.now();
+            let mut file = match continued {
+                Some(file) => IncomingFile { last_chunk_at, ..file },
+                None => {
+                    let out = directory.create(RECEIVING)?;
+                    IncomingFile { name: name.into(), received_bytes: 0, out, last_chunk_at }
                 }
-                _ => IncomingFile { name: name.into(), received_bytes: 0, out: directory.create(RECEIVING)? },
             };
             file.out.write_all(data)?;
             file.received_bytes += data.len() as u64;

@@ -516,4 +516,9 @@ class Archiver:
                 del self._followers[database]
             else:
                 follower.check_start(self._clock.observed_us - keep_us)
-                self._verifier.request_expiry(follower, before_us)
+                if database != SYSTEM:
+                    self._verifier.request_expiry(follower, before_us)
+        # A dropped database can only be restored with a state of `system` that lists it.
+        if self._listed_at >= self._system_last:
+            needed_us = [other.progress.complete_us for other in self._dropped() if other.progress]
+            self._verifier.request_expiry(self._follower(SYSTEM), min([before_us, *needed_us]))

@@ -232,11 +232,14 @@ class Archive:
         return None
 
     def _targets_before_drop(self, database: Database) -> Iterator[Target]:
-        """Yield the targets at which ``system`` may have a dropped database's topology and DENYs, newest first."""
+        """Yield the targets at which ``system`` may have a dropped database's topology and DENYs, best first."""
         progress = self._status.get(database, Progress(0, 0))
         times_us = [snapshot.time_us for snapshot in self._replay(database).timeline.snapshots]
         yield (until := Target(time_us=max([progress.complete_us, *times_us]) + 1))
         for row in self.transactions(SYSTEM.name, None, until):
+            yield Target(row["txId"])
+        # If the database was down for long before its drop, those have expired.
+        for row in self.transactions(SYSTEM.name, until, Target()):
             yield Target(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
