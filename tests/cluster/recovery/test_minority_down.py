@@ -208,6 +208,8 @@ def test_promoting_the_second_primary_loses_nothing(cluster: Cluster, tmp_path: 
     # A number never selects an earlier database with the same name, which may be unrelated.
     with pytest.raises(Rejected, match="its archive begins after transaction 1"):
         restored_nodes(archive, 1, "duo")
+    earlier = min(archive.glob("duo_*"), key=lambda folder: int(folder.name[4:])).name
+    assert "nodes" in cli("restore", archive, "--database", earlier, "--to", tmp_path / "earlier")
     with Cluster(1) as new:
         restore = ("restore", archive, "--to", new.uri, "--until", during_the_outage)
         assert "--exclude-database" in (output := cli(*restore, code=Exit.REJECTED))

@@ -81,8 +81,11 @@ class Archive:
         )
 
     def _find_database(self, name: str, time_us: int | None = None) -> Database:
-        """Return the database that had a name at a time, or else the newest."""
-        if not (found := [database for database in self._timelines if database.name == name]):
+        """Return the database that had a name at a time, or else the newest. A folder's name is exact."""
+        found = [
+            database for database in self._timelines if name in (database.name, database.folder)
+        ]
+        if not found:
             names = sorted({database.name for database in self._timelines})
             raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
         if len(found) > 1 and time_us is not None:
@@ -91,7 +94,7 @@ class Archive:
         if len(found) > 1:
             self.notes.append(
                 f"{len(found)} databases have had the name `{name}`."
-                " Using the newest; specify a time to select an earlier one."
+                f" Using the newest; select an earlier one by a time, or with --database {sorted(found)[-2].folder}"
             )
         return max(found)
 
@@ -138,7 +141,8 @@ class Archive:
         self, directory: Path, until: Target, name: str | None, excluded: Collection[str] = ()
     ) -> BackupDirectory:
         """Write a point-in-time backup into an empty directory: of one database, or of all but the ``excluded``."""
-        if name is not None and until.time_us is None:
+        is_folder = any(name == database.folder for database in self._timelines)
+        if name is not None and (until.time_us is None or is_folder):
             return self._backup_database(directory, until, self._find_database(name))
         if ambiguity := self._ambiguity(SYSTEM, until):
             # For one database, `system` only provides the options and DENYs.
@@ -198,6 +202,8 @@ class Archive:
     ) -> BackupDirectory:
         if database == SYSTEM:
             raise Rejected("`system` can only be restored with the whole cluster")
+        if ambiguity := self._ambiguity(database, until):
+            raise Rejected(ambiguity)
         time_us = self._write(database, until, directory)
         target_catalog = None
         # A gap in `system` at that time must not prevent the restore of another database.
