@@ -34,7 +34,7 @@ from samyama._transfer.archive.layout import (
 from samyama._transfer.archive.snapshots import take_snapshot
 from samyama._transfer.archive.sources import Source, fetch_log, request_report
 from samyama._transfer.errors import CorruptBackup
-from samyama.errors import ClientError
+from samyama.errors import ClientError, Rejected
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -227,6 +227,19 @@ def test_the_backlog_of_an_archive_survives_another_archiver_and_a_new_member(
         )
         run("archive", new.neo4j_uri, "--to", archive, "--once")
         assert restored_nodes(archive, 2) == 1
+
+
+def test_the_archiver_of_a_lost_cluster_does_not_vouch_for_its_successor(tmp_path: Path) -> None:
+    with Cluster(1) as cluster, samyama.connect(cluster.uri) as client:
+        archiver = Archiver(client, open_store(str(tmp_path / "lost")), Policy(), 60)
+        assert archiver.run(threading.Event(), 60)
+        (node := cluster.node(1)).stop()
+        shutil.rmtree(node.directory / "data")
+        node.restart()
+        with pytest.raises(Rejected, match="the archive of another cluster"):
+            archiver.run(threading.Event(), 60)
+        assert "samyama_archive_lag_ms" not in node.metrics()
+        run("archive", cluster.uri, "--to", tmp_path / "new", "--once")
 
 
 def test_opening_the_directory_of_a_server_evicts_no_history() -> None:

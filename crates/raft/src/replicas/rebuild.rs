@@ -61,7 +61,10 @@ impl<T: Runtime> ReplicaManager<T> {
             let disk = disks.open_preserved(&name)?;
             write_atomically(&*disk, "REASON", format!("{reason}\n").as_bytes())?;
             // The replica stays whole until its log is copied, which can fill the disk.
-            copy_entries(&reading, &*disk).inspect_err(|_| drop(disk.remove(COPYING)))?;
+            // After a complete copy, an earlier attempt may have erased the log.
+            if !disk.list()?.iter().any(|name| name == PRESERVED_ENTRIES) {
+                copy_entries(&reading, &*disk).inspect_err(|_| drop(disk.remove(COPYING)))?;
+            }
             disks.preserve(group, &name).map(|()| disk.describe(""))
         });
         let preserved = preserving.await;

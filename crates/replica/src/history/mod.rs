@@ -136,7 +136,8 @@ impl History {
         let mut index = self.index.lock();
         index.buffer = Buffer::starting_at(last);
         (index.flushed, index.checkpointed, index.unflushed_bytes) = (last.number, last.number, 0);
-        (index.anomalies, index.archived) = (anomalies, index.archived.max(archived));
+        // The archiver may have told this member to keep transactions that the leader lacks.
+        (index.anomalies, index.archived) = (anomalies, index.archived.or(archived));
         index.next_expiry_us = 0;
         index.relink();
     }

@@ -125,6 +125,7 @@ fn unarchived_transactions_outlast_retention_restarts_and_a_drop() {
     let history = open(Some(&directory), 1, HistoryCheckpoint { archived: None, ..history.checkpoint() });
     expire(&history, 1_000);
     assert_retains(&history, 15, 60);
+    history.install(HistoryCheckpoint { archived: Some(60), ..history.checkpoint() });
     append_through(&history, 205, 10);
     assert_retains(&history, 100, 205);
     history.set_archived(180);

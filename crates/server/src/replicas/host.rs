@@ -69,6 +69,10 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
         let replica = reconciler::replica(&self.config, &self.memory);
+        // Retention only sees a replica once it has caught up, which may evict history before.
+        if self.catalog.load().archive.is_some() {
+            replica.history.await_archiver();
+        }
         if let Some(data) = self.node_context.upgrade().and_then(|node| node.settings.data_directory.clone())
         {
             replica.set_vector_directory(data, ["groups", &group.to_string(), "vectors"].iter().collect());

@@ -73,7 +73,8 @@ def _stop_times_us(catalog: Catalog) -> dict[Database, int | None]:
 class Archiver:
     """Raises: SamyamaError, OSError: startup failed.
 
-    Later failures are logged, and retried in the next round, unless no member accepts the password.
+    Later failures are logged, and retried in the next round, unless no member accepts the password, or
+    another cluster has taken the place of all members.
     """
 
     def __init__(self, client: Client, store: Store, policy: Policy, timeout_s: float) -> None:
@@ -247,14 +248,21 @@ class Archiver:
         """Tell the members the state of the archive, and return their reports."""
         self._login_error = None
         archived = {member: self._positions(member) for member in self._members}
-        reports = pool.map(
-            lambda member: self._attempt(
-                f"node {member.id}",
-                lambda: request_report(member, archived[member], self._marker.id, self._replaces),
-            ),
-            archived,
-        )
-        valid = [report for report in reports if report is not None and report.cluster == self._id]
+        foreign: list[Member] = []
+
+        def request(member: Member) -> Report:
+            report = request_report(member, archived[member], self._marker, self._replaces)
+            if report.cluster != self._id:
+                foreign.append(member)
+                raise Rejected(f"{member.http} belongs to another cluster")
+            return report
+
+        def attempt(member: Member) -> Report | None:
+            return self._attempt(f"node {member.id}", partial(request, member))
+
+        valid = [report for report in pool.map(attempt, archived) if report is not None]
+        if len(foreign) == len(archived):
+            raise layout.other_cluster_error(self._store)
         if valid:
             for follower in self._followers.values():
                 follower.unreported_failures = 0

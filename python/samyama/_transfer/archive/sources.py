@@ -9,7 +9,7 @@ import msgspec
 
 from samyama._client.admin import Member
 from samyama._core import HistoryLog, now_us
-from samyama._transfer.archive.layout import ClockCorrection, Database
+from samyama._transfer.archive.layout import ClockCorrection, Database, Marker
 from samyama.errors import Unavailable, Unreachable
 
 __all__ = ["Archived", "Report", "Source", "request_report", "fetch_log"]
@@ -75,12 +75,12 @@ _DECODER = msgspec.json.Decoder(_Response)
 def request_report(
     member: Member,
     archived: dict[Database, Archived],
-    archive: str | None = None,
+    marker: Marker | None = None,
     replaces: str | None = None,
 ) -> Report:
     """Send a member the state of each database's archive.
 
-    It only accepts that from the ``archive`` that the cluster has registered, or from one that ``replaces`` it.
+    It only accepts that from the archive that its cluster has registered, or from one that ``replaces`` it.
 
     ``complete_us`` is capped at the time of the request. Neither a fast clock nor a deposed leader that responds
     late can then vouch for transactions that the other members have yet to report.
@@ -88,7 +88,8 @@ def request_report(
     Raises: Rejected, Unavailable, Unreachable.
     """
     positions = {str(database): position for database, position in archived.items()}
-    request, sent_us = {"archive": archive, "replaces": replaces, "databases": positions}, now_us()
+    ids = {"archive": marker.id, "cluster": marker.cluster} if marker else {}
+    request, sent_us = {**ids, "replaces": replaces, "databases": positions}, now_us()
     try:
         response = _DECODER.decode(member.admin.report_archived(request, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
