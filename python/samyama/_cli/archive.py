@@ -68,7 +68,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
 @click.option(
     "--replace-archive",
     is_flag=True,
-    help="Switch a cluster that has another archive to this one. What the other one lacks is no longer retained.",
+    help="With --once: switch the cluster to this archive. What its previous one lacks is no longer retained.",
 )
 @click.option("--once", is_flag=True, help="Exit after catching up, or with 1 if that fails.")
 def command(
@@ -92,6 +92,11 @@ def command(
       samyama archive neo4j://127.0.0.1:7687 --to /mnt/archive
       samyama archive neo4j://127.0.0.1:7687 --to s3://backups/graph --keep 30d
     """
+    if replace_archive and not once:
+        # In the command line of a service, it would accept an unmounted volume at every start.
+        raise click.UsageError(
+            "--replace-archive requires --once; then start the archiver without it"
+        )
     log, stop = logging.getLogger("samyama.archive"), threading.Event()
     log.addHandler(EchoHandler())
     log.setLevel(logging.WARNING if once else logging.INFO)

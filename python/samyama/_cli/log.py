@@ -230,6 +230,8 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
         echo(f"CORRUPT {corruption}")
     for database in done.databases:
         echo(_describe_salvaged(database))
+    for path in done.quarantined:
+        echo(f"NOT INCLUDED: {path} may have other writes; run `samyama log salvage` on it")
     if done.is_new_cluster:
         echo("The other members may have acknowledged entries that this one never had.")
     suffix = ", as a new cluster without other members" if done.is_new_cluster else ""

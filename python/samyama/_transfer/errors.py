@@ -2,7 +2,7 @@
 
 from samyama.errors import CheckFailed
 
-__all__ = ["CorruptBackup", "BadInput"]
+__all__ = ["ChecksumMismatch", "CorruptBackup", "BadInput"]
 
 
 class CorruptBackup(CheckFailed):
@@ -11,3 +11,7 @@ class CorruptBackup(CheckFailed):
 
 class BadInput(CheckFailed):
     """The source contains data that cannot be loaded."""
+
+
+class ChecksumMismatch(CorruptBackup):
+    """A file was damaged after it was written."""

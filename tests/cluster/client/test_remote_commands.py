@@ -87,7 +87,7 @@ CASES = [
     Case("cluster remove 9 {http}", 4),
     Case("cluster transfer-leader {follower.id} {http}", midway="/leadership", interrupted=(3,)),
     # Last, because its other threads would keep sending requests while it is suspended.
-    Case("archive {uri} --to {new} --once", midway="/backup/"),
+    Case("archive {uri} --to {new} --once --replace-archive", midway="/backup/"),
 ]
 Run = Callable[..., Result]
 
@@ -252,7 +252,7 @@ def test_a_deny_halfway_never_gives_a_partial_graph(
 def test_the_archiver_stops_when_its_password_changes(cluster: Cluster, tmp_path: Path) -> None:
     create_user(cluster.leader(), "archiver", "admin")
     with samyama.connect(cluster.uri, auth=("archiver", PASSWORD)) as client:
-        archiver = Archiver(client, open_store(str(tmp_path)), Policy(), 60)
+        archiver = Archiver(client, open_store(str(tmp_path)), Policy(replaces_archive=True), 60)
         administer(cluster.leader(), "ALTER USER archiver SET PASSWORD 'another password'")
         with pytest.raises(AuthError):
             archiver.run(threading.Event(), 5)

@@ -174,7 +174,8 @@ def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     # After three rebuilds, the next one needs an operator.
     for group in (group_of(data, name) for name in ("differs", "damaged")):
         for index in range(3):
-            (data / f"quarantine/{group}-{index}").mkdir(parents=True)
+            (kept := data / f"quarantine/{group}-{index}").mkdir(parents=True)
+            (kept / "entries").touch()
 
     def quarantined() -> set[str]:
         status = victim.try_status()

@@ -233,6 +233,8 @@ def test_a_running_archiver_reports_and_repairs_its_marker(source: Source) -> No
     assert source.node.metrics("system")["samyama_archive_failures_total"] == before + 1
 
     running, marker = source.archiver(), source.directory / "archive/ARCHIVE"
+    marker.write_bytes(b"corrupt")
+    assert "a restore does not need it" in source.problems()
     marker.unlink()
     marker.mkdir()
     assert not running.run(threading.Event(), 2)
@@ -509,6 +511,8 @@ def test_a_rewound_cluster_does_not_continue_its_archive(
             archiver.run(threading.Event(), 1)
             return archiver
 
+        # This only registers the archive.
+        Archiver(samyama.connect(cluster.uri), store, Policy(), 60)
         node.kill()
         shutil.copytree(node.directory / "data", tmp_path / "old")
         for value in (1, 2):

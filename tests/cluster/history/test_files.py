@@ -210,10 +210,8 @@ def test_the_backlog_of_an_archive_survives_another_archiver_and_a_new_member(
             archive_once(cluster, archive := tmp_path / "archive")
             for _ in range(3):
                 query(cluster, "CREATE ()")
-            replaced.run(threading.Event(), 0)
-            (stop := threading.Event()).set()
-            replaced.run(stop)
-        assert "it was replaced" in replaced.problems["the archive"][0]
+            with pytest.raises(Rejected, match="it was replaced"):
+                replaced.run(threading.Event(), 60)
         for other in (previous, tmp_path / "unmounted"):
             assert "--replace-archive" in run("archive", cluster.uri, "--to", other, code=4)
         assert not [*tmp_path.glob("unmounted/*")]
@@ -236,8 +234,9 @@ def test_the_archiver_of_a_lost_cluster_does_not_vouch_for_its_successor(tmp_pat
         (node := cluster.node(1)).stop()
         shutil.rmtree(node.directory / "data")
         node.restart()
-        with pytest.raises(Rejected, match="the archive of another cluster"):
+        with pytest.raises(Rejected, match="the cluster was restored"):
             archiver.run(threading.Event(), 60)
+        run("archive", cluster.uri, "--to", tmp_path / "lost", "--once", code=4)
         assert "samyama_archive_lag_ms" not in node.metrics()
         run("archive", cluster.uri, "--to", tmp_path / "new", "--once")
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections import defaultdict
 
@@ -31,12 +30,8 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
 def test_the_table_and_a_live_node_agree() -> None:
     with Cluster(3) as cluster:
         for node in cluster:
-            admin = Admin(node.http)
-            ids = {
-                "archive": "any",
-                "cluster": json.loads(admin.report_archived({"databases": {}}, 60))["cluster"],
-            }
-            admin.report_archived(ids | {"databases": {"system/0": (0, 0, 0)}}, 60)
+            report = {"archive": "any", "replaces": "", "databases": {"system/0": (0, 0, 0)}}
+            Admin(node.http).report_archived(report, 60)
         _, leader_metrics = Admin(cluster.leader().http).get("/metrics")
         _, follower_metrics = Admin(cluster.followers()[0].http).get("/metrics")
     exposed, follower_families = families(leader_metrics), families(follower_metrics)

@@ -180,6 +180,8 @@ def test_a_promotion_keeps_the_files_of_the_lost_primary(
     [copy] = (path for node in cluster for path in node.directory.glob(f"data/{kept}"))
     if not is_quarantined:
         primary.stop()
+        whole = cli("log", "salvage", copy.parents[1], "--standalone", "--to", tmp_path / "whole")
+        assert f"NOT INCLUDED: {copy}" in whole
         cli("log", "salvage", copy, "--standalone", "--to", tmp_path / "salvaged")
         primary.restart(TIMEOUT_S)
         with samyama.open(tmp_path / "salvaged") as salvaged:

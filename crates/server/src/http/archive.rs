@@ -83,10 +83,9 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ArchiverReport {
-    /// The ids of the archive and its cluster. None only asks for the response.
+    /// The id of the archive. None only asks for the response.
     archive: Option<String>,
-    cluster: Option<String>,
-    /// The id of the registered archive, if the operator has chosen to replace it.
+    /// Asks to register the archive instead of the one with this id, which is empty if there is none.
     replaces: Option<String>,
     /// The last archived transaction, the age of the last verified restore point, and the number of new
     /// verification failures.
@@ -95,12 +94,11 @@ struct ArchiverReport {
 
 /// Ignores all archives but one, because another must not release the history that this one lacks.
 async fn accept_report(node_context: &Arc<NodeContext>, report: ArchiverReport) {
-    // A restored cluster may have the addresses and the database names of its predecessor.
-    let is_for_this_cluster = report.cluster.as_deref() == Some(&*node_context.system().uuid);
-    let Some(archive) = report.archive.filter(|_| is_for_this_cluster) else { return };
+    let Some(archive) = report.archive else { return };
     let registered = node_context.catalog().archive.clone();
     let is_registered = registered.as_deref() == Some(&*archive);
-    if !is_registered && registered.is_some() && registered.as_deref() != report.replaces.as_deref() {
+    // A restored cluster may have the id of its predecessor, whose archiver must not register by accident.
+    if !is_registered && report.replaces.as_deref() != Some(registered.as_deref().unwrap_or_default()) {
         return;
     }
     for database in node_context.databases() {
@@ -133,7 +131,7 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let Some(report) = report.and_then(Result::ok).filter(is_valid) else {
         return error_response(
             StatusCode::BAD_REQUEST,
-            "the body must be a JSON object with the ids of the `archive` and its `cluster`, and for each of the \
+            "the body must be a JSON object with the id of the `archive`, and for each of the \
              `databases` a transaction number, an age and a count",
             None,
         );

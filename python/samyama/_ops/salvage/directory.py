@@ -77,6 +77,8 @@ class Salvage(msgspec.Struct, frozen=True, kw_only=True):
     node: int
     #: Whether the new directory is a cluster of its own, with a new cluster id.
     is_new_cluster: bool
+    #: The directories of quarantined replicas that are not included. Each can be salvaged separately.
+    quarantined: list[str] = []
 
 
 @dataclass(slots=True)
@@ -172,8 +174,13 @@ def salvage(
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
         _build(target, identity, by_group, last_group)
+    kept = (entries.parent for entries in source.glob("quarantine/*/entries"))
     return Salvage(
-        corruptions=corruptions, databases=databases, node=identity.node, is_new_cluster=is_member
+        corruptions=corruptions,
+        databases=databases,
+        node=identity.node,
+        is_new_cluster=is_member,
+        quarantined=[str(path) for path in sorted(kept) if path not in discarded.values()],
     )
 
 

@@ -21,6 +21,7 @@ from samyama import _core
 from samyama._base import codes
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
+from samyama._client.retry import RetryPolicy
 from samyama._transfer.archive import clock, layout, retention
 from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Diverged, Follower, Policy
@@ -74,7 +75,7 @@ class Archiver:
     """Raises: SamyamaError, OSError: startup failed.
 
     Later failures are logged, and retried in the next round, unless no member accepts the password, or
-    another cluster has taken the place of all members.
+    the cluster no longer has this archive.
     """
 
     def __init__(self, client: Client, store: Store, policy: Policy, timeout_s: float) -> None:
@@ -83,15 +84,18 @@ class Archiver:
         self._login_error: AuthError | None = None
         self._members = self._look_up_members()
         first = self._first_report()
-        #: The id of the cluster, and its clock when the archiver began.
-        self._id, self._began_us = first.cluster, first.now_us
+        #: The cluster's time when the archiver began.
+        self._began_us = first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
-        self._replaces = first.archive if policy.replaces_archive else None
-        self._marker = layout.claim(store, self._id, None if self._replaces else first.archive)
+        required_id = None if policy.replaces_archive else first.archive
+        self._marker = layout.claim(store, first.cluster, required_id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         status = self._read_status()
         self._list(status)
+        # An archive with data was registered, so a cluster without one is a successor with the same id.
+        if first.archive != self._marker.id and (first.archive or not self._followers):
+            RetryPolicy(timeout_s).call(partial(self._register, first.archive or ""))
         self._clock, self._now_us = status.clock, first.now_us
         #: How far the cluster's time is from the local clock, or 0 if they agree.
         self._skew_us = 0
@@ -124,6 +128,22 @@ class Archiver:
             with suppress(Unavailable):
                 return request_report(member, {})
         return request_report(self._members[-1], {})
+
+    def _register(self, replaces: str) -> None:
+        for member in self._members:
+            with suppress(Unavailable):
+                report = request_report(member, {}, self._marker.id, replaces)
+                if report.archive == self._marker.id:
+                    return
+                if report.has_current_catalog and (report.archive or "") != replaces:
+                    raise self._not_registered()
+        raise Unavailable("`system` must accept a write to register the archive")
+
+    def _not_registered(self) -> Rejected:
+        return Rejected(
+            f"{self._store} is not the archive of this cluster: it was replaced, or the cluster was restored or"
+            " rolled back. Such a cluster repeats transaction numbers, so it needs an empty location"
+        )
 
     def run(self, stop: threading.Event, until_complete_s: float | None = None) -> bool:
         """Run until ``stop`` is set, plus one round. Returns whether everything from before the start is archived.
@@ -248,26 +268,19 @@ class Archiver:
         """Tell the members the state of the archive, and return their reports."""
         self._login_error = None
         archived = {member: self._positions(member) for member in self._members}
-        foreign: list[Member] = []
-
-        def request(member: Member) -> Report:
-            report = request_report(member, archived[member], self._marker, self._replaces)
-            if report.cluster != self._id:
-                foreign.append(member)
-                raise Rejected(f"{member.http} belongs to another cluster")
-            return report
 
         def attempt(member: Member) -> Report | None:
-            return self._attempt(f"node {member.id}", partial(request, member))
+            request = partial(request_report, member, archived[member], self._marker.id)
+            return self._attempt(f"node {member.id}", request)
 
-        valid = [report for report in pool.map(attempt, archived) if report is not None]
-        if len(foreign) == len(archived):
-            raise layout.other_cluster_error(self._store)
+        reports = [report for report in pool.map(attempt, archived) if report is not None]
+        valid = [report for report in reports if report.archive == self._marker.id]
+        if not valid and any(report.has_current_catalog for report in reports):
+            raise self._not_registered()
         if valid:
             for follower in self._followers.values():
                 follower.unreported_failures = 0
             self._observe_clock(valid)
-            self._check_registration(valid)
         # A download would wait for a member that hangs.
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
@@ -275,17 +288,6 @@ class Archiver:
         if not valid and self._login_error:
             raise self._login_error
         return valid
-
-    def _check_registration(self, reports: list[Report]) -> None:
-        registered = {report.archive for report in reports}
-        if self._marker.id in registered:
-            self._replaces = None
-            self.problems.pop("the archive", None)
-        elif registered - {None, self._replaces}:
-            reason = (
-                "it was replaced, so the members neither retain history nor raise alerts for it"
-            )
-            self._record_problem("the archive", reason)
 
     def _observe_clock(self, reports: list[Report]) -> None:
         for report in reports:

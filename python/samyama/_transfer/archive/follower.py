@@ -53,7 +53,7 @@ class Diverged(Rejected):
 
     def __init__(self, reason: str) -> None:
         super().__init__(
-            f"{reason}. If the cluster's disks were rolled back, it needs a new archive (--replace-archive)"
+            f"{reason}. If the cluster's disks were rolled back, it needs a new archive (--once --replace-archive)"
         )
 
 

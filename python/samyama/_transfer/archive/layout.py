@@ -30,10 +30,8 @@ __all__ = [
     "Database",
     "Progress",
     "LogFile",
-    "Marker",
     "SnapshotFile",
     "Timeline",
-    "other_cluster_error",
     "read_marker",
     "short_fingerprint",
     "claim",
@@ -268,23 +266,19 @@ def claim(store: Store, cluster: str, required_id: str | None) -> Marker:
             raise _has_another_archive(store)
         store.write_if_absent(MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()))))
     if (marker := read_marker(store)).cluster != cluster:
-        raise other_cluster_error(store)
+        raise Rejected(
+            f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
+            " so it needs an archive of its own: use an empty location"
+        )
     if required_id not in (None, marker.id):
         raise _has_another_archive(store)
     return marker
 
 
-def other_cluster_error(store: Store) -> Rejected:
-    return Rejected(
-        f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
-        " so it needs an archive of its own: use an empty location"
-    )
-
-
 def _has_another_archive(store: Store) -> Rejected:
     return Rejected(
         f"the cluster already has an archive, and it is not {store}. Check the location, and that it is mounted."
-        " To switch, pass --replace-archive: the members then stop retaining what the previous archive lacks"
+        " To switch, pass --once --replace-archive: the members then stop retaining what the previous archive lacks"
     )
 
 

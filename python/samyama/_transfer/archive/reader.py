@@ -25,7 +25,7 @@ from samyama._transfer.archive.replay import Replay, State, Target
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
-from samyama._transfer.errors import CorruptBackup
+from samyama._transfer.errors import ChecksumMismatch, CorruptBackup
 from samyama.errors import Rejected
 
 __all__ = ["Archive", "Verification"]
@@ -54,9 +54,12 @@ class Archive:
 
     def __init__(self, store: Store, report: Callable[[str], None]) -> None:
         self._store, self._report = store, report
-        layout.read_marker(store)
         #: Warnings about harmless corruption and omitted data.
         self.notes: list[str] = []
+        try:
+            layout.read_marker(store)
+        except ChecksumMismatch as corruption:
+            self.notes.append(f"{corruption}; a restore does not need it")
         self._status, self._clock = layout.Status({})
         # STATUS is written last, so it is read first.
         try:
@@ -238,14 +241,16 @@ class Archive:
         return None
 
     def _targets_before_drop(self, database: Database) -> Iterator[Target]:
-        """Yield the targets at which ``system`` may have a dropped database's topology and DENYs, best first."""
+        """Yield the targets at which ``system`` may have a dropped database's topology and DENYs, newest first."""
         progress = self._status.get(database, Progress(0, 0))
         times_us = [snapshot.time_us for snapshot in self._replay(database).timeline.snapshots]
-        yield (until := Target(time_us=max([progress.complete_us, *times_us]) + 1))
-        for row in self.transactions(SYSTEM.name, None, until):
+        until = Target(time_us=max([progress.complete_us, *times_us]) + 1)
+        # It may have been down for long before its drop.
+        seen_dropped = Target(time_us=progress.dropped_us + 1) if progress.dropped_us else Target()
+        for row in self.transactions(SYSTEM.name, until, seen_dropped):
             yield Target(row["txId"])
-        # If the database was down for long before its drop, those have expired.
-        for row in self.transactions(SYSTEM.name, until, Target()):
+        yield until
+        for row in self.transactions(SYSTEM.name, None, until):
             yield Target(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:

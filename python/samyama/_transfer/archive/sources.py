@@ -9,7 +9,7 @@ import msgspec
 
 from samyama._client.admin import Member
 from samyama._core import HistoryLog, now_us
-from samyama._transfer.archive.layout import ClockCorrection, Database, Marker
+from samyama._transfer.archive.layout import SYSTEM, ClockCorrection, Database
 from samyama.errors import Unavailable, Unreachable
 
 __all__ = ["Archived", "Report", "Source", "request_report", "fetch_log"]
@@ -60,6 +60,11 @@ class Report(NamedTuple):
     skew_us: int
     corrections: list[ClockCorrection]
 
+    @property
+    def has_current_catalog(self) -> bool:
+        """Whether it is from the leader of ``system``. Another member may not know the registered archive yet."""
+        return SYSTEM in self.sources and self.sources[SYSTEM].complete_us is not None
+
 
 class _Response(msgspec.Struct):
     cluster: str
@@ -75,12 +80,13 @@ _DECODER = msgspec.json.Decoder(_Response)
 def request_report(
     member: Member,
     archived: dict[Database, Archived],
-    marker: Marker | None = None,
+    archive: str | None = None,
     replaces: str | None = None,
 ) -> Report:
     """Send a member the state of each database's archive.
 
-    It only accepts that from the archive that its cluster has registered, or from one that ``replaces`` it.
+    It only accepts that from the ``archive`` that its cluster has registered. ``replaces`` asks to register it
+    instead of the one with this id, which is empty if there is none.
 
     ``complete_us`` is capped at the time of the request. Neither a fast clock nor a deposed leader that responds
     late can then vouch for transactions that the other members have yet to report.
@@ -88,8 +94,7 @@ def request_report(
     Raises: Rejected, Unavailable, Unreachable.
     """
     positions = {str(database): position for database, position in archived.items()}
-    ids = {"archive": marker.id, "cluster": marker.cluster} if marker else {}
-    request, sent_us = {**ids, "replaces": replaces, "databases": positions}, now_us()
+    request, sent_us = {"archive": archive, "replaces": replaces, "databases": positions}, now_us()
     try:
         response = _DECODER.decode(member.admin.report_archived(request, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:

@@ -18,7 +18,7 @@ from samyama._ops.cluster.seeding import GraphSeed
 from samyama._ops.inspect import Corruption
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
-from samyama._transfer.errors import CorruptBackup
+from samyama._transfer.errors import ChecksumMismatch, CorruptBackup
 from samyama._transfer.pipeline import Progress
 
 __all__ = [
@@ -92,7 +92,7 @@ def load_checked(content: bytes, type: type[T], expected: tuple[str, int], name:
     """Parse the output of :func:`dump_checked`, checking its format and version. Raises: CorruptBackup."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
-        raise CorruptBackup(f"{name}: checksum mismatch")
+        raise ChecksumMismatch(f"{name}: checksum mismatch")
     try:
         header = msgspec.json.decode(text, type=_Header)
         if (header.format, header.version) != expected:
