@@ -17,6 +17,23 @@ const NS_PER_SECOND: i64 = 1_000_000_000;
 /// Slightly below the range of Cypher's nine-digit years.
 const SECONDS_MAX: u64 = 31_000_000_000_000_000;
 
+/// The default time zone or coordinate system of a column.
+pub struct ColumnDefault<'a> {
+    name: Option<&'a str>,
+    /// Resolved when a timestamp first needs it.
+    zone: OnceLock<TimestampZone>,
+}
+
+impl<'a> ColumnDefault<'a> {
+    pub fn new(name: Option<&'a str>) -> Self {
+        Self { name, zone: OnceLock::new() }
+    }
+
+    fn zone_at(&self, utc_seconds: i64) -> Option<Zone> {
+        self.zone.get_or_init(|| TimestampZone::new(self.name.unwrap_or("UTC"))).at(utc_seconds)
+    }
+}
+
 /// The layouts in which Python passes a column.
 pub enum Cells<'a> {
     /// Floats for [`ColumnType::Float`], otherwise integers.
@@ -41,10 +58,7 @@ pub struct Column<'a> {
     /// The column's field in the header, for messages.
     pub name: &'a str,
     pub kind: ColumnType,
-    /// The default time zone or coordinate system.
-    pub default: Option<&'a str>,
-    /// `default` as a time zone, once a timestamp has needed it.
-    pub zone: OnceLock<TimestampZone>,
+    pub default: ColumnDefault<'a>,
     /// The resolution of numeric time values.
     pub ticks_per_second: i64,
     /// One bit for each row, which is 0 for null. None if there are no nulls.
@@ -87,7 +101,7 @@ impl<'a> Column<'a> {
             _ if self.is_null(row) => Ok(Value::Null),
             Cells::Numbers(numbers) => self.convert_number(i64::from_ne_bytes(numbers[row])),
             Cells::Texts { offsets, bytes } => {
-                text::value(&bytes[range(offsets, row)], self.kind, self.default)
+                text::value(&bytes[range(offsets, row)], self.kind, self.default.name)
             }
             Cells::Lists { offsets, items, coordinate_type, dimensions } => {
                 let values: Vec<_> =
@@ -121,17 +135,13 @@ impl<'a> Column<'a> {
             ColumnType::Float => Ok(Value::Float(f64::from_bits(number.cast_unsigned()))),
             ColumnType::Boolean => Ok(Value::Boolean(number != 0)),
             ColumnType::Date => Ok(Value::Date(Date { days: number })),
-            kind => self.convert_ticks(number).ok_or_else(|| match self.default {
-                Some(name) if self.zone_at(0).is_none() => {
+            kind => self.convert_ticks(number).ok_or_else(|| match self.default.name {
+                Some(name) if self.default.zone_at(0).is_none() => {
                     format!("the time zone `{name}` is unknown")
                 }
                 _ => format!("{number} is out of range for {}", kind.name()),
             }),
         }
-    }
-
-    fn zone_at(&self, utc_seconds: i64) -> Option<Zone> {
-        self.zone.get_or_init(|| TimestampZone::new(self.default.unwrap_or("UTC"))).at(utc_seconds)
     }
 
     fn convert_ticks(&self, ticks: i64) -> Option<Value> {
@@ -144,9 +154,11 @@ impl<'a> Column<'a> {
                 Value::LocalTime(LocalTime { nanoseconds: (ticks * tick_ns) as u64 })
             }
             ColumnType::LocalDateTime => Value::LocalDateTime(LocalDateTime { seconds, nanoseconds }),
-            ColumnType::DateTime => {
-                Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone: self.zone_at(seconds)? }))
-            }
+            ColumnType::DateTime => Value::DateTime(Arc::new(DateTime {
+                seconds,
+                nanoseconds,
+                zone: self.default.zone_at(seconds)?,
+            })),
             ColumnType::Duration => Value::Duration(Arc::new(Duration {
                 months: 0,
                 days: 0,

@@ -10,7 +10,7 @@ mod text;
 
 use samyama_graph::{KeyId, LabelId, NodeId, SnapshotBuilder, TypeId, Value};
 
-pub use column::{Cells, Column};
+pub use column::{Cells, Column, ColumnDefault};
 use keys::{ImportKey, KeyIndex};
 pub use kind::ColumnType;
 pub use text::value as parse_value;

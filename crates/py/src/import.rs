@@ -1,13 +1,13 @@
 //! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama._transfer.encoder`.
 
-use std::sync::OnceLock;
-
 use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::pybacked::PyBackedBytes;
 use samyama_graph::{CoordinateType, KeyId, SnapshotBuilder};
-use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, RejectReason};
+use samyama_import::{
+    Cells, Column, ColumnDefault, ColumnType, EncodedRows, Encoder, KeyColumn, RejectReason,
+};
 
 use crate::convert::values_to_rust;
 use crate::panics::detached;
@@ -48,8 +48,7 @@ impl Buffers {
         Ok(Column {
             name: &self.name,
             kind: ColumnType::from_name(&self.kind).ok_or_else(|| unknown_type(&self.kind))?,
-            default: self.default.as_deref(),
-            zone: OnceLock::new(),
+            default: ColumnDefault::new(self.default.as_deref()),
             ticks_per_second: self.ticks_per_second,
             valid: self.valid.as_deref(),
             cells,
