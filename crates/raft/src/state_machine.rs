@@ -49,7 +49,7 @@ pub trait SnapshotSource: Send + Sync {
 /// snapshot itself. Only `open`, `receive` and `close` may block.
 pub trait HistoryFiles: Send + Sync {
     fn list(&self) -> Vec<String>;
-    /// Returns the name of a file that would have the content that is missing here, if it is time to ask for it.
+    /// Returns the name of a file that would have the content that is missing here, unless one is being received.
     fn lost(&self) -> Option<String>;
     /// Returns the files with any content of another member's file, newest first. Content that is not in a
     /// file yet is written to one soon, for the member's next request.

@@ -112,6 +112,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     log_corruption: str | None = None
     #: The directories in ``quarantine``, which have the old files of rebuilt replicas.
     preserved_replicas: list[str] = []
+    #: Why the files of a discarded replica cannot be moved to quarantine/.
+    preserve_error: str | None = None
     #: Why the node has failed and must be stopped.
     fatal: str | None = None
     #: Why the node's replica of ``system`` is quarantined.

@@ -63,10 +63,14 @@ impl<T: Runtime> Member<T> {
         &self.inner.watched.applying
     }
 
-    /// Asks a peer for the history that is missing here. `attempt` selects the peer.
-    pub(crate) async fn request_lost_history(&self, attempt: usize) {
+    /// See [`crate::HistoryFiles::lost`].
+    pub(crate) fn lost_history(&self) -> Option<String> {
+        self.inner.server.history.as_ref()?.lost()
+    }
+
+    /// Asks a peer for a history file. `attempt` selects the peer.
+    pub(crate) async fn request_history(&self, name: String, attempt: usize) {
         let inner = &self.inner;
-        let Some(name) = inner.server.history.as_ref().and_then(|files| files.lost()) else { return };
         let others = inner.cluster_membership.others();
         if let Some(node) = others.iter().nth(attempt % others.len().max(1)) {
             // It stays missing until it has arrived, so a later attempt retries a failure.

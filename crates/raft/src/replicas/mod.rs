@@ -194,6 +194,8 @@ struct ReplicaManager<T: Runtime> {
     suspects: Mutex<BTreeSet<GroupId>>,
     /// The last result of [`GroupDisks::preserved`].
     preserved: Mutex<Vec<String>>,
+    /// Why the last attempt to set the files of a replica aside has failed.
+    preserve_errors: Mutex<BTreeMap<GroupId, String>>,
 }
 
 #[derive(Default)]
@@ -232,6 +234,7 @@ impl<T: Runtime> Replicas<T> {
             is_stopping: AtomicBool::new(false),
             quarantines: AtomicU64::new(0),
             preserved: Mutex::default(),
+            preserve_errors: Mutex::default(),
             suspects: Mutex::default(),
         });
         let weak = Arc::downgrade(&node);
@@ -280,6 +283,11 @@ impl<T: Runtime> Replicas<T> {
     /// Returns the directories with the files of rebuilt replicas, as of a few seconds ago.
     pub fn preserved(&self) -> Vec<String> {
         self.0.preserved.lock().clone()
+    }
+
+    /// Returns why the files of a discarded replica cannot be set aside, if that keeps failing for any.
+    pub fn preserve_error(&self) -> Option<String> {
+        self.0.preserve_errors.lock().values().next().cloned()
     }
 
     /// Returns the replicas that should be scrubbed now, because they differ from another one. The system

@@ -1,5 +1,6 @@
 //! Repairs damaged replicas from their peers, and keeps the evidence.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,6 +17,9 @@ use crate::runtime::Runtime;
 use crate::{GroupId, LogIndex};
 
 const INTERVAL: Duration = Duration::from_secs(5);
+/// Often no peer has the missing history, so the requests slow down. The period is prime so that they reach every peer.
+const EAGER_ROUNDS: usize = 10;
+const PERIOD_ROUNDS: usize = 13;
 /// A replica that is damaged more often needs an operator, and its copies must not fill the disk.
 const PRESERVED_MAX: usize = 3;
 const COPYING: &str = "entries.tmp";
@@ -23,15 +27,25 @@ const COPYING: &str = "entries.tmp";
 /// Requests lost history files, and notices when the operator deletes preserved directories.
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     node.list_preserved().await;
-    for attempt in 0.. {
+    // For how many rounds each file has been missing.
+    let mut rounds = BTreeMap::<(GroupId, String), usize>::new();
+    loop {
         T::Rt::sleep(INTERVAL).await;
         if !node.preserved.lock().is_empty() {
             node.list_preserved().await;
         }
-        let members = node.members();
-        join_all(members.iter().chain([&node.system]).map(|member| member.request_lost_history(attempt)))
+        let mut members = node.open.lock().clone();
+        members.insert(GroupId::SYSTEM, node.system.clone());
+        let lost = members.iter().filter_map(|(group, member)| Some((*group, member.lost_history()?)));
+        rounds = lost.map(|file| (file.clone(), rounds.get(&file).map_or(0, |round| round + 1))).collect();
+        let due = rounds.iter().filter(|(_, round)| is_due(**round));
+        join_all(due.map(|((group, name), round)| members[group].request_history(name.clone(), *round)))
             .await;
     }
+}
+
+fn is_due(round: usize) -> bool {
+    round < EAGER_ROUNDS || round.is_multiple_of(PERIOD_ROUNDS)
 }
 
 impl<T: Runtime> ReplicaManager<T> {
@@ -69,6 +83,10 @@ impl<T: Runtime> ReplicaManager<T> {
         });
         let preserved = preserving.await;
         log.close().await;
+        match &preserved {
+            Ok(_) => self.preserve_errors.lock().remove(&group),
+            Err(error) => self.preserve_errors.lock().insert(group, error.to_string()),
+        };
         tracing::warn!("discarded this replica; its files are kept in {}", preserved?);
         self.list_preserved().await;
         Ok(())

@@ -502,6 +502,7 @@ impl<T: Runtime> Reconciler<T> {
         }
         self.failures.remove(&group);
         self.node.states.lock().remove(&group);
+        self.node.preserve_errors.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
         // After a restart a stale catalog may briefly contain the group again, and the tombstone keeps a
         // half-deleted replica closed. The tombstone is optional on a full disk, where dropping a database

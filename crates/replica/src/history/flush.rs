@@ -67,9 +67,7 @@ impl History {
         );
         // If this fails, the file is found to be corrupt again after a restart.
         drop(directory.publish(name, &format!("{name}{CORRUPT_SUFFIX}")));
-        let mut index = self.index.lock();
-        index.corrupt.push(name.into());
-        index.repair_rounds = 0;
+        self.index.lock().corrupt.push(name.into());
     }
 
     /// Releases the directory. The newest unarchived files stay readable, even if the database is dropped.

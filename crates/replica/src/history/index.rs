@@ -32,8 +32,6 @@ pub(super) struct HistoryIndex {
     pub anomalies: Anomalies,
     /// The corrupt files that were set aside, until a peer has sent their transactions.
     pub corrupt: Vec<String>,
-    /// For how many rounds of the repair task transactions have been missing.
-    pub repair_rounds: u64,
     /// The last transaction that an archiver has confirmed, and that number as stored on disk.
     pub archived: Option<u64>,
     pub stored_archived: Option<u64>,

@@ -16,9 +16,6 @@ use super::index::HistoryIndex;
 const RECEIVING: &str = "receive.tmp";
 /// A transfer without a chunk for this long was abandoned.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// Often no peer has more, so the requests slow down. The period is prime so that they reach every peer.
-const EAGER_REPAIR_ROUNDS: u64 = 10;
-const REPAIR_PERIOD_ROUNDS: u64 = 13;
 
 pub(super) struct IncomingFile {
     name: String,
@@ -43,15 +40,9 @@ impl HistoryFiles for History {
         if last_chunk_at.is_some_and(|at| self.host.now() < at + CHUNK_TIMEOUT) {
             return None;
         }
-        let mut index = self.index.lock();
+        let index = self.index.lock();
         let range = (index.expired.number, index.base().number);
-        if !index.lacks(range) || index.is_full() {
-            return None;
-        }
-        index.repair_rounds += 1;
-        let is_due = index.repair_rounds <= EAGER_REPAIR_ROUNDS
-            || index.repair_rounds.is_multiple_of(REPAIR_PERIOD_ROUNDS);
-        is_due.then(|| file_name(range))
+        (index.lacks(range) && !index.is_full()).then(|| file_name(range))
     }
 
     fn offer(&self, name: &str) -> Vec<String> {

@@ -45,6 +45,7 @@ pub fn page(handlers: &Handlers) -> String {
         "rolled_back_members": rolled_back,
         "log_corruption": *handlers.scrubber.log_corruption.lock(),
         "preserved_replicas": handlers.node_context.replicas().map(Replicas::preserved).unwrap_or_default(),
+        "preserve_error": handlers.node_context.replicas().and_then(Replicas::preserve_error),
         "fatal": lifecycle.failure().map(|reason| reason.to_string()).or_else(|| status.fatal.clone()),
         "draining": lifecycle.is_draining(),
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),

@@ -178,6 +178,12 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
                 f" {'ahead' if offset_ms > 0 else 'behind'}",
                 advice="fix its time synchronization; unless a majority outvotes it, commit times are unreliable",
             )
+        if status.preserve_error:
+            yield Finding(
+                severity="warning",
+                text=f"node {status.id} cannot move a discarded replica to quarantine/: {status.preserve_error}",
+                advice="free disk space, or fix that directory; the node keeps the replica's files and retries",
+            )
         for name in status.preserved_replicas:
             yield Finding(
                 severity="note",
