@@ -16,18 +16,15 @@ from pathlib import Path
 from types import FrameType
 
 import click
-import msgspec
 
-from samyama._base.directory import check_not_foreign
 from samyama._base.exit_codes import Exit
 from samyama._cli.config_command import config_option
 from samyama._cli.failures import DiskFailed, NodeFailed, report
 from samyama._cli.output import echo
-from samyama._engine import CONSOLE
 from samyama._engine.config import ConfigError, load
-from samyama._engine.config.history_limits import write_history_limits
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Settings
+from samyama._engine.node import start_node
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
@@ -179,7 +176,7 @@ def run(settings: Settings, procedures: Definitions) -> None:
     """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
-    from samyama._core import Node, meter_process
+    from samyama._core import meter_process
 
     # Not an Event: its lock is not reentrant, so nested signal handlers would deadlock.
     stop_requested = False
@@ -195,12 +192,8 @@ def run(settings: Settings, procedures: Definitions) -> None:
     for number in numbers:
         signal.signal(number, stop)
     with _invalid_settings():
-        if directory := settings.node.data_directory:
-            check_not_foreign(Path(directory))
         compilers = CompilerPool(meter_process)
-        node = Node.start(msgspec.json.encode(settings).decode(), procedures, CONSOLE, compilers)
-    if directory:
-        write_history_limits(Path(directory), settings.history)
+        node = start_node(settings, procedures, compilers)
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
     trimmed_at = time.monotonic()

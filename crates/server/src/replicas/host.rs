@@ -12,6 +12,7 @@ use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::state::ReplicaState;
+use samyama_session::history::retention;
 use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 use tokio::runtime::Handle;
@@ -70,9 +71,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         let _serving = self.serving.enter();
         let replica = reconciler::replica(&self.config, &self.memory);
         // Retention only sees a replica once it has caught up, which may evict history before.
-        if self.catalog.load().archive.is_some() {
-            replica.history.await_archiver();
-        }
+        retention::hold_for_archive(&replica.history, &self.catalog.load());
         if let Some(data) = self.node_context.upgrade().and_then(|node| node.settings.data_directory.clone())
         {
             replica.set_vector_directory(data, ["groups", &group.to_string(), "vectors"].iter().collect());

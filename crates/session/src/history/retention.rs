@@ -7,6 +7,8 @@ use samyama_base::clock::{microseconds, now_ns, since_boot};
 use samyama_base::os_usage::file_system;
 use samyama_base::panics;
 use samyama_config::Config;
+use samyama_replica::catalog::SystemCatalog;
+use samyama_replica::history::History;
 use samyama_replica::history::memory::{NodeMemory, RecordMemory};
 use samyama_replica::history::retention::{DiskShare, HistoryLimits, HistoryUsage};
 
@@ -54,6 +56,13 @@ pub fn limits(config: &Config, memory: &Arc<MemoryManager>) -> HistoryLimits {
     }
 }
 
+/// Retains the whole history until an archiver reports on it, if the cluster has registered an archive.
+pub fn hold_for_archive(history: &History, catalog: &SystemCatalog) {
+    if catalog.archive.is_some() {
+        history.await_archiver();
+    }
+}
+
 /// The time from which retention counts. A clock that is wrongly ahead must not expire the history.
 #[derive(Default)]
 struct RetentionClock(Option<(i128, Duration)>);
@@ -85,12 +94,9 @@ pub async fn limit_histories(node_context: Arc<NodeContext>, retention: Duration
 
 fn enforce(node_context: &NodeContext, oldest_us: u64) {
     let mut histories = node_context.closed_histories.evict_expired();
-    let has_archiver = node_context.catalog().archive.is_some();
+    let catalog = node_context.catalog();
     for database in node_context.databases() {
-        // A replica that is created while the archiver is down gets no report.
-        if has_archiver {
-            database.replica.history.await_archiver();
-        }
+        hold_for_archive(&database.replica.history, &catalog);
         database.historical_graphs.drop_unused();
         database.archived.update(&database.replica.history);
         histories.push(Arc::clone(&database.replica.history));

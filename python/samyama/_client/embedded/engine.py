@@ -9,14 +9,11 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import NamedTuple
 
-import msgspec
-
 from samyama import _core
-from samyama._base.directory import check_not_foreign, is_data_directory, scratch_directory
+from samyama._base.directory import is_data_directory, scratch_directory
 from samyama._client.embedded.read_only import copy_database
 from samyama._client.embedded.settings import Options
-from samyama._engine import CONSOLE
-from samyama._engine.config.history_limits import write_history_limits
+from samyama._engine.node import start_node
 from samyama._engine.procedures import host
 from samyama._engine.procedures.user_code import InProcess, ThreadState
 from samyama._engine.procedures.user_procedures import UserProcedures
@@ -58,17 +55,12 @@ class Engine:
             directory = options.path
             if options.path and options.read_only:
                 copy_database(options.path, directory := stack.enter_context(scratch_directory()))
-            elif directory:
-                check_not_foreign(directory)
             settings = options.settings_for(directory)
             self.procedures = UserProcedures(settings)
             stack.callback(self.procedures.close)
-            document = msgspec.json.encode(settings).decode()
-            self.node = _core.Node.start(
-                document, self.procedures.definitions, CONSOLE, read_only=options.read_only
+            self.node = start_node(
+                settings, self.procedures.definitions, read_only=options.read_only
             )
-            if directory:
-                write_history_limits(directory, settings.history)
             self._resources = stack.pop_all()
         self._is_stopped = False
 

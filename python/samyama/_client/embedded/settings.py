@@ -41,11 +41,13 @@ class Options:
         if read_only and self.path is None:
             raise ValueError("read_only needs the path of a database")
         self.read_only, self.log_level = read_only, log_level
-        #: The names of the given settings, or None if all were given.
-        self._given: set[str] | None = None
+        #: The history settings that default to those of the directory.
+        self._inherited: list[str] = []
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
-            self._given = set(overrides)
+            self._inherited = [
+                key for key in History.__struct_fields__ if f"history.{key}" not in overrides
+            ]
             settings = _with_defaults(overrides)
         self.settings = with_absolute_paths(settings)
 
@@ -57,11 +59,10 @@ class Options:
             node = replace(
                 node, id=node_id_of(directory) or 1, data_directory=str(directory.resolve())
             )
-        if directory and self._given is not None:
             defaults = _history_defaults(directory).items()
             history = replace(
                 history,
-                **{key: value for key, value in defaults if f"history.{key}" not in self._given},
+                **{key: value for key, value in defaults if key in self._inherited},
             )
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import errno
 import struct
 import zlib
-from contextlib import suppress
 from pathlib import Path
 
 from samyama._base.directory import create_durable, sync_directory
@@ -32,12 +32,16 @@ def read_history_limits(directory: Path) -> tuple[int, int] | None:
 
 
 def write_history_limits(directory: Path, history: History) -> None:
-    """The caller must hold the lock of the directory."""
+    """The caller must hold the lock of the directory. Raises: OSError."""
     path, limits = directory / _NAME, (history.bytes_max, history.unarchived_bytes_max)
-    # A node must start on a full disk, especially with a lower limit.
-    with suppress(OSError):
-        if read_history_limits(directory) != limits:
-            with create_durable(temporary := path.with_suffix(".tmp"), may_exist=True) as file:
-                file.write(_with_checksum(_LIMITS.pack(*limits)))
-            temporary.replace(path)
-            sync_directory(directory)
+    if read_history_limits(directory) == limits:
+        return
+    try:
+        with create_durable(temporary := path.with_suffix(".tmp"), may_exist=True) as file:
+            file.write(_with_checksum(_LIMITS.pack(*limits)))
+        temporary.replace(path)
+        sync_directory(directory)
+    except OSError as error:
+        # A node must start on a full disk, especially with a lower limit.
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT, errno.EFBIG):
+            raise
