@@ -20,6 +20,7 @@ use samyama_session::node::resources::SessionState;
 use samyama_session::procedures::may_terminate;
 use samyama_session::run::relay::{await_committed, is_on_leader, leader_state};
 use samyama_session::shares::memory::Charge;
+use tokio::runtime::Handle;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
 use crate::interpreter;
@@ -139,7 +140,7 @@ impl ReadScope {
 }
 
 /// Frees a Python object immediately instead of the next time a thread takes the GIL.
-struct OwnedObject(Option<Py<PyAny>>);
+pub struct OwnedObject(Option<Py<PyAny>>);
 
 impl Drop for OwnedObject {
     fn drop(&mut self) {
@@ -147,9 +148,21 @@ impl Drop for OwnedObject {
     }
 }
 
+/// The undo log of a statement. It is freed in the background, because the writer must not wait for the GIL.
+struct UndoLog(Option<Arc<OwnedObject>>, Handle);
+
+impl Drop for UndoLog {
+    fn drop(&mut self) {
+        let object = self.0.take();
+        self.1.spawn_blocking(move || drop(object));
+    }
+}
+
 pub enum AlgorithmRequest {
     /// The argument is the catalog for a leader that has none yet.
     Caller(Py<PyAny>),
+    /// The argument is the undo log for a statement that has none yet.
+    UndoLog(OwnedObject),
     IsOnLeader,
     MayTerminate(String),
     IsYielded(String),
@@ -199,6 +212,7 @@ impl AlgorithmRequest {
         };
         Ok(match request.get_type().name()?.to_str()? {
             "DescribeCaller" => Self::Caller(field("new_catalog")?.unbind()),
+            "GetUndoLog" => Self::UndoLog(OwnedObject(Some(field("new_log")?.unbind()))),
             "IsOnLeader" => Self::IsOnLeader,
             "MayTerminate" => Self::MayTerminate(field("user")?.extract()?),
             "IsYielded" => Self::IsYielded(field("column")?.extract()?),
@@ -238,6 +252,7 @@ impl AlgorithmRequest {
     ) -> Result<AlgorithmStep, ExecError> {
         Ok(AlgorithmStep::Reply(match self {
             Self::Caller(catalog) => caller(catalog, session, context)?,
+            Self::UndoLog(new) => undo_log(new, context),
             Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(session, context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(session, context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
@@ -298,6 +313,17 @@ fn caller(
             .chain(fields.map(AlgorithmReply::Value))
             .collect(),
     ))
+}
+
+/// Returns the undo log of the statement and the number of its run, or null for a read.
+fn undo_log(new: OwnedObject, context: &dyn ProcedureContext) -> AlgorithmReply {
+    match context.caller().waits.undo_log(|| UndoLog(Some(Arc::new(new)), Handle::current())) {
+        Some((UndoLog(Some(log), _), run)) => AlgorithmReply::List(vec![
+            AlgorithmReply::Shared(Arc::<OwnedObject>::clone(log)),
+            AlgorithmReply::Value(Value::Integer(run.cast_signed())),
+        ]),
+        _ => AlgorithmReply::Value(Value::Null),
+    }
 }
 
 impl AlgorithmReply {

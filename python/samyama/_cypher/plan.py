@@ -1176,6 +1176,7 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: How long a batch is retried after transient errors, before ``on_error`` applies.
     retry_seconds: Expression | None = None
     #: Whether ``outer`` runs once for each input row, so that it sees what was committed for the earlier ones.
+    #: Consecutive stages of this kind form a pipeline.
     per_row: bool = False
 
 

@@ -45,6 +45,21 @@ def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -
         return connection.run(query, {"name": name}).rows
 
 
+def test_a_forwarded_transaction_projects_writes_and_drops(cluster: Cluster) -> None:
+    write = "CALL gds.degree.write($name, {writeProperty: 'degree'}) YIELD nodePropertiesWritten"
+    total = "MATCH (n) RETURN sum(n.degree)"
+    drop = "CALL gds.graph.drop($name) YIELD nodeCount"
+    with connect(cluster.followers()[0], "neo4j") as connection:
+        connection.begin()
+        values = [
+            connection.run(query, {"name": "brief"}).value
+            for query in (PROJECT, total, write, total, drop)
+        ]
+        connection.commit()
+    assert values == [3, 0, 3, 3, 3]
+    administer(cluster.nodes[0], "MATCH (n) REMOVE n.degree")
+
+
 def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
     first, other = cluster.followers()
     assert read(

@@ -301,7 +301,7 @@ def test_write_mode_follows_a_match_and_commits_independently() -> None:
         with pytest.raises(samyama.SamyamaError, match="run the writes before it separately"):
             db.execute(f"{lock} WITH count(*) AS locked {write}")
         (transaction := session.begin_transaction()).run(lock).consume()
-        with pytest.raises(neo4j.exceptions.Neo4jError, match="cannot follow other statements"):
+        with pytest.raises(neo4j.exceptions.Neo4jError, match="cannot follow a write"):
             transaction.run(write).consume()
         assert db.execute("MATCH (n)-[:T]->() RETURN count(*), count(n.locked)").values() == [
             [16, 0]

@@ -251,6 +251,7 @@ pub struct Batched {
     /// Whether to append a column with the batch's status map.
     pub status: bool,
     /// Whether `outer` runs once for each input row, so that it sees what was committed for the earlier ones.
+    /// Consecutive stages of this kind form a pipeline.
     pub per_row: bool,
 }
 

@@ -6,15 +6,17 @@
 //!
 //! Parts 1 and 2 are a stage, and a query can have several. Clauses that write outside of such a CALL are a
 //! stage, too, and one transaction. So is a procedure that commits its own transactions, such as
-//! `apoc.periodic.iterate`.
+//! `apoc.periodic.iterate`. Consecutive stages that run per row form a pipeline: a row passes through all of
+//! them before the next one starts.
 //!
 //! Only the leader does this. Other members forward the text of the query to it. The rows that the batches
 //! return are kept until the end, and count towards the memory limit of the query.
 
+use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures_util::future::Either;
+use futures_util::future::{BoxFuture, Either};
 use samyama_api::{Failure, codes};
 use samyama_base::clock::now_ns;
 use samyama_exec::expression::value_bytes;
@@ -47,14 +49,22 @@ use crate::shares::memory::Charge;
 
 type BatchRows = Vec<Vec<Value>>;
 
-/// The accumulated result of the batches.
-struct BatchProgress {
+/// The rows that a stage returns.
+#[derive(Default)]
+struct StageOutput {
     rows: BatchRows,
-    /// Whether a later stage or the client needs them.
-    keeps_rows: bool,
+    /// Whether neither a later stage nor the client needs them.
+    is_discarded: bool,
     /// The size of `rows`.
     bytes: usize,
     charge: Option<Charge>,
+}
+
+/// The accumulated result of the batches.
+struct BatchProgress {
+    output: StageOutput,
+    /// The view that the first stage reads. Later stages read the newest.
+    first_view: Option<View>,
     counters: Counters,
     /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
@@ -122,10 +132,8 @@ impl ClientSession {
         let _pin = pending.admitted.settings.database.raft.member().map(Member::pin_leadership);
         let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
         let mut progress = BatchProgress {
-            rows: Vec::new(),
-            keeps_rows: true,
-            bytes: 0,
-            charge: None,
+            output: StageOutput::default(),
+            first_view: Some(published.view.clone()),
             counters: Counters::default(),
             index: published.index,
             leader: published.leader,
@@ -133,7 +141,7 @@ impl ClientSession {
             has_committed: false,
             started_ns: now_ns(),
         };
-        let running = self.run_parts(pending, published.view.clone(), &mut progress).await;
+        let running = self.run_parts(pending, &mut progress).await;
         running.map_err(|attempt_error| match attempt_error {
             _ if !progress.has_committed => attempt_error,
             error => {
@@ -148,47 +156,77 @@ impl ClientSession {
     async fn run_parts(
         &self,
         pending: &Pending,
-        view: View,
         progress: &mut BatchProgress,
     ) -> Result<Running, AttemptError<Failure>> {
         let plan = &pending.admitted.prepared.plan;
-        let mut first_view = Some(view);
-        for (at, stage) in plan.stages().iter().enumerate() {
-            let rows = (at > 0).then(|| std::mem::take(&mut progress.rows));
-            // These rows stay in memory while the stage produces its own.
-            let _charge = progress.charge.take();
-            (progress.bytes, progress.keeps_rows) =
-                (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
+        let pipelines: Vec<_> =
+            plan.stages().chunk_by(|first, second| first.per_row && second.per_row).collect();
+        for (at, stages) in pipelines.iter().enumerate() {
+            let is_discarded = at + 1 == pipelines.len() && !plan.root().input.uses_batch_rows();
+            let input = replace(&mut progress.output, StageOutput { is_discarded, ..StageOutput::default() });
+            self.run_pipeline(pending, stages, (at > 0).then_some(input), progress).await?;
+        }
+        Ok(self.finish_batches(pending, progress).await?)
+    }
+
+    /// Runs stages depth-first, and appends the rows of the last one to the output.
+    fn run_pipeline<'a>(
+        &'a self,
+        pending: &'a Pending,
+        stages: &'a [Batched],
+        input: Option<StageOutput>,
+        progress: &'a mut BatchProgress,
+    ) -> BoxFuture<'a, Result<(), AttemptError<Failure>>> {
+        Box::pin(async move {
+            let Some((stage, later)) = stages.split_first() else { return Ok(()) };
+            // The input stays in memory while the stage produces its own rows.
+            let (rows, _charge) = input.map(|input| (input.rows, input.charge)).unzip();
             let inputs = match rows {
                 Some(rows) if stage.per_row => rows.into_iter().map(|row| Some(vec![row])).collect(),
                 rows => vec![rows],
             };
             for rows in inputs {
-                let view = first_view.take();
-                let view =
-                    view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
-                let outer = self.outer_part(pending, &stage.outer, rows, progress);
-                match &stage.inner {
-                    Some(inner) => self.run_stage(pending, (stage, inner), outer, view, progress).await?,
-                    None if stage.outer.kind() == PlanKind::Read => {
-                        self.run_committing_call(pending, outer, view, progress).await?
-                    }
-                    None => match self.commit_batch(pending, Arc::new(outer), progress).await? {
-                        BatchOutcome::Committed(result, ..) => self.append_rows(
-                            pending,
-                            result.rows.iter().flat_map(Batch::to_rows).collect(),
-                            progress,
-                        )?,
-                        BatchOutcome::Failed(failure) => return Err(failure.into()),
-                    },
+                if later.is_empty() {
+                    self.run_stage(pending, stage, rows, progress).await?;
+                } else {
+                    let output = take(&mut progress.output);
+                    self.run_stage(pending, stage, rows, progress).await?;
+                    let produced = replace(&mut progress.output, output);
+                    self.run_pipeline(pending, later, Some(produced), progress).await?;
                 }
             }
+            Ok(())
+        })
+    }
+
+    async fn run_stage(
+        &self,
+        pending: &Pending,
+        stage: &Batched,
+        rows: Option<BatchRows>,
+        progress: &mut BatchProgress,
+    ) -> Result<(), AttemptError<Failure>> {
+        let newest = || pending.admitted.settings.database.published().view.clone();
+        let view = progress.first_view.take().unwrap_or_else(newest);
+        let outer = self.outer_part(pending, &stage.outer, rows, progress);
+        match &stage.inner {
+            Some(inner) => self.run_subquery(pending, (stage, inner), outer, view, progress).await,
+            None if stage.outer.kind() == PlanKind::Read => {
+                self.run_committing_call(pending, outer, view, progress).await
+            }
+            None => match self.commit_batch(pending, Arc::new(outer), progress).await? {
+                BatchOutcome::Committed(result, ..) => Ok(self.append_rows(
+                    pending,
+                    result.rows.iter().flat_map(Batch::to_rows).collect(),
+                    progress,
+                )?),
+                BatchOutcome::Failed(failure) => Err(failure.into()),
+            },
         }
-        Ok(self.finish_batches(pending, progress).await?)
     }
 
     /// Splits the rows of `outer` into batches, and runs `inner` for each.
-    async fn run_stage(
+    async fn run_subquery(
         &self,
         pending: &Pending,
         (batched, inner): (&Batched, &Arc<Plan>),
@@ -469,21 +507,22 @@ impl ClientSession {
         rows: BatchRows,
         progress: &mut BatchProgress,
     ) -> Result<(), Failure> {
-        if !progress.keeps_rows {
+        let output = &mut progress.output;
+        if output.is_discarded {
             return Ok(());
         }
-        progress.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
+        output.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
         let max = self.client.node_context.settings.query_memory_bytes_max;
-        if progress.bytes > max {
+        if output.bytes > max {
             let message = format!(
                 "The result of CALL {{ }} IN TRANSACTIONS needs more than limits.query_memory_bytes_max \
                  ({max} bytes). Committed batches are not rolled back. Return less data."
             );
             return Err(from_exec_error(&ExecError::memory_limit(message), false));
         }
-        progress.charge = None;
-        progress.charge = Some(pending.admitted.settings.database.charge(progress.bytes)?);
-        progress.rows.extend(rows);
+        output.charge = None;
+        output.charge = Some(pending.admitted.settings.database.charge(output.bytes)?);
+        output.rows.extend(rows);
         Ok(())
     }
 
@@ -495,7 +534,7 @@ impl ClientSession {
     ) -> Result<Running, Failure> {
         let database = &pending.admitted.settings.database;
         let published = database.published();
-        let rows = Some(std::mem::take(&mut progress.rows));
+        let rows = Some(take(&mut progress.output.rows));
         let statement = self.outer_part(pending, &pending.admitted.prepared.plan, rows, progress);
         let rows = super::result::read(
             &self.client.node_context,

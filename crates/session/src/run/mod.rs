@@ -365,7 +365,7 @@ impl ClientSession {
         self.client.last_write_at = Instant::now();
         self.results.clear();
         self.pipeline.clear();
-        if let Some(open) = self.open.take() {
+        if let Some(mut open) = self.open.take() {
             Box::pin(open.rollback(&self.forwarder)).await;
         }
         self.client.registration.abort();
@@ -512,7 +512,12 @@ impl ClientSession {
         let command =
             if is_command { Some(Box::pin(self.begin_command(&pending.admitted)).await?) } else { None };
         if let Some(open) = &mut self.open {
-            open.check_independent_commits(&pending.admitted)?;
+            let has_open_results = self.results.iter().any(|(earlier, _)| *earlier < qid);
+            open.check_independent_commits(&pending.admitted, has_open_results)?;
+            if pending.admitted.execution() == Execution::InBatches {
+                // It has only read, and its later statements must see what the procedure commits.
+                Box::pin(open.rollback(&self.forwarder)).await;
+            }
         }
         let mut state = match pending.admitted.execution() {
             Execution::Explain => {

@@ -44,6 +44,7 @@ pub(super) struct ExplicitTransaction {
     /// The log index of what procedures have committed on a remote leader. The bookmark must cover it.
     pub independent_index: LogIndex,
     has_independent_commits: bool,
+    has_writes: bool,
     /// The databases named by commands with WAIT.
     pub wait_for: Vec<WaitTarget>,
     /// Whether an administration command was admitted.
@@ -112,6 +113,7 @@ impl ExplicitTransaction {
             mode,
             independent_index: 0,
             has_independent_commits: false,
+            has_writes: false,
             wait_for: Vec::new(),
             changes_system: false,
             changes_databases: false,
@@ -133,25 +135,32 @@ impl ExplicitTransaction {
     }
 
     /// As in Neo4j, a procedure may commit independently of the caller's transaction. That transaction must not
-    /// have a snapshot or locks yet, which would conflict with those commits. It must not write afterwards
-    /// either, because a conflict would make the driver repeat the procedure.
-    pub fn check_independent_commits(&mut self, admitted: &Admitted) -> Result<(), Failure> {
+    /// write: its locks would block those commits, and a conflict would make the driver repeat the procedure.
+    pub fn check_independent_commits(
+        &mut self,
+        admitted: &Admitted,
+        has_open_results: bool,
+    ) -> Result<(), Failure> {
         let stages = admitted.prepared.plan.stages();
         let problem = match admitted.execution() {
             Execution::InBatches if stages.iter().any(|stage| stage.inner.is_some()) => {
                 "A query with 'CALL { ... } IN TRANSACTIONS' can only be executed in an implicit transaction"
             }
             Execution::InBatches
-                if !self.is_unused() || stages.iter().any(|stage| stage.outer.kind() != PlanKind::Read) =>
+                if self.has_writes || stages.iter().any(|stage| stage.outer.kind() != PlanKind::Read) =>
             {
-                "A procedure that commits its own transactions cannot follow other statements of a transaction, or \
-                 share a statement with its writes"
+                "A procedure that commits its own transactions cannot follow a write of its transaction, or share \
+                 a statement with one"
             }
-            Execution::Write if self.has_independent_commits => {
+            Execution::InBatches if has_open_results && !self.is_unused() => {
+                "A procedure that commits its own transactions cannot run before the earlier results are consumed"
+            }
+            Execution::Write | Execution::Command if self.has_independent_commits => {
                 "A write cannot follow a procedure that has committed its own transactions"
             }
             execution => {
                 self.has_independent_commits |= execution == Execution::InBatches;
+                self.has_writes |= matches!(execution, Execution::Write | Execution::Command);
                 return Ok(());
             }
         };
@@ -163,8 +172,10 @@ impl ExplicitTransaction {
         ))
     }
 
-    pub async fn rollback(self, forwarder: &Forwarder) {
-        if let Mode::Writing(Writing::Remote(remote)) = self.mode
+    /// Undoes the statements so far. A later one starts on the newest graph.
+    pub async fn rollback(&mut self, forwarder: &Forwarder) {
+        if let Mode::Writing(writing) = &mut self.mode
+            && let Writing::Remote(remote) = std::mem::replace(writing, Writing::NotStarted)
             && let Some(forward) = remote.rollback().await
         {
             forwarder.release(forward);

@@ -19,6 +19,7 @@ from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.graphs import writes
 from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.pipelines import commits, pipelined_clauses
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.planner.rules import optimize
@@ -41,15 +42,8 @@ def is_batched(context: Context, query: ast.Query) -> bool:
     """Returns whether a query runs in multiple transactions."""
     clauses = query.parts[0].clauses
     return len(query.parts) == 1 and any(
-        _commits(context, clause) or _has_batches(clause) for clause in clauses
+        commits(context, clause) or _has_batches(clause) for clause in clauses
     )
-
-
-def _commits(context: Context, clause: ast.Clause) -> bool:
-    procedure = (
-        context.registry.find(clause.name) if isinstance(clause, ast.ProcedureCall) else None
-    )
-    return procedure is not None and procedure.commits
 
 
 def _has_batches(clause: ast.Clause) -> bool:
@@ -61,9 +55,15 @@ def plan_batches(
 ) -> tuple[p.Operator, list[Column], list[p.Batched]]:
     """Plans the query. Returns the root's operator and columns, and the stages that run before it."""
     clauses, stages = query.parts[0].clauses, _Stages(context)
+    pipelined = pipelined_clauses(context, clauses)
     pending: list[ast.Clause] = []
     for at, clause in enumerate(clauses):
-        if isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
+        if pending and (at in pipelined) != (at - 1 in pipelined) and not stages.writes(pending):
+            stages.add_single_transaction(
+                pending, _used_variables(clauses[at:]), per_row=at - 1 in pipelined
+            )
+            pending = []
+        if isinstance(clause, ast.ProcedureCall) and commits(context, clause):
             yielded = [variable for _, variable in clause.yields or []]
             if at > 0 and clause.optional:
                 context.not_supported(
@@ -76,9 +76,11 @@ def plan_batches(
                 )
             used = _used_variables(clauses[at:])
             if pending:
-                stages.add_single_transaction(pending, used)
+                stages.add_single_transaction(pending, used, per_row=at - 1 in pipelined)
                 pending = []
-            stages.add_committing_call(clause, used.union(yielded))
+            stages.add_committing_call(
+                clause, used.union(yielded), is_pipelined=at + 1 in pipelined
+            )
             if len(clauses) == 1:
                 return stages.root([(name, 0, None) for name in yielded])
         elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
@@ -146,10 +148,16 @@ class _Stages:
             p.Batched(plan, None, p.Literal(1), "fail", status=False, per_row=per_row)
         )
 
-    def add_single_transaction(self, clauses: list[ast.Clause], used: set[str]) -> None:
-        self._add_unbatched(self._plan_returning(self._plan_clauses(clauses), used))
+    def add_single_transaction(
+        self, clauses: list[ast.Clause], used: set[str], *, per_row: bool = False
+    ) -> None:
+        self._add_unbatched(
+            self._plan_returning(self._plan_clauses(clauses), used), per_row=per_row
+        )
 
-    def add_committing_call(self, call: ast.ProcedureCall, used: set[str]) -> None:
+    def add_committing_call(
+        self, call: ast.ProcedureCall, used: set[str], *, is_pipelined: bool
+    ) -> None:
         """Adds the call, and then its WHERE, which must see what the call has committed."""
         bare = replace(call, where=None, optional=False)
         self._add_unbatched(
@@ -164,7 +172,7 @@ class _Stages:
         if call.optional:
             slots = list(part.names.values())
             part.source = p.OptionalApply(input=p.Argument(), right=part.source, slots=slots)
-        self._add_unbatched(self._plan_returning(part, used))
+        self._add_unbatched(self._plan_returning(part, used), per_row=is_pipelined)
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
         assert call.batches is not None, "checked by the caller"

@@ -96,7 +96,7 @@ class Caller:
             )
 
     def add(self, name: str, projection: Projection) -> None:
-        """Stores a projection. It survives even if the statement later fails or is retried.
+        """Stores a projection. It survives even if the statement later fails.
 
         It must hold only committed nodes, because the id of any other can be reused.
         """
@@ -104,7 +104,7 @@ class Caller:
         if projection.are_stored:
             self.engine.context.send(AwaitCommitted())
         entry = Entry(name, projection, self.user, self._scope)
-        if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
+        if not self.engine.undo_log.insert(self._catalog.entries, (self._user_id, name), entry):
             raise _already_exists(name)
 
     def _may_manage(self, user_id: str, user: str) -> bool:
@@ -118,7 +118,8 @@ class Caller:
     def remove(self, entry: Entry) -> None:
         for key, other in list(self._catalog.entries.items()):
             if other is entry:
-                self._catalog.entries.pop(key, None)
+                nested = entry.projection.node_properties, entry.projection.relationships
+                self.engine.undo_log.remove(self._catalog.entries, key, *nested)
 
     def jobs(self) -> list[Job]:
         return [
@@ -144,7 +145,4 @@ class Caller:
 
 
 def _already_exists(name: str) -> ProcedureError:
-    return ProcedureError(
-        f"A graph with name '{name}' already exists. Drop it first. If this transaction also writes, it may be"
-        " the retry of a conflict: project the graph in a transaction of its own"
-    )
+    return ProcedureError(f"A graph with name '{name}' already exists. Drop it first")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime
 from typing import Any
 
 from samyama._engine.gds import operations as ops
@@ -177,8 +176,7 @@ def drop_node_properties(
         keys = [key for key in keys if key in projection.node_properties]
     dropped = select_entries(keys, projection.node_properties, "node properties")
     for key in dropped:
-        projection.node_properties.pop(key, None)
-    projection.modified_at = datetime.now(UTC)
+        projection.remove(caller.engine, projection.node_properties, key)
     count = sum(prop.values.count for prop in dropped.values())
     yield {"graphName": name, "nodeProperties": sorted(dropped), "propertiesRemoved": count}
 
@@ -318,8 +316,7 @@ def drop_relationships(caller: Caller, name: str, type_name: str) -> Iterator[Ma
     """Drop a relationship type from a projection."""
     projection = caller.get(name)
     dropped = _find_type(projection, type_name)
-    projection.relationships.pop(type_name, None)
-    projection.modified_at = datetime.now(UTC)
+    projection.remove(caller.engine, projection.relationships, type_name)
     yield {
         "graphName": name,
         "relationshipType": type_name,

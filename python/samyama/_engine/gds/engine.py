@@ -18,6 +18,7 @@ from samyama._engine.gds.requests import (
     Operation,
     TakeBatch,
 )
+from samyama._engine.gds.undo import UndoLog
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
@@ -34,6 +35,7 @@ class Engine:
         self.context = context
         self.threads = os.cpu_count() or 1
         self.gauge = ProgressGauge()
+        self.undo_log = UndoLog.of(context)
 
     def compute(self, operation: Operation[T], memory_bytes: int | None = None) -> T:
         """Reserves the memory of an operation, and runs it."""

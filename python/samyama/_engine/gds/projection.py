@@ -92,11 +92,15 @@ class Projection:
             arrays += [rels.adjacency, *(prop.values for prop in rels.properties.values())]
         return sum(array.memory_bytes for array in arrays)
 
-    def add(self, table: dict[str, T], name: str, entry: T) -> None:
+    def add(self, engine: Engine, table: dict[str, T], name: str, entry: T) -> None:
         """Puts a new node property or type into its dictionary."""
         self.check_new(table, name)
-        if table.setdefault(name, entry) is not entry:
+        if not engine.undo_log.insert(table, name, entry):
             self.check_new(table, name)
+        self.modified_at = datetime.now(UTC)
+
+    def remove(self, engine: Engine, table: dict[str, T], name: str) -> None:
+        engine.undo_log.remove(table, name)
         self.modified_at = datetime.now(UTC)
 
     def check_new(self, table: Mapping[str, object], name: str) -> None:

@@ -18,6 +18,7 @@ __all__ = [
     "EmitPaths",
     "EmitTable",
     "Forest",
+    "GetUndoLog",
     "IsOnLeader",
     "IsYielded",
     "MayTerminate",
@@ -45,6 +46,12 @@ class DescribeCaller(Request[tuple[T, ReadScope, str, str, str, int]]):
     """Returns the leader's catalog, the read scope, the database, the user's id and name, and the memory limit."""
 
     new_catalog: T
+
+
+class GetUndoLog(Request[tuple[T, int] | None]):
+    """Returns the statement's undo log and the number of its run, or None for a read, which never runs again."""
+
+    new_log: T
 
 
 class IsOnLeader(Request[bool]):

@@ -80,7 +80,7 @@ def add_relationships(
     )
     added = dict(zip(properties, map(RelationshipProperty, arrays), strict=True))
     projection.add(
-        projection.relationships, type_name, Relationships(adjacency, is_undirected, added)
+        engine, projection.relationships, type_name, Relationships(adjacency, is_undirected, added)
     )
     return int(adjacency.count)
 
@@ -133,6 +133,7 @@ class NodeResult:
                     ops.Scatter(values=values, positions=graph.positions, count=count), memory_bytes
                 )
             projection.add(
+                graph.engine,
                 projection.node_properties,
                 prefix + conf.mutate_property,
                 NodeProperty(values, graph.labels),

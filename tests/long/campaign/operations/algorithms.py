@@ -116,6 +116,26 @@ def write_a_result(run: Run) -> None:
 
 
 @operation()
+def project_write_and_drop_for_each_row(run: Run) -> None:
+    """All rows use one name, and each writes the same version."""
+    database = run.pick(run.model.writable())
+    number, batch = run.pick(
+        batch for batch in database.known_batches().items() if batch[1].nodes <= WRITTEN_NODES_MAX
+    )
+    after, rows = replace(batch, version=batch.version + 1), run.random.randint(1, 3)
+    query = f"""
+        WITH randomUUID() AS name, {{next: {after.version}}} AS own UNWIND range(1, {rows}) AS row
+        CALL (name, own) {{ MATCH (n:Item {{batch: {number}}})-[:OF]->(m)
+          RETURN gds.graph.project(name, n, m, {{sourceNodeProperties: own, targetNodeProperties: own}}) AS graph }}
+        CALL gds.wcc.write(name, {{seedProperty: 'next', writeProperty: 'version'}}) YIELD nodePropertiesWritten
+        CALL gds.graph.drop(name) YIELD nodeCount RETURN nodePropertiesWritten"""
+    write = Write(database, number, batch, after, query, {}, {"db": database.name})
+    if (result := _call(run, query, "", **write.extra)) != [[batch.nodes]] * rows:
+        raise Finding("wrong algorithm", f"{query} gives {result} for {batch}")
+    write.record("acknowledged")
+
+
+@operation()
 def project_a_new_node(run: Run) -> None:
     """The projection would outlive a failure of the statement, and another node would get the id."""
     database = run.pick(run.model.writable())

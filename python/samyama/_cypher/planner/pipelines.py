@@ -1,0 +1,68 @@
+"""Finds the clauses around a committing GDS call that must run row by row.
+
+Stages normally run one after another, each on all rows. If each row projects, writes and drops a graph of the same
+name, it must pass through all of those clauses before the next row starts.
+"""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+from samyama._cypher import ast
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.graphs import writes
+from samyama._cypher.semantic.aggregation import find_aggregate
+from samyama._cypher.tree import walk
+
+__all__ = ["commits", "pipelined_clauses"]
+
+_CATALOG = "gds.graph."
+
+
+def commits(context: Context, clause: ast.Clause) -> bool:
+    """Returns whether a clause calls a procedure that commits its own transactions."""
+    procedure = (
+        context.registry.find(clause.name) if isinstance(clause, ast.ProcedureCall) else None
+    )
+    return procedure is not None and procedure.commits
+
+
+def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
+    """Returns their positions."""
+    committing = {at for at, clause in enumerate(clauses) if commits(context, clause)}
+    if not any(
+        _calls(clause, _CATALOG) for at, clause in enumerate(clauses) if at not in committing
+    ):
+        return set()
+    found: set[int] = set()
+    for is_row_wise, group in groupby(
+        range(len(clauses)), lambda at: at in committing or _is_row_wise(context, clauses[at])
+    ):
+        calls = [at for at in group if at in committing or _calls(clauses[at], "gds.")]
+        if is_row_wise and committing.intersection(calls):
+            found.update(range(calls[0], calls[-1] + 1))
+    return found
+
+
+def _calls(clause: ast.Clause, prefix: str) -> bool:
+    """Returns whether a clause calls a procedure with this prefix, or a function of the catalog."""
+    return any(
+        node.name.lower().startswith(_CATALOG if isinstance(node, ast.Call) else prefix)
+        for node in walk(clause)
+        if isinstance(node, ast.ProcedureCall | ast.Call)
+    )
+
+
+def _is_row_wise(context: Context, clause: ast.Clause) -> bool:
+    """Returns whether a clause only reads, and handles each row independently."""
+    match clause:
+        case ast.Projection(is_return=False, distinct=False, order=[], skip=None, limit=None):
+            return not any(map(find_aggregate, clause.items))
+        case (
+            ast.Match()
+            | ast.Unwind()
+            | ast.ProcedureCall()
+            | ast.CallSubquery(in_transactions=False)
+        ):
+            return not writes(context, ast.SingleQuery(0, 0, [clause]))
+    return False

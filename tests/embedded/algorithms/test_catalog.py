@@ -1,0 +1,88 @@
+"""A projection's life cycle inside one statement or transaction."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+import samyama
+from samyama.errors import SamyamaError
+
+#: The relationships of tenant `t` form a star with `t` leaves.
+STARS = """
+    UNWIND range(1, 3) AS t CREATE (hub:Hub {t: t, visits: 0})
+    FOREACH (_ IN range(1, t) | CREATE (hub)-[:R]->(:Leaf))"""
+DEGREES = "MATCH (hub:Hub) RETURN hub.degree ORDER BY hub.t"
+WRITE = "CALL gds.degree.write('g', {writeProperty: 'degree'}) YIELD nodePropertiesWritten"
+
+
+@pytest.fixture
+def db() -> Iterator[samyama.Database]:
+    with samyama.open() as opened:
+        opened.execute(STARS)
+        yield opened
+
+
+@pytest.mark.parametrize(
+    "between", ["", "WHERE nodePropertiesWritten > 0 WITH * UNWIND [1] AS one"]
+)
+def test_each_row_projects_writes_and_drops_a_graph_of_the_same_name(
+    db: samyama.Database, between: str
+) -> None:
+    result = db.execute(f"""
+        UNWIND [3, 1, 2] AS t WITH t ORDER BY t
+        CALL (t) {{ MATCH (a {{t: t}})-->(b) RETURN gds.graph.project('g', a, b) AS graph }}
+        {WRITE} {between}
+        CALL (t) {{ CALL gds.degree.stream('g') YIELD score RETURN max(score) AS degree }}
+        CALL gds.graph.drop('g') YIELD nodeCount
+        RETURN t, nodePropertiesWritten, degree, nodeCount""")
+    assert result.values() == [[t, t + 1, t, t + 1] for t in (1, 2, 3)]
+    assert db.execute(DEGREES).values() == [[1], [2], [3]]
+
+
+def test_one_transaction_projects_writes_and_drops(db: samyama.Database) -> None:
+    with db.session() as session:
+        with session.begin_transaction() as transaction:
+            transaction.run("CALL gds.graph.project('g', '*', '*')").consume()
+            assert transaction.run(DEGREES).values() == [[None]] * 3
+            transaction.run(WRITE).consume()
+            assert transaction.run(DEGREES).values() == [[1], [2], [3]]
+            transaction.run("CALL gds.graph.drop('g')").consume()
+        transaction = session.begin_transaction()
+        next(iter(unconsumed := transaction.run("UNWIND range(1, 100000) AS i RETURN i")))
+        with pytest.raises(SamyamaError, match="before the earlier results are consumed"):
+            transaction.run(WRITE).consume()
+        del unconsumed
+
+
+def test_a_statement_that_conflicts_undoes_its_catalog_changes_before_it_runs_again(
+    db: samyama.Database,
+) -> None:
+    for name in ("kept", "old"):
+        db.execute("CALL gds.graph.project($name, {Hub: {properties: 't'}}, '*')", {"name": name})
+    statement = """
+        MATCH (hub:Hub {t: 1}) WITH hub, hub.visits AS visits
+        CALL gds.graph.project('new', '*', '*') YIELD nodeCount
+        CALL gds.graph.drop('old') YIELD graphName
+        CALL gds.graph.nodeProperties.drop('kept', 't') YIELD propertiesRemoved
+        CALL gds.degree.mutate('kept', {mutateProperty: 'degree'}) YIELD nodePropertiesWritten
+        CALL test.conflict() SET hub.visits = visits + 1"""
+    runs: list[None] = []
+
+    @samyama.procedure("test.conflict")
+    def conflict_once(_context: samyama.ProcedureContext) -> None:
+        runs.append(None)
+        if len(runs) == 1:
+            with ThreadPoolExecutor() as thread:
+                thread.submit(db.execute, "MATCH (hub:Hub) SET hub.visits = 10").result()
+
+    db.register(conflict_once)
+    db.execute(statement)
+    assert len(runs) == 2
+    assert db.execute("MATCH (hub:Hub {t: 1}) RETURN hub.visits").values() == [[11]]
+    listed = (
+        "CALL gds.graph.list() YIELD graphName, schema RETURN graphName, keys(schema.nodes.Hub)"
+    )
+    assert db.execute(listed).values() == [["kept", ["degree"]], ["new", None]]
