@@ -14,6 +14,7 @@ use samyama_replica::history::anomalies::Anomalies;
 use samyama_replica::history::record::{COUNTER_NAMES, Record};
 use samyama_replica::history::retention::HistoryLimits;
 use samyama_replica::history::segment::{HistorySegment, Position};
+use samyama_replica::history::time_travel::{TimeTravelError, graph_after};
 use samyama_replica::history::{Io, log_file};
 use samyama_replica::state::ReplicaState;
 use samyama_replica::state_machine::Machine;
@@ -27,6 +28,12 @@ pub struct LoadedGraph(pub View);
 
 #[pymethods]
 impl LoadedGraph {
+    /// Creates the graph of a new database.
+    #[staticmethod]
+    fn empty() -> Self {
+        Self(View::default())
+    }
+
     /// Loads a graph in the format of a snapshot's content, and verifies its fingerprint.
     #[staticmethod]
     fn read(py: Python<'_>, path: PathBuf) -> PyResult<Self> {
@@ -74,6 +81,25 @@ impl LoadedGraph {
             Ok(draft.freeze())
         };
         Ok(Self(detached(py, apply)??))
+    }
+
+    /// Undoes the archived transactions after `last`, verifying the fingerprint after each, and returns the
+    /// resulting graph.
+    fn rewound(&self, py: Python<'_>, log_file: &HistoryLog, last: u64) -> PyResult<Self> {
+        let segment_with = |number| {
+            let found = log_file.0.get(log_file.0.partition_point(|segment| segment.last.number < number));
+            let found = found.filter(|segment| segment.base.number < number);
+            found.cloned().ok_or_else(|| format!("transaction {number} is not in the log file"))
+        };
+        let rewound = detached(py, || graph_after(last, &self.0, segment_with, |_, _| Ok(())))?;
+        Ok(Self(rewound.map_err(|error| match error {
+            TimeTravelError::TooLarge(number) => {
+                io::Error::other(format!("transaction {number} is too large to undo"))
+            }
+            TimeTravelError::Inconsistent(reason) | TimeTravelError::Stopped(reason) => {
+                io::Error::other(reason)
+            }
+        })?))
     }
 
     #[getter]

@@ -17,6 +17,7 @@ from samyama._cli.connection import (
 from samyama._cli.output import EchoHandler, echo
 from samyama._transfer.archive import Archiver, Policy
 from samyama._transfer.archive.layout import format_time
+from samyama._transfer.errors import CorruptBackup
 
 __all__ = ["command"]
 
@@ -70,7 +71,11 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     is_flag=True,
     help="With --once: switch the cluster to this archive. What its previous one lacks is no longer retained.",
 )
-@click.option("--once", is_flag=True, help="Exit after catching up, or with 1 if that fails.")
+@click.option(
+    "--once",
+    is_flag=True,
+    help="Exit after catching up, with 1 if that fails or the archive has a gap.",
+)
 def command(
     uri: str | None,
     target: str,
@@ -114,3 +119,5 @@ def command(
         )
     if once and not is_complete:
         raise TimeoutError("not everything was archived")
+    if once and archiver.gaps:
+        raise CorruptBackup(f"the archive is up to date, but has gaps. {'; '.join(archiver.gaps)}")

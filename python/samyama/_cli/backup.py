@@ -283,8 +283,8 @@ def restore(
         if is_archive:
             directory = stack.enter_context(scratch_directory())
             saved = _replay_archive(location, directory, until, database, excluded)
-            # The name of a folder selects among the databases that have had one name.
-            database = database and database.partition("_")[0]
+            # `--database` may also be the name of a folder.
+            database = database and saved.databases[0]
         elif source.is_dir():
             saved = _directory(source)
         else:

@@ -59,7 +59,7 @@ def test_stopping_a_database_does_not_release_its_unarchived_history(tmp_path: P
         database = Database("neo4j", 1)
         assert (
             archiver.status[database].last,
-            archiver._positions(archiver._members[0])[database].last,
+            archiver._confirm(archiver._members[0], archiver._positions())[database].last,
         ) == (1, 0)
 
 
@@ -79,12 +79,14 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         monkeypatch.setattr(follower, "fetch_log", fetch_others)
         archiver = Archiver(client, store := open_store(str(archive)), Policy(), 60)
         following = archiver._follower(database)
-        snapshot = take_snapshot(store, archiver._members, 60, database, None, None)
+        snapshot = take_snapshot(
+            store, archiver._members, 60, database, None, None, archiver._latest_us
+        )
         following.add_snapshot(snapshot, 0)
         archiver._written[database] = 1
         assert (
             following.timeline.restorable(),
-            archiver._positions(archiver._members[0])[database].last,
+            archiver._confirm(archiver._members[0], archiver._positions())[database].last,
         ) == (1, 0)
         following._delete(snapshot)
 
@@ -187,16 +189,20 @@ def test_a_corrupt_file_is_reported_and_the_archive_continues_after_it(tmp_path:
     with Cluster(1, settings=FREQUENT_SNAPSHOTS) as cluster, samyama.connect(cluster.uri) as db:
         node, archive = cluster.node(1), ("archive", cluster.uri, "--to", tmp_path, "--once")
         run(*archive)
-        for _ in range(20):
-            db.execute_query("CREATE ()")
-        wait_until("a snapshot", lambda: node.status().snapshot_index, 60)
+        # A file can reach beyond its snapshot. After the second one, the log no longer replaces any of the first file.
+        for index in (0, 11):
+            for _ in range(10):
+                db.execute_query("CREATE ()")
+            wait_until(
+                "a snapshot", lambda index=index: (node.status().snapshot_index or 0) > index, 60
+            )
         node.stop()
         run("log", "verify", data := node.directory / "data")
         file = min(data.glob("groups/1/history/*.history"))
         file.write_bytes(file.read_bytes()[:-4] + b"flip")
         assert f"{file.name}, offset" in run("log", "verify", data, code=1)
         node.restart()
-        assert "neo4j: transaction 20, complete" in run(*archive)
+        assert "neo4j: transaction 20, complete" in run(*archive, code=1)
         assert f"{file.name} is corrupt" in node.log_text()
 
 

@@ -30,7 +30,11 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
 def test_the_table_and_a_live_node_agree() -> None:
     with Cluster(3) as cluster:
         for node in cluster:
-            report = {"archive": "any", "replaces": "", "databases": {"system/0": (0, 0, 0)}}
+            report = {
+                "archive": "any",
+                "register": {"replaces": None},
+                "databases": {"system/0": (0, 0, 0)},
+            }
             Admin(node.http).report_archived(report, 60)
         _, leader_metrics = Admin(cluster.leader().http).get("/metrics")
         _, follower_metrics = Admin(cluster.followers()[0].http).get("/metrics")

@@ -73,10 +73,10 @@ def wait_healthy(cluster: Cluster) -> None:
     administer(cluster, "wait", "--timeout-s", TIMEOUT_S)
 
 
-def archive_once(cluster: Cluster, archive: Path, *options: str) -> str:
+def archive_once(cluster: Cluster, archive: Path, *options: str, code: int = 0) -> str:
     """Tests share clusters, so the archive replaces any earlier one."""
     once = ("--once", "--interval", "100ms", "--replace-archive")
-    return cli("archive", cluster.uri, "--to", archive, *once, *options)
+    return cli("archive", cluster.uri, "--to", archive, *once, *options, code=code)
 
 
 def now() -> str:

@@ -98,6 +98,20 @@ def test_a_single_node_refuses_an_ambiguous_time(offset_s: int, tmp_path: Path) 
                 reader.run(count, mode="r", tx_metadata={"samyama.as_of": before_the_mistake})
 
 
+def test_snapshots_and_expiry_continue_while_commit_times_are_ahead(tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        with injected(cluster, ClockJump(EIGHT_HOURS_S)):
+            query(cluster, ORDERS, count=1)
+        archive_once(cluster, tmp_path)
+        [first] = tmp_path.glob("neo4j_*/*.graph")
+        query(cluster, ORDERS, count=1)
+        archive_once(cluster, tmp_path, "--keep", "1h", "--snapshot-every", "1ms")
+        assert len([*tmp_path.glob("neo4j_*/*.graph")]) == 2
+        archive_once(cluster, tmp_path, "--keep", "1ms")
+        assert not first.exists()
+        assert restored_nodes(tmp_path) == 2
+
+
 def test_a_tool_does_not_expire_the_history_of_a_stopped_server() -> None:
     with instrument(Cluster(1, settings={"history": {"retention_ms": 10**10}})) as cluster:
         with injected(cluster, ClockJump(-9 * EIGHT_HOURS_S)) as node:

@@ -167,7 +167,8 @@ def test_a_promotion_keeps_the_files_of_the_lost_primary(
         query(cluster, "DROP DATABASE neo4j", "system")
         (obstacle := primary.directory / f"data/{kept}/entries.tmp").mkdir(parents=True)
         primary.restart(TIMEOUT_S)
-        wait_until("a failed copy", lambda: "could not delete a" in primary.log_text(), TIMEOUT_S)
+        wait_until("a failed copy", lambda: primary.status().preserve_error, TIMEOUT_S)
+        assert "cannot move a discarded replica" in administer(cluster, "status", code=None)
         primary.stop()
         assert any(directory.glob("snapshots/snap-*"))
         obstacle.rmdir()
@@ -187,6 +188,23 @@ def test_a_promotion_keeps_the_files_of_the_lost_primary(
         with samyama.open(tmp_path / "salvaged") as salvaged:
             found = salvaged.execute_query(NOTE, database_=f"salvaged{directory.name}").records
         assert [record[0] for record in found] == [text]
+
+
+def test_a_lost_primary_that_returns_after_its_removal_keeps_its_files(tmp_path: Path) -> None:
+    with Cluster(3) as cluster:
+        text = write_note(cluster, "TOPOLOGY 1 PRIMARY 1 SECONDARY")
+        cluster.wait_converged(TIMEOUT_S)
+        (lost := cluster.leader()).kill()
+        promote(cluster, tmp_path)
+        administer(cluster, "remove", lost.id)
+        lost.start()
+        wait_until("the refusal", lambda: "was removed" in lost.log_text(), TIMEOUT_S)
+        lost.kill()
+        cli(
+            "log", "salvage", lost.directory / "data", "--standalone", "--to", tmp_path / "salvaged"
+        )
+    with samyama.open(tmp_path / "salvaged") as salvaged:
+        assert [record[0] for record in salvaged.execute_query(NOTE).records] == [text]
 
 
 def test_a_corrupt_graph_never_becomes_a_snapshot(cluster: Cluster) -> None:
@@ -395,7 +413,9 @@ def test_a_gap_that_no_member_can_fill_raises_the_alert(tmp_path: Path) -> None:
         retained = "CALL samyama.history.transactions() YIELD txId RETURN txId"
         wait_until("expiry", lambda: 2 not in query(cluster, retained), TIMEOUT_S)
         min(tmp_path.glob("neo4j_*/*.run")).unlink()
-        assert "transactions 2 to 2 are missing" in archive_once(cluster, tmp_path)
+        assert "transactions 2 to 2 are missing" in archive_once(
+            cluster, tmp_path, code=Exit.FAILED
+        )
         assert cluster.node(1).metrics()["samyama_archive_failures_total"] == 1
 
         store = open_store(str(tmp_path))

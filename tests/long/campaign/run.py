@@ -247,11 +247,16 @@ class Run:
         raise Finding("unavailable", f"`{query}` failed ten times, last with {outcome.error}")
 
     def command(
-        self, name: str, *arguments: object, may_reject: bool = False, unless: str = ""
+        self,
+        name: str,
+        *arguments: object,
+        may_reject: bool = False,
+        unless: str = "",
+        harmless: str = "",
     ) -> bool:
         """Run ``samyama NAME ARGUMENTS``. Return false after an allowed failure.
 
-        A failure is also allowed if its message contains ``unless``.
+        A failure is also allowed if its message contains ``unless``, and counts as a success with ``harmless``.
         """
         argv = [*name.split(), *map(str, arguments)]
         try:
@@ -268,6 +273,8 @@ class Run:
         output += f"\n{result.stdout[-1_500:]}{result.stderr[-1_500:]}" if result.returncode else ""
         self.trace(output)
         self.check_processes()
+        if harmless and harmless in output:
+            return True
         is_transient = any(
             w in output for w in ("TransientError", "NotALeader", *self.allowed_rejections())
         )

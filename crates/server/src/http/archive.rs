@@ -85,11 +85,18 @@ fn archive_sources(handlers: &Handlers) -> BTreeMap<Arc<str>, ArchiveSource> {
 struct ArchiverReport {
     /// The id of the archive. None only asks for the response.
     archive: Option<String>,
-    /// Asks to register the archive instead of the one with this id, which is empty if there is none.
-    replaces: Option<String>,
+    register: Option<Registration>,
     /// The last archived transaction, the age of the last verified restore point, and the number of new
     /// verification failures.
     databases: BTreeMap<String, (u64, Option<u64>, u64)>,
+}
+
+/// A request to register the archive.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Registration {
+    /// The id of the archive that is registered now, if any.
+    replaces: Option<String>,
 }
 
 /// Ignores all archives but one, because another must not release the history that this one lacks.
@@ -98,7 +105,9 @@ async fn accept_report(node_context: &Arc<NodeContext>, report: ArchiverReport) 
     let registered = node_context.catalog().archive.clone();
     let is_registered = registered.as_deref() == Some(&*archive);
     // A restored cluster may have the id of its predecessor, whose archiver must not register by accident.
-    if !is_registered && report.replaces.as_deref() != Some(registered.as_deref().unwrap_or_default()) {
+    if !is_registered
+        && report.register.is_none_or(|request| request.replaces.as_deref() != registered.as_deref())
+    {
         return;
     }
     for database in node_context.databases() {

@@ -8,6 +8,7 @@ archiver has no state but the archive: it can be killed at any time, and two can
 from __future__ import annotations
 
 import logging
+import math
 import threading
 import time
 from collections import Counter, defaultdict
@@ -50,8 +51,12 @@ SNAPSHOT_PAUSE_ROUNDS = 2
 #: The pause after a failed check of the store or a failed expiry, in rounds.
 RETRY_PAUSE_ROUNDS = 10
 
+#: A dropped database closes within this time, until which it can report that it is complete.
+CLOSING_US_MAX = 60_000_000
 #: A database without a leader is reported after this long.
 LEADERLESS_S_MAX = 10
+
+_NOT_REGISTERED = "it was replaced, or the cluster was restored or rolled back"
 
 log = logging.getLogger("samyama.archive")
 
@@ -88,14 +93,15 @@ class Archiver:
         self._began_us = first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
         required_id = None if policy.replaces_archive else first.archive
-        self._marker = layout.claim(store, first.cluster, required_id)
+        last_group = max((database.group for database in first.sources), default=0)
+        self._marker = layout.claim(store, first.cluster, last_group, required_id)
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         status = self._read_status()
         self._list(status)
         # An archive with data was registered, so a cluster without one is a successor with the same id.
         if first.archive != self._marker.id and (first.archive or not self._followers):
-            RetryPolicy(timeout_s).call(partial(self._register, first.archive or ""))
+            RetryPolicy(timeout_s).call(partial(self._register, first.archive))
         self._clock, self._now_us = status.clock, first.now_us
         #: How far the cluster's time is from the local clock, or 0 if they agree.
         self._skew_us = 0
@@ -107,8 +113,8 @@ class Archiver:
         self._lookup: Future[list[Member]] | None = None
         self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
         self._written: dict[Database, int] = {}
-        #: Where the history of each database began in the last report of each member.
-        self._bases: dict[tuple[int, Database], int] = {}
+        #: The last report of each member.
+        self._reports: dict[int, Report] = {}
         self._system_last = 0
         #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
         self._lacks_dropped = False
@@ -129,21 +135,15 @@ class Archiver:
                 return request_report(member, {})
         return request_report(self._members[-1], {})
 
-    def _register(self, replaces: str) -> None:
+    def _register(self, replaces: str | None) -> None:
         for member in self._members:
             with suppress(Unavailable):
-                report = request_report(member, {}, self._marker.id, replaces)
+                report = request_report(member, {}, self._marker.id, {"replaces": replaces})
                 if report.archive == self._marker.id:
                     return
-                if report.has_current_catalog and (report.archive or "") != replaces:
-                    raise self._not_registered()
+                if report.has_current_catalog and report.archive != replaces:
+                    raise layout.ForeignArchive(self._store, _NOT_REGISTERED)
         raise Unavailable("`system` must accept a write to register the archive")
-
-    def _not_registered(self) -> Rejected:
-        return Rejected(
-            f"{self._store} is not the archive of this cluster: it was replaced, or the cluster was restored or"
-            " rolled back. Such a cluster repeats transaction numbers, so it needs an empty location"
-        )
 
     def run(self, stop: threading.Event, until_complete_s: float | None = None) -> bool:
         """Run until ``stop`` is set, plus one round. Returns whether everything from before the start is archived.
@@ -186,6 +186,15 @@ class Archiver:
             for database, progress in self._stored_status.items()
             if database in self._listed
         }
+
+    @property
+    def gaps(self) -> list[str]:
+        """Describes the transactions that the archive lacks, and that no member has."""
+        return [
+            f"{database.name}: transactions {first} to {last}"
+            for database, follower in sorted(self._followers.items())
+            for first, last in follower.gaps
+        ]
 
     def _is_complete(self) -> bool:
         status = self.status
@@ -230,18 +239,15 @@ class Archiver:
             self._done_at[task] = time.monotonic()
         return is_due
 
-    def _positions(self, member: Member) -> dict[Database, Archived]:
-        """Return what a member is told. A position of 0 raises its alert.
+    def _positions(self) -> dict[Database, Archived]:
+        """Return the state of each database's archive. A position of 0 raises the members' alert.
 
         Nodes have no metrics for a stopped or dropped database, so ``system`` raises its alerts.
         """
         archived = {
             database: 0
-            if follower.has_diverged or follower.needs_base or database not in self._written
-            else min(
-                self._written[database],
-                follower.confirmed(self._bases.get((member.id, database), 0)),
-            )
+            if follower.has_diverged or follower.needs_base
+            else self._written.get(database, 0)
             for database, follower in self._followers.items()
         }
         stopped = (
@@ -264,19 +270,35 @@ class Archiver:
             for database, number in archived.items()
         }
 
+    def _confirm(
+        self, member: Member, positions: dict[Database, Archived]
+    ) -> dict[Database, Archived]:
+        """Return what a member is told, which depends on the gaps that its history can fill."""
+        sources = self._reports[member.id].sources if member.id in self._reports else {}
+        bases = {database: source.base for database, source in sources.items()}
+        return {
+            database: position._replace(
+                last=min(position.last, self._followers[database].confirmed(bases.get(database, 0)))
+            )
+            for database, position in positions.items()
+        }
+
     def _exchange(self, pool: ThreadPoolExecutor) -> list[Report]:
         """Tell the members the state of the archive, and return their reports."""
-        self._login_error = None
-        archived = {member: self._positions(member) for member in self._members}
+        self._login_error, positions = None, self._positions()
 
         def attempt(member: Member) -> Report | None:
-            request = partial(request_report, member, archived[member], self._marker.id)
+            request = partial(
+                request_report, member, self._confirm(member, positions), self._marker.id
+            )
             return self._attempt(f"node {member.id}", request)
 
-        reports = [report for report in pool.map(attempt, archived) if report is not None]
+        responses = zip(self._members, pool.map(attempt, self._members), strict=True)
+        self._reports = {member.id: report for member, report in responses if report is not None}
+        reports = self._reports.values()
         valid = [report for report in reports if report.archive == self._marker.id]
         if not valid and any(report.has_current_catalog for report in reports):
-            raise self._not_registered()
+            raise layout.ForeignArchive(self._store, _NOT_REGISTERED)
         if valid:
             for follower in self._followers.values():
                 follower.unreported_failures = 0
@@ -301,6 +323,10 @@ class Archiver:
                 f"the clocks of the cluster and the archiver differ by {self._skew_us / 1e6:,.0f} s."
                 " Until that is fixed, new transactions can only be restored by number"
             )
+
+    def _latest_us(self) -> int:
+        """If the clocks disagree, the later one errs toward keeping an object."""
+        return max(self._clock.observed_us, _core.now_us())
 
     def _check_leaders(self, sources: dict[Database, list[Source]]) -> None:
         """Only a leader can confirm that the archive is complete."""
@@ -327,7 +353,6 @@ class Archiver:
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
-            self._bases[source.member.id, database] = source.base
         stepped = pool.map(self._step, [*map(self._follower, sources)], sources.values())
         failed = [database for database, is_ok in zip(sources, stepped, strict=True) if not is_ok]
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
@@ -361,7 +386,11 @@ class Archiver:
         return [self._followers[database] for database in filter(self._is_dropped, self._followers)]
 
     def _follower(self, database: Database) -> Follower:
-        return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))
+        return self._followers.setdefault(database, self._new_follower(Timeline(database), None))
+
+    def _new_follower(self, timeline: Timeline, progress: Progress | None) -> Follower:
+        is_later = timeline.database.group > self._marker.last_group
+        return Follower(self._store, timeline, progress, starts_at_base=is_later)
 
     def _refresh(self) -> None:
         """Begin to fetch the lists of members and of databases, if they may have changed."""
@@ -442,7 +471,13 @@ class Archiver:
             return failed
         return in_background(
             lambda: take_snapshot(
-                self._store, self._members, self._timeout_s, database, stopped_us, end
+                self._store,
+                self._members,
+                self._timeout_s,
+                database,
+                stopped_us,
+                end,
+                self._latest_us,
             )
         )
 
@@ -456,7 +491,7 @@ class Archiver:
         timelines = layout.list_timelines(self._store)
         for database in self._followers.keys() | timelines.keys() | status.databases.keys():
             timeline = timelines.get(database, Timeline(database))
-            new = Follower(self._store, timeline, status.databases.get(database))
+            new = self._new_follower(timeline, status.databases.get(database))
             self._followers.setdefault(database, new).timeline = timeline
 
     def _maintain(self) -> None:
@@ -515,11 +550,12 @@ class Archiver:
         self._keep_s = retention.read(self._store)
         keep_us = int(self._keep_s * 1e6)
         before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
-        # If the clocks disagree, the later one errs toward keeping a dropped database.
-        latest_us = max(self._clock.observed_us, _core.now_us())
         self._store.remove_unfinished()
+        # The archive may be the only copy of what a rolled-back cluster has lost.
+        if self._follower(SYSTEM).has_diverged:
+            return
         for follower in self._dropped():
-            follower.record_drop_time(latest_us)
+            follower.record_drop_time(self._latest_us())
         for database, follower in list(self._followers.items()):
             if self._is_dropped(database) and follower.was_dropped_before(before_us):
                 follower.delete_all()
@@ -530,5 +566,11 @@ class Archiver:
                     self._verifier.request_expiry(follower, before_us)
         # A dropped database can only be restored with a state of `system` that lists it.
         if self._listed_at >= self._system_last:
-            needed_us = [other.progress.complete_us for other in self._dropped() if other.progress]
-            self._verifier.request_expiry(self._follower(SYSTEM), min([before_us, *needed_us]))
+            needed_us = [
+                other.progress.complete_us - CLOSING_US_MAX
+                for other in self._dropped()
+                if other.progress
+            ]
+            self._verifier.request_expiry(
+                self._follower(SYSTEM), before_us, min(needed_us, default=math.inf)
+            )

@@ -10,9 +10,11 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
-from samyama._core import HistoryLog, now_us
+from samyama._base.directory import scratch_directory
+from samyama._core import HistoryLog, LoadedGraph, now_us
 from samyama._transfer.archive.clock import SKEW_US_MAX
 from samyama._transfer.archive.layout import (
+    FUTURE_US_MAX,
     ClockStep,
     LogFile,
     Progress,
@@ -72,10 +74,21 @@ def check_snapshot(end: tuple[int, int | None], number: int, fingerprint: int | 
 
 
 class Follower:
-    """``progress`` is the database's last entry in ``STATUS``."""
+    """``progress`` is the database's last entry in ``STATUS``.
 
-    def __init__(self, store: Store, timeline: Timeline, progress: Progress | None) -> None:
+    With ``starts_at_base``, an empty archive begins with the members' oldest transaction instead of their newest.
+    """
+
+    def __init__(
+        self,
+        store: Store,
+        timeline: Timeline,
+        progress: Progress | None,
+        *,
+        starts_at_base: bool = False,
+    ) -> None:
         self._store, self.timeline, self.progress = store, timeline, progress
+        self._starts_at_base = starts_at_base
         #: The transaction after which the next log file begins, and its short fingerprint, if known.
         self._end: tuple[int, int | None] | None = None
         #: The newest log files, which are not merged yet.
@@ -93,7 +106,8 @@ class Follower:
         self.unreported_failures = self.recent_failures = 0
         #: The log files to fetch again.
         self.corrupt_logs: list[LogFile] = []
-        self._reported_gaps: set[tuple[int, int]] = set()
+        #: The first and last transaction of each missing range that has been reported.
+        self.gaps: list[tuple[int, int]] = []
         self.verified_us = progress.verified_us if progress else 0
         self._first = progress.first if progress else None
 
@@ -103,16 +117,18 @@ class Follower:
         A step has no time limit: ``progress`` and the clock checks are only correct for a whole backlog.
         """
         self._doubted_until_us, self._skew_us = doubted_until_us, skew_us
+        sources = sorted(sources, key=lambda source: -source.last)
+        self._reported_last = max(self._reported_last, sources[0].last)
+        self._note_divergence(max(source.diverged for source in sources))
+        self._end = self._end or self._stored_end() or self._starting_point(sources[0])
         try:
-            self._catch_up(sorted(sources, key=lambda source: -source.last))
+            self._catch_up(sources)
         except Diverged:
             self.has_diverged = True
             raise
 
     def _catch_up(self, sources: list[Source]) -> None:
-        self._reported_last = max(self._reported_last, sources[0].last)
-        self._note_divergence(max(source.diverged for source in sources))
-        self._end = self._end or self._stored_end() or self._resume_point(sources[0])
+        assert self._end is not None
         leader = max(sources, key=lambda source: source.complete_us or 0)
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
@@ -121,7 +137,7 @@ class Follower:
             if candidates := [source for source in sources if source.base <= end < source.last]:
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
-                self._skip_gap(sources[0])
+                self._skip_gap(end, min(source.base for source in sources if source.base > end))
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
@@ -139,15 +155,17 @@ class Follower:
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
-        for first, last in list(self.timeline.gaps(end)):
-            if (
-                not self._fetch_again(first, last, sources)
-                and (first, last) not in self._reported_gaps
-            ):
-                self._reported_gaps.add((first, last))
+        self._report_gaps(
+            [gap for gap in list(self.timeline.gaps(end)) if not self._fetch_again(*gap, sources)]
+        )
+
+    def _report_gaps(self, gaps: list[tuple[int, int]]) -> None:
+        for first, last in gaps:
+            if (first, last) not in self.gaps:
                 self.report_failure(
                     f"transactions {first} to {last} are missing, and no reachable member has them"
                 )
+        self.gaps = gaps
 
     def report_failure(self, reason: str) -> None:
         """Log an error, and raise the alert of the members."""
@@ -240,28 +258,40 @@ class Follower:
         ):
             raise Diverged(f"its leader is at transaction {leader.last}, behind the archive")
 
-    def _resume_point(self, newest: Source) -> tuple[int, int | None]:
-        """Return where the log can begin: at the oldest snapshot that the history still reaches, or else at its end."""
+    def _starting_point(self, newest: Source) -> tuple[int, int | None]:
+        """Return where the log begins. A restore undoes transactions to reach those before the first snapshot."""
         for snapshot in self.timeline.snapshots:
             if newest.base <= snapshot.number <= newest.last:
-                return snapshot.number, None if snapshot.is_stopped else snapshot.checksum
-        return newest.last, newest.checksum
+                return snapshot.number, None
+        return (newest.base, None) if self._starts_at_base else (newest.last, newest.checksum)
 
-    def _skip_gap(self, newest: Source) -> None:
-        assert self._end is not None
+    def _skip_gap(self, end: int, base: int) -> None:
         log.warning(
             "%s: transactions %d to %d left the history before they were archived"
             " (history.unarchived_bytes_max, or a corrupt file)."
             " Point-in-time recovery is unavailable until the next snapshot",
-            *(self.timeline.database.name, self._end[0] + 1, newest.base),
+            *(self.timeline.database.name, end + 1, base),
         )
-        self._end, self._small = self._resume_point(newest), []
+        self._end, self._small = (base, None), []
+
+    def _store_initial_graph(self, fingerprint: int) -> None:
+        """A database that began empty needs no download, so it can be restored even if it is already dropped."""
+        if (graph := LoadedGraph.empty()).fingerprint != fingerprint:
+            return
+        with scratch_directory() as directory:
+            (path := directory / "graph").touch()
+            graph.write(path)
+            file = SnapshotFile(0, 0, short_fingerprint(fingerprint), False, path.stat().st_size)
+            self._store.write(file.name(self.timeline.database), path)
+        self.timeline.snapshots = sorted({*self.timeline.snapshots, file})
 
     def _store_log(self, wal: HistoryLog, content: bytes) -> None:
         assert self._end is not None
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
+        if base == 0 and self.timeline.oldest_base() is None:
+            self._store_initial_graph(before)
         file = LogFile.of(wal, len(content)).with_clock_steps(*self._clock_steps(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
@@ -334,7 +364,18 @@ class Follower:
         )
 
     def mark_dropped(self) -> None:
-        """Record a missing tail in ``STATUS``, because no later snapshot or member will reveal it."""
+        """Report what is missing. A missing tail is recorded in ``STATUS``, because nothing else will reveal it."""
+        if self.timeline.snapshots:
+            stopped = {
+                snapshot.number for snapshot in self.timeline.snapshots if snapshot.is_stopped
+            }
+            gaps = self.timeline.gaps(self.progress.last if self.progress else 0)
+            self._report_gaps([(first, last) for first, last in gaps if last not in stopped])
+        elif self.timeline.logs and not self.needs_base:
+            self.needs_base = True
+            self.report_failure(
+                "it was dropped before its first snapshot, so it cannot be restored"
+            )
         if self.progress and self._reported_last > max(
             self.progress.last, self.progress.lost, self.timeline.restorable() or 0
         ):
@@ -352,6 +393,8 @@ class Follower:
             self.progress = replace(self.progress, dropped_us=dropped_us)
 
     def was_dropped_before(self, time_us: int) -> bool:
+        if self.progress is None and not self.timeline.snapshots:
+            return max((wal.time_us for wal in self.timeline.logs), default=time_us) < time_us
         return self.progress is not None and 0 < self.progress.dropped_us < time_us
 
     def mark_stopped(self, stopped_us: int, now_us: int) -> bool:
@@ -376,7 +419,11 @@ class Follower:
         if base is None or last is None or last < self._end[0] or self.needs_base:
             return True
         later = [wal for wal in self.timeline.logs if wal.last > base.number]
-        is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
+        changed_us = later[0].time_us if later else now_us
+        # After a clock jump, commit times can stay in the future for long.
+        if changed_us > now_us + FUTURE_US_MAX:
+            changed_us = base.since_us
+        is_old = changed_us < now_us - policy.snapshot_every_s * 1e6
         return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)
 
     def expire(self, base: SnapshotFile) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -28,6 +29,7 @@ __all__ = [
     "ClockStep",
     "Status",
     "Database",
+    "ForeignArchive",
     "Progress",
     "LogFile",
     "SnapshotFile",
@@ -44,7 +46,7 @@ __all__ = [
 ]
 
 STATUS = "STATUS"
-FORMAT, STATUS_FORMAT = ("samyama-archive", 4), ("samyama-archive-status", 2)
+FORMAT, STATUS_FORMAT = ("samyama-archive", 5), ("samyama-archive-status", 2)
 #: A time this far ahead of the local clock is unreliable.
 FUTURE_US_MAX = 60_000_000
 #: The error of a commit time that only its neighbors bound.
@@ -106,10 +108,18 @@ class SnapshotFile(NamedTuple):
     #: The snapshot of a stopped database may end with entries that are never committed, so the log may not match it.
     is_stopped: bool
     size_bytes: int
+    #: When it was taken, if a clock jump had put ``time_us`` in the future, or else 0.
+    taken_us: int = 0
+
+    @property
+    def since_us(self) -> int:
+        """The time from which its age counts."""
+        return self.taken_us or self.time_us
 
     def name(self, database: Database) -> str:
         kind = "stopped" if self.is_stopped else "graph"
-        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}.{kind}"
+        taken = f"-{self.taken_us}" if self.taken_us else ""
+        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}{taken}.{kind}"
 
 
 class ClockStep(NamedTuple):
@@ -196,16 +206,18 @@ class Timeline:
     def describe_lost_start(self, first: int | None, expired_us: int) -> str | None:
         """Describe the oldest snapshot, of transaction ``first``, if it is gone although it has not expired."""
         base = self.oldest_base()
-        if first is None or (base and (base.number <= first or base.time_us <= expired_us)):
+        if first is None or (base and (base.number <= first or base.since_us <= expired_us)):
             return None
         return f"the snapshot of transaction {first} is missing from {self.database.folder}"
 
-    def base_at(self, time_us: int) -> SnapshotFile | None:
-        """Return the snapshot from which a restore to this time starts."""
+    def base_at(self, time_us: int, commit_us_max: float = math.inf) -> SnapshotFile | None:
+        """Return the newest snapshot of a state that was reached by this time."""
         bases = (
             snapshot
             for snapshot in self.snapshots
-            if not snapshot.is_stopped and snapshot.time_us <= time_us
+            if not snapshot.is_stopped
+            and snapshot.since_us <= time_us
+            and snapshot.time_us <= commit_us_max
         )
         return max(bases, default=None)
 
@@ -226,9 +238,11 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
                 case [first, last, time_us, *step_us], "run" if len(step_us) in (0, 3):
                     step = ClockStep(*step_us) if step_us else None
                     timeline.logs.append(LogFile(first, last, time_us, size, step))
-                case [number, time_us, checksum], ("graph" | "stopped") as kind:
+                case [number, time_us, checksum, *taken_us], ("graph" | "stopped") as kind if (
+                    len(taken_us) <= 1
+                ):
                     timeline.snapshots.append(
-                        SnapshotFile(number, time_us, checksum, kind == "stopped", size)
+                        SnapshotFile(number, time_us, checksum, kind == "stopped", size, *taken_us)
                     )
     return timelines
 
@@ -238,6 +252,17 @@ class Marker(msgspec.Struct, forbid_unknown_fields=True):
     version: int
     cluster: str
     id: str
+    #: The highest Raft group when the archive began. The members retain the whole history of later databases.
+    last_group: int
+
+
+class ForeignArchive(Rejected):
+    def __init__(self, store: Store, reason: str) -> None:
+        super().__init__(
+            f"{store} is not the archive of this cluster: {reason}. Check the location, and that it is mounted."
+            " A restored cluster repeats transaction numbers, so it needs an empty location. To switch, pass"
+            " --once --replace-archive: the members then stop retaining what the previous archive lacks"
+        )
 
 
 def read_marker(store: Store) -> Marker:
@@ -252,34 +277,27 @@ def repair_marker(store: Store, marker: Marker) -> None:
     store.write(MARKER, dump_checked(marker))
 
 
-def claim(store: Store, cluster: str, required_id: str | None) -> Marker:
+def claim(store: Store, cluster: str, last_group: int, required_id: str | None) -> Marker:
     """Make a store the archive of a cluster, if it is empty and no existing archive is required.
 
     Raises: Rejected, CorruptBackup, OSError.
     """
+    another = "the cluster already has another archive"
     if MARKER not in (names := store.sizes()):
         if other := [name for name in names if not name.endswith(".part")]:
             raise Rejected(
                 f"{store} is not an archive, and contains {other[0]}: use an empty location"
             )
         if required_id:
-            raise _has_another_archive(store)
-        store.write_if_absent(MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()))))
-    if (marker := read_marker(store)).cluster != cluster:
-        raise Rejected(
-            f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
-            " so it needs an archive of its own: use an empty location"
+            raise ForeignArchive(store, another)
+        store.write_if_absent(
+            MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()), last_group))
         )
+    if (marker := read_marker(store)).cluster != cluster:
+        raise ForeignArchive(store, "it is the archive of another cluster")
     if required_id not in (None, marker.id):
-        raise _has_another_archive(store)
+        raise ForeignArchive(store, another)
     return marker
-
-
-def _has_another_archive(store: Store) -> Rejected:
-    return Rejected(
-        f"the cluster already has an archive, and it is not {store}. Check the location, and that it is mounted."
-        " To switch, pass --once --replace-archive: the members then stop retaining what the previous archive lacks"
-    )
 
 
 class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

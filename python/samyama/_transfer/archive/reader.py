@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -73,6 +73,7 @@ class Archive:
         self._timelines = {
             database: Timeline(database) for database in (SYSTEM, *self._status)
         } | layout.list_timelines(store)
+        self._folders = {database.folder: database for database in self._timelines}
 
     def _replay(self, database: Database) -> Replay:
         timeline = self._timelines.get(database, Timeline(database))
@@ -85,9 +86,9 @@ class Archive:
 
     def _find_database(self, name: str, time_us: int | None = None) -> Database:
         """Return the database that had a name at a time, or else the newest. A folder's name is exact."""
-        found = [
-            database for database in self._timelines if name in (database.name, database.folder)
-        ]
+        if exact := self._folders.get(name):
+            return exact
+        found = [database for database in self._timelines if database.name == name]
         if not found:
             names = sorted({database.name for database in self._timelines})
             raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
@@ -144,8 +145,7 @@ class Archive:
         self, directory: Path, until: Target, name: str | None, excluded: Collection[str] = ()
     ) -> BackupDirectory:
         """Write a point-in-time backup into an empty directory: of one database, or of all but the ``excluded``."""
-        is_folder = any(name == database.folder for database in self._timelines)
-        if name is not None and (until.time_us is None or is_folder):
+        if name is not None and (until.time_us is None or name in self._folders):
             return self._backup_database(directory, until, self._find_database(name))
         if ambiguity := self._ambiguity(SYSTEM, until):
             # For one database, `system` only provides the options and DENYs.
@@ -318,21 +318,23 @@ class Archive:
                 continue
             if snapshot.is_stopped and not (state is None and replay.is_continued(loaded)):
                 continue
-            if state is not None and not replay.advance(state, Target(snapshot.number + 1)):
-                verification.ranges.append(
-                    f"{database.folder}: from transaction {first} to {replay.point(state)}"
-                )
-                gap = replay.describe_gap(state.number)
-                problems.append(
-                    f"{gap}. No point after {state} and before transaction {snapshot.number} can be reached"
-                )
-            elif state is not None and state.graph.fingerprint != loaded.graph.fingerprint:
-                problems.append(
-                    f"{self._store}/{snapshot.name(database)} does not match the replayed transactions"
-                )
-            first = (
-                first if state is not None and state.number == snapshot.number else snapshot.number
-            )
+            if state is not None and replay.advance(state, Target(snapshot.number + 1)):
+                if state.graph.fingerprint != loaded.graph.fingerprint:
+                    problems.append(
+                        f"{self._store}/{snapshot.name(database)} does not match the replayed transactions"
+                    )
+            else:
+                earliest = replace(loaded)
+                replay.rewind(earliest, Target(state.number + 2 if state else 1))
+                if state is not None:
+                    verification.ranges.append(
+                        f"{database.folder}: from transaction {first} to {replay.point(state)}"
+                    )
+                    gap = replay.describe_gap(state.number)
+                    problems.append(
+                        f"{gap}. No point after {state} and before transaction {earliest.number} can be reached"
+                    )
+                first = earliest.number
             state = loaded
             # A log file that failed to replay before this snapshot may be usable after it.
             spanning = {

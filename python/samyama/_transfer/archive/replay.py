@@ -124,9 +124,12 @@ class Replay:
             state = loaded
             if self.is_continued(state) and self.advance(state, until):
                 return state
+        reason = state and self._unreachable_reason(state, until)
+        if (state is None or reason) and (rewound := self._from_later_snapshot(until)):
+            return rewound
         if state is None:
             raise self._before_start_error(until)
-        if (reason := self._unreachable_reason(state, until)) is not None:
+        if reason:
             kind = CorruptBackup if self.corrupt or state.number < self.last() else Rejected
             lines = [
                 f"`{self._database.name}` cannot be restored to {until}: {reason}.",
@@ -134,6 +137,14 @@ class Replay:
             ]
             raise kind("\n".join([*lines, f"The last recoverable point is {self.point(state)}."]))
         return state
+
+    def _from_later_snapshot(self, until: Target) -> State | None:
+        """Reach a target that follows a gap, or precedes the first snapshot."""
+        for snapshot in self.timeline.snapshots:
+            if not snapshot.is_stopped and not until.includes(snapshot.number, snapshot.time_us):
+                state = self.load(snapshot) if self._logs_with(snapshot.number) else None
+                return state if state and self.rewind(state, until) else None
+        return None
 
     def is_continued(self, state: State) -> bool:
         """Return whether the log files continue a stopped database's snapshot, which may have uncommitted entries."""
@@ -278,6 +289,26 @@ class Replay:
                     continue
             if len(included) < len(later):
                 break
+        return True
+
+    def rewind(self, state: State, until: Target) -> bool:
+        """Undo transactions as far as possible. Returns whether the state is then the last before the target."""
+        while not until.includes(state.number, state.time_us):
+            if (found := self.log_with(state.number)) is None:
+                return False
+            wal = found[1]
+            included = [
+                position
+                for position in wal.positions()
+                if position[0] < state.number and until.includes(*position[:2])
+            ]
+            number, time_us, _ = included[-1] if included else wal.base
+            self._report(f"{self._database.name}: undoing the transactions after {number:,}")
+            try:
+                state.graph, state.time_us = state.graph.rewound(wal, number), time_us
+            except OSError:
+                # A very large transaction has no undo log.
+                return False
         return True
 
     def log_with(self, number: int) -> tuple[LogFile, HistoryLog] | None:

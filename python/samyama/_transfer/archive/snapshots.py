@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive.follower import check_snapshot
-from samyama._transfer.archive.layout import Database, SnapshotFile, short_fingerprint
+from samyama._transfer.archive.layout import (
+    FUTURE_US_MAX,
+    Database,
+    SnapshotFile,
+    short_fingerprint,
+)
 from samyama._transfer.archive.store import Store
 from samyama._transfer.archive.verifier import check_stored
 from samyama._transfer.backup.cluster.download import Download
@@ -22,6 +29,7 @@ def take_snapshot(
     database: Database,
     stopped_us: int | None,
     end: tuple[int, int | None] | None,
+    now_us: Callable[[], int],
 ) -> SnapshotFile:
     """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
     with scratch_directory() as directory:
@@ -39,6 +47,7 @@ def take_snapshot(
                 short_fingerprint(graph.header.fingerprint),
                 download.commit_us is None,
                 graph.bytes,
+                taken_us if time_us > (taken_us := now_us()) + FUTURE_US_MAX else 0,
             )
             if end is not None:
                 is_at_end = file.number == end[0]

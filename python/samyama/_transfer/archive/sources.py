@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from typing import NamedTuple
+from typing import NamedTuple, TypedDict
 
 import msgspec
 
@@ -50,6 +50,13 @@ class Archived(NamedTuple):
     new_failures: int
 
 
+class Registration(TypedDict):
+    """A request to register an archive."""
+
+    #: The id of the archive that is registered now.
+    replaces: str | None
+
+
 class Report(NamedTuple):
     cluster: str
     #: The id of the archive for which the member retains its history.
@@ -81,12 +88,11 @@ def request_report(
     member: Member,
     archived: dict[Database, Archived],
     archive: str | None = None,
-    replaces: str | None = None,
+    register: Registration | None = None,
 ) -> Report:
     """Send a member the state of each database's archive.
 
-    It only accepts that from the ``archive`` that its cluster has registered. ``replaces`` asks to register it
-    instead of the one with this id, which is empty if there is none.
+    It only accepts that from the ``archive`` that its cluster has registered.
 
     ``complete_us`` is capped at the time of the request. Neither a fast clock nor a deposed leader that responds
     late can then vouch for transactions that the other members have yet to report.
@@ -94,7 +100,7 @@ def request_report(
     Raises: Rejected, Unavailable, Unreachable.
     """
     positions = {str(database): position for database, position in archived.items()}
-    request, sent_us = {"archive": archive, "replaces": replaces, "databases": positions}, now_us()
+    request, sent_us = {"archive": archive, "register": register, "databases": positions}, now_us()
     try:
         response = _DECODER.decode(member.admin.report_archived(request, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:

@@ -122,10 +122,12 @@ class Verifier:
     def is_idle(self) -> bool:
         return self._running is None
 
-    def request_expiry(self, follower: Follower, before_us: int) -> None:
+    def request_expiry(
+        self, follower: Follower, before_us: int, commit_us_max: float = math.inf
+    ) -> None:
         """Delete what a restore to ``before_us`` or later does not need, once its snapshot is verified."""
         timeline = follower.timeline
-        base = timeline.base_at(before_us)
+        base = timeline.base_at(before_us, commit_us_max)
         if (
             base
             and timeline.superseded_by(base)

@@ -6,29 +6,25 @@ import json
 import shutil
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from unittest.mock import patch
 
 import pytest
+from tests.cluster.history.archive.source import Source
 from tests.cluster.history.archives import run
 from tests.cluster.security.tenants import (
-    PASSWORD,
     administer,
     connect,
     create_user,
-    secure_cluster,
 )
 
 import samyama
-from samyama._client.login import PASSWORD_VARIABLE
 from samyama._transfer.archive import Archive, Archiver, Policy, Target, follower, open_store
 from samyama._transfer.archive.layout import (
     ClockRecord,
     Database,
     Progress,
-    format_time,
     list_timelines,
     read_status,
     write_status,
@@ -39,69 +35,6 @@ from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltFailure
 
 pytestmark = pytest.mark.cluster
-
-
-@pytest.fixture(scope="module")
-def cluster() -> Iterator[Cluster]:
-    with (
-        pytest.MonkeyPatch.context() as patch,
-        secure_cluster(
-            1, None, history={"bytes_max": 200_000, "unarchived_bytes_max": 400_000}
-        ) as started,
-    ):
-        patch.setenv(PASSWORD_VARIABLE, PASSWORD)
-        yield started
-
-
-class Source:
-    """A new database with its archive. ``fingerprints`` has what the node reported after each write."""
-
-    def __init__(self, cluster: Cluster, directory: Path) -> None:
-        self.cluster, self.node, self.name = cluster, cluster.node(1), "films"
-        self.directory, self.store = directory, open_store(str(directory / "archive"))
-        self.fingerprints: dict[int, str] = {}
-        administer(
-            self.node, "CREATE OR REPLACE DATABASE films OPTIONS {txLogEnrichment: 'FULL'} WAIT"
-        )
-
-    def write(self, query: str = "CREATE (n:Film {at: timestamp()})-[:R]->(n)") -> int:
-        [[number]] = administer(
-            self.node, query, "CALL samyama.history.range() YIELD latest", db=self.name
-        ).rows
-        self.fingerprints[number] = self.node.status(database=self.name).fingerprint
-        return int(number)
-
-    def archiver(self, **policy: float) -> Archiver:
-        return Archiver(
-            samyama.connect(self.cluster.uri),
-            self.store,
-            Policy(interval_s=0.02, replaces_archive=True, **policy),
-            60,
-        )
-
-    def archive(self, **policy: float) -> None:
-        assert self.archiver(**policy).run(threading.Event(), 60)
-
-    def fingerprint(self, until: Target) -> str:
-        shutil.rmtree(directory := self.directory / "restored", ignore_errors=True)
-        directory.mkdir()
-        return (
-            Archive(self.store, lambda _: None)
-            .as_backup(directory, until, self.name)
-            .graphs[self.name]
-            .fingerprint
-        )
-
-    def files(self, pattern: str) -> list[Path]:
-        return sorted(self.directory.glob(f"archive/films_*/*.{pattern}"))
-
-    def problems(self) -> str:
-        return "\n".join(Archive(self.store, lambda _: None).verify().problems)
-
-
-@pytest.fixture
-def source(cluster: Cluster, tmp_path: Path) -> Source:
-    return Source(cluster, tmp_path)
 
 
 def test_every_transaction_can_be_restored_and_corruption_is_reported(source: Source) -> None:
@@ -169,12 +102,42 @@ def test_a_transaction_of_any_size_fits_and_a_gap_leads_to_a_new_snapshot(source
     earliest = "CALL samyama.history.range() YIELD earliest"
     while administer(source.node, earliest, db=source.name).rows[0][0] < large + 2:
         lost.append(source.write("UNWIND range(1, 2000) AS i CREATE ({i: i})"))
-    source.archive()
-    for number in (before, large, lost[-1]):
+    kept = administer(source.node, earliest, db=source.name).rows[0][0]
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    assert f"films: transactions {large + 1} to {kept}" in run(*once, code=1)
+    for number in (before, large, kept, lost[-2], lost[-1]):
         assert source.fingerprint(Target(number + 1)) == source.fingerprints[number]
     with pytest.raises(CorruptBackup, match=f"recoverable point is transaction {large} "):
         source.fingerprint(Target(lost[1]))
-    assert f"has no log file with the transactions {large + 1} to {lost[-1]}" in source.problems()
+    assert f"and before transaction {kept} can be reached" in source.problems()
+
+
+@pytest.mark.parametrize("is_copy", [False, True])
+def test_a_database_that_is_created_during_an_outage_is_archived_from_its_start(
+    source: Source, is_copy: bool
+) -> None:
+    source.write()
+    source.archive()
+    options = "OPTIONS {copyOf: 'films'}" * is_copy
+    administer(
+        source.node,
+        f"CREATE DATABASE later {options} WAIT",
+        "ALTER DATABASE later SET ACCESS READ WRITE",
+    )
+    source.name, source.fingerprints = "later", {}
+    loaded, before_us = source.write(), time.time_ns() // 1_000
+    source.write("MATCH (n) DETACH DELETE n")
+    if not is_copy:
+        administer(source.node, "DROP DATABASE later WAIT")
+    source.archive()
+    for until in (Target(loaded + 1), Target(time_us=before_us)):
+        assert source.fingerprint(until) == source.fingerprints[loaded]
+    verification = Archive(source.store, lambda _: None).verify()
+    assert verification.problems == []
+    assert f"from transaction {loaded - 1} to" in next(
+        text for text in verification.ranges if "later" in text
+    )
+    administer(source.node, "DROP DATABASE later IF EXISTS WAIT")
 
 
 def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
@@ -272,50 +235,6 @@ def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) ->
     assert not oldest.exists()
 
 
-def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
-    source.archive()
-    number = source.write()
-    administer(source.node, "STOP DATABASE films WAIT")
-    source.archive()
-    assert source.fingerprint(Target()) == source.fingerprints[number]
-    administer(source.node, "START DATABASE films WAIT")
-    number = source.write()
-    source.archive()
-    administer(source.node, "DROP DATABASE films WAIT")
-    source.archive()
-    assert "films: 2 nodes" in run(
-        "restore", source.store, "--to", source.cluster.uri, "--database", "films"
-    )
-    assert source.node.status(database="films").fingerprint == source.fingerprints[number]
-    assert administer(source.node, "SHOW DATABASE films YIELD options").rows == [
-        [{"txLogEnrichment": "FULL"}]
-    ]
-    source.archive(keep_s=0.001)
-    wait_until(
-        "the dropped one to expire",
-        lambda: source.archive(keep_s=0.001) or len(source.files("graph")) == 1,
-        60,
-    )
-    assert set(read_status(source.store).databases) == set(list_timelines(source.store))
-    assert Database("system", 0) in read_status(source.store).databases
-
-
-def test_a_database_that_was_down_before_its_drop_can_be_restored(source: Source) -> None:
-    number = source.write()
-    source.archive()
-    status, _ = read_status(source.store)
-    films = max(entry for entry in status if entry.name == "films")
-    administer(source.node, "CREATE ROLE oncall", "DROP ROLE oncall")
-    source.archive(snapshot_every_s=0.001)
-    administer(source.node, "DROP DATABASE films WAIT")
-    source.archive()
-    # As if it had had no leader since the first run, and `system` had expired up to then.
-    later, clock = read_status(source.store)
-    write_status(source.store, later | {films: status[films]}, clock)
-    min(source.directory.glob("archive/system_0/*.graph")).unlink()
-    assert source.fingerprint(Target()) == source.fingerprints[number]
-
-
 def test_a_database_that_is_newer_than_the_listing_does_not_expire(source: Source) -> None:
     """An archiver in a partition shares the archive with one that sees new databases."""
     source.archive()
@@ -326,149 +245,6 @@ def test_a_database_that_is_newer_than_the_listing_does_not_expire(source: Sourc
     for _ in range(3):
         source.archive(keep_s=0.001)
     assert list_timelines(source.store)[newer].snapshots
-
-
-def test_the_retention_of_a_dropped_database_begins_at_the_drop(source: Source) -> None:
-    source.write()
-    source.archive()
-    administer(source.node, "DROP DATABASE films WAIT")
-    # As if it had been without a leader for longer than the retention period.
-    status, clock = read_status(source.store)
-    films = max(entry for entry in status if entry.name == "films")
-    write_status(source.store, status | {films: Progress(status[films].last, 1)}, clock)
-    # The archiver's clock is a day behind when it first sees the drop.
-    with patch("samyama._core.now_us", lambda: time.time_ns() // 1_000 - 86_400_000_000):
-        source.archiver(keep_s=3_600).run(threading.Event(), 2)
-    assert read_status(source.store).databases[films].dropped_us
-    for _ in range(2):
-        source.archive(keep_s=3_600)
-    assert list_timelines(source.store)[films].snapshots
-
-
-@pytest.mark.parametrize("is_dropped", [False, True])
-def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
-    source: Source, is_dropped: bool
-) -> None:
-    numbers = [source.write()]
-    administer(source.node, "STOP DATABASE films WAIT")
-    source.archive()
-    stopped_us = time.time_ns() // 1_000
-    administer(source.node, "START DATABASE films WAIT")
-    numbers += [source.write(), source.write()]
-    if is_dropped:
-        administer(source.node, "DROP DATABASE films WAIT")
-    source.archive()
-    assert source.fingerprint(Target(time_us=stopped_us)) == source.fingerprints[numbers[0]]
-    assert source.fingerprint(Target(numbers[2])) == source.fingerprints[numbers[1]]
-    assert source.problems() == ""
-
-
-@pytest.mark.parametrize("command", ["DROP", "STOP"])
-def test_the_last_writes_before_a_database_closes_are_archived(
-    source: Source, command: str
-) -> None:
-    source.archive()
-    administer(source.node, "STOP DATABASE films WAIT", "START DATABASE films WAIT")
-    numbers = [source.write(), source.write()]
-    before_us = time.time_ns() // 1_000
-    administer(source.node, f"{command} DATABASE films WAIT")
-    source.archive()
-    assert source.fingerprint(Target(numbers[1])) == source.fingerprints[numbers[0]]
-    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[numbers[1]]
-
-
-def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> None:
-    number = source.write()
-    administer(source.node, "STOP DATABASE films WAIT")
-    source.archive()
-    before_us = time.time_ns() // 1_000
-    administer(source.node, "DROP DATABASE films WAIT")
-    source.archive()
-    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[number]
-
-
-@pytest.mark.parametrize("by_time", [False, True])
-def test_a_dropped_database_is_restored_with_its_earlier_and_later_denials(
-    source: Source, by_time: bool
-) -> None:
-    source.archive()
-    administer(source.node, "DENY READ {early} ON GRAPH films NODES * TO reader")
-    number = source.write()
-    until = format_time(time.time_ns() // 1_000) if by_time else number + 1
-    source.write()
-    administer(
-        source.node,
-        "REVOKE DENY READ {early} ON GRAPH films NODES * FROM reader",
-        "DENY READ {late} ON GRAPH films NODES * TO reader",
-        "DROP DATABASE films WAIT",
-    )
-    source.archive()
-    run(
-        "restore",
-        source.store,
-        "--to",
-        source.cluster.uri,
-        "--database",
-        "films",
-        "--until",
-        until,
-    )
-    denied = "SHOW PRIVILEGES YIELD access, graph, resource WHERE access = 'DENIED' AND graph = 'films' RETURN resource"
-    assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
-
-
-def test_a_database_that_is_no_longer_a_home_is_restored_with_the_denials_on_home(
-    source: Source,
-) -> None:
-    administer(
-        source.node,
-        "CREATE ROLE moved",
-        "DENY READ {hidden} ON HOME GRAPH NODES * TO moved",
-        f"CREATE USER mover SET PASSWORD '{PASSWORD}' SET HOME DATABASE films",
-    )
-    source.write()
-    source.archive()
-    administer(source.node, "DROP DATABASE films WAIT", "ALTER USER mover REMOVE HOME DATABASE")
-    run("restore", source.store, "--to", source.cluster.uri, "--database", "films")
-    denied = "SHOW ROLE moved PRIVILEGES YIELD graph WHERE graph = 'films'"
-    assert administer(source.node, denied).rows == [["films"]]
-    administer(source.node, "DROP USER mover", "DROP ROLE moved")
-
-
-def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> None:
-    def denied_on_copy() -> list[list[Any]]:
-        source.archive()
-        run(
-            "restore",
-            source.store,
-            "--to",
-            source.cluster.uri,
-            "--database",
-            "films",
-            "--as",
-            "copy",
-        )
-        rows = administer(
-            source.node, "SHOW PRIVILEGES YIELD graph, resource WHERE graph = 'copy'"
-        ).rows
-        administer(source.node, "DROP DATABASE copy WAIT")
-        return rows
-
-    administer(
-        source.node,
-        "CREATE ROLE homebound",
-        "DENY READ {secret} ON HOME GRAPH NODES * TO homebound",
-    )
-    assert denied_on_copy() == []
-    administer(
-        source.node,
-        "CREATE ALIAS movies FOR DATABASE films",
-        f"CREATE USER fan SET PASSWORD '{PASSWORD}' SET HOME DATABASE movies",
-    )
-    assert denied_on_copy() == [["copy", "property(secret)"]]
-    administer(
-        source.node, "DROP USER fan", "DROP ALIAS movies FOR DATABASE", "DROP ROLE homebound"
-    )
 
 
 @pytest.mark.parametrize("damage", [Path.touch, Path.mkdir], ids=["corrupt", "unreadable"])

@@ -81,12 +81,16 @@ def _start_archiver(run: Run, state: State) -> None:
     )
 
 
+def archive_once(run: Run, *options: str) -> None:
+    arguments = (run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms", *options)
+    gaps = "is up to date, but has gaps" if archive_may_have_gaps(run) else ""
+    if not run.command("archive", *arguments, harmless=gaps):
+        raise Skip
+
+
 def _archive_all(run: Run) -> None:
     run.recover()
-    if not run.command(
-        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
-    ):
-        raise Skip
+    archive_once(run)
 
 
 def may_be_evicted(run: Run) -> bool:

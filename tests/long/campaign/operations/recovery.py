@@ -19,6 +19,7 @@ from tests.long.campaign.operations.files import import_batch, keep_or_drop
 from tests.long.campaign.operations.history import (
     ARCHIVE,
     archive_may_have_gaps,
+    archive_once,
     history_state,
     may_be_evicted,
 )
@@ -105,10 +106,7 @@ def _archive(run: Run, *options: str) -> None:
         "cluster wait", "--leader", "--timeout-s", 0, *addresses(run), may_reject=True
     ):
         raise Skip
-    if not run.command(
-        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms", *options
-    ):
-        raise Skip
+    archive_once(run, *options)
 
 
 def _read_state(run: Run, database: Database) -> tuple[int, Any]:

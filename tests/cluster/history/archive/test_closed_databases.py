@@ -1,0 +1,250 @@
+"""Archiving and restoring databases that were stopped or dropped."""
+
+from __future__ import annotations
+
+import threading
+import time
+from typing import Any
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+from tests.cluster.history.archive.source import Source
+from tests.cluster.history.archives import run
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+)
+
+from samyama._transfer.archive import Target
+from samyama._transfer.archive.layout import (
+    Database,
+    Progress,
+    format_time,
+    list_timelines,
+    read_status,
+    write_status,
+)
+from samyama.testing import wait_until
+
+pytestmark = pytest.mark.cluster
+
+
+def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
+    source.archive()
+    number = source.write()
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+    administer(source.node, "START DATABASE films WAIT")
+    number = source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    assert "films: 2 nodes" in run(
+        "restore", source.store, "--to", source.cluster.uri, "--database", "films"
+    )
+    assert source.node.status(database="films").fingerprint == source.fingerprints[number]
+    assert administer(source.node, "SHOW DATABASE films YIELD options").rows == [
+        [{"txLogEnrichment": "FULL"}]
+    ]
+    source.archive(keep_s=0.001)
+    wait_until(
+        "the dropped one to expire",
+        lambda: source.archive(keep_s=0.001) or len(source.files("graph")) == 1,
+        60,
+    )
+    assert set(read_status(source.store).databases) == set(list_timelines(source.store))
+    assert Database("system", 0) in read_status(source.store).databases
+
+
+def test_a_database_that_was_down_before_its_drop_can_be_restored(source: Source) -> None:
+    number = source.write()
+    source.archive()
+    status, _ = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    administer(source.node, "CREATE ROLE oncall", "DROP ROLE oncall")
+    source.archive(snapshot_every_s=0.001)
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    # As if it had had no leader since the first run, and `system` had expired up to then.
+    later, clock = read_status(source.store)
+    write_status(source.store, later | {films: status[films]}, clock)
+    min(source.directory.glob("archive/system_0/*.graph")).unlink()
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
+def test_the_retention_of_a_dropped_database_begins_at_the_drop(source: Source) -> None:
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    # As if it had been without a leader for longer than the retention period.
+    status, clock = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    write_status(source.store, status | {films: Progress(status[films].last, 1)}, clock)
+    # The archiver's clock is a day behind when it first sees the drop.
+    with patch("samyama._core.now_us", lambda: time.time_ns() // 1_000 - 86_400_000_000):
+        source.archiver(keep_s=3_600).run(threading.Event(), 2)
+    assert read_status(source.store).databases[films].dropped_us
+    for _ in range(2):
+        source.archive(keep_s=3_600)
+    assert list_timelines(source.store)[films].snapshots
+
+
+@pytest.mark.parametrize("is_dropped", [False, True])
+def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
+    source: Source, is_dropped: bool
+) -> None:
+    numbers = [source.write()]
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    stopped_us = time.time_ns() // 1_000
+    administer(source.node, "START DATABASE films WAIT")
+    numbers += [source.write(), source.write()]
+    if is_dropped:
+        administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Target(time_us=stopped_us)) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Target(numbers[2])) == source.fingerprints[numbers[1]]
+    assert source.problems() == ""
+
+
+@pytest.mark.parametrize("command", ["DROP", "STOP"])
+def test_the_last_writes_before_a_database_closes_are_archived(
+    source: Source, command: str
+) -> None:
+    source.archive()
+    administer(source.node, "STOP DATABASE films WAIT", "START DATABASE films WAIT")
+    numbers = [source.write(), source.write()]
+    before_us = time.time_ns() // 1_000
+    administer(source.node, f"{command} DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Target(numbers[1])) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[numbers[1]]
+
+
+def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> None:
+    number = source.write()
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    before_us = time.time_ns() // 1_000
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[number]
+
+
+@pytest.mark.parametrize("by_time", [False, True])
+def test_a_dropped_database_is_restored_with_its_earlier_and_later_denials(
+    source: Source, by_time: bool
+) -> None:
+    source.archive()
+    administer(source.node, "DENY READ {early} ON GRAPH films NODES * TO reader")
+    number = source.write()
+    until = format_time(time.time_ns() // 1_000) if by_time else number + 1
+    source.write()
+    administer(
+        source.node,
+        "REVOKE DENY READ {early} ON GRAPH films NODES * FROM reader",
+        "DENY READ {late} ON GRAPH films NODES * TO reader",
+        "DROP DATABASE films WAIT",
+    )
+    source.archive()
+    run(
+        "restore",
+        source.store,
+        "--to",
+        source.cluster.uri,
+        "--database",
+        "films",
+        "--until",
+        until,
+    )
+    denied = "SHOW PRIVILEGES YIELD access, graph, resource WHERE access = 'DENIED' AND graph = 'films' RETURN resource"
+    assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
+
+
+def test_a_database_that_is_no_longer_a_home_is_restored_with_the_denials_on_home(
+    source: Source,
+) -> None:
+    administer(
+        source.node,
+        "CREATE ROLE moved",
+        "DENY READ {hidden} ON HOME GRAPH NODES * TO moved",
+        f"CREATE USER mover SET PASSWORD '{PASSWORD}' SET HOME DATABASE films",
+    )
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT", "ALTER USER mover REMOVE HOME DATABASE")
+    run("restore", source.store, "--to", source.cluster.uri, "--database", "films")
+    denied = "SHOW ROLE moved PRIVILEGES YIELD graph WHERE graph = 'films'"
+    assert administer(source.node, denied).rows == [["films"]]
+    administer(source.node, "DROP USER mover", "DROP ROLE moved")
+
+
+def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> None:
+    def denied_on_copy() -> list[list[Any]]:
+        source.archive()
+        run(
+            "restore",
+            source.store,
+            "--to",
+            source.cluster.uri,
+            "--database",
+            "films",
+            "--as",
+            "copy",
+        )
+        rows = administer(
+            source.node, "SHOW PRIVILEGES YIELD graph, resource WHERE graph = 'copy'"
+        ).rows
+        administer(source.node, "DROP DATABASE copy WAIT")
+        return rows
+
+    administer(
+        source.node,
+        "CREATE ROLE homebound",
+        "DENY READ {secret} ON HOME GRAPH NODES * TO homebound",
+    )
+    assert denied_on_copy() == []
+    administer(
+        source.node,
+        "CREATE ALIAS movies FOR DATABASE films",
+        f"CREATE USER fan SET PASSWORD '{PASSWORD}' SET HOME DATABASE movies",
+    )
+    assert denied_on_copy() == [["copy", "property(secret)"]]
+    administer(
+        source.node, "DROP USER fan", "DROP ALIAS movies FOR DATABASE", "DROP ROLE homebound"
+    )
+
+
+def test_a_missing_log_file_of_a_dropped_database_is_reported(source: Source) -> None:
+    source.archive()
+    number = source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    source.files("run")[0].unlink()
+    # Otherwise the node still has the history of the dropped database.
+    source.node.kill()
+    source.node.restart()
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    assert f"films: transactions {number} to {number} are missing" in run(*once, code=1)
+    assert source.node.metrics("system")["samyama_archive_failures_total"] == 1
+
+
+def test_a_folder_selects_a_replaced_database_and_system_outlives_it(source: Source) -> None:
+    number = source.write()
+    source.archive()
+    [folder] = source.directory.glob("archive/films_*")
+    administer(source.node, "CREATE OR REPLACE DATABASE films WAIT")
+    source.archive(snapshot_every_s=0.001)
+    # The snapshots of `system` are past their retention, but the drop is not.
+    status, clock = read_status(source.store)
+    replaced = min(entry for entry in status if entry.name == "films")
+    dropped = replace(status[replaced], dropped_us=2**52)
+    write_status(source.store, status | {replaced: dropped}, clock)
+    source.archive(keep_s=0.001)
+    restore = ("restore", source.store, "--to", source.cluster.uri, "--database", folder.name)
+    run(*restore, "--as", "earlier")
+    assert source.node.status(database="earlier").fingerprint == source.fingerprints[number]
+    administer(source.node, "DROP DATABASE earlier WAIT")
