@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sized
+from datetime import date, datetime, time
 from functools import partial
 from typing import Any
 
@@ -17,6 +18,8 @@ Objects = list[tuple[str, list[Any]]]
 
 #: The engine decodes one batch at a time, which bounds its temporary memory.
 _BATCH_ROWS = 4_096
+#: Arrow converts between these and other types without an error.
+_FAMILIES = (bool, bytes, datetime, date)
 
 
 def encode_table(source: object) -> tuple[bytes, Objects]:
@@ -133,10 +136,41 @@ def _from_pandas(arrow: Any, frame: Any, objects: Objects | None) -> Any:
             objects.append((str(name), column.to_numpy(object, na_value=None).tolist()))
             continue
         try:
-            table = table.append_column(str(name), arrow.array(column, from_pandas=True))
-        except (arrow.ArrowException, OverflowError) as error:
+            array = (
+                _from_objects(arrow, column.to_numpy(object, na_value=None))
+                if has_objects
+                else arrow.array(column, from_pandas=True)
+            )
+        except (arrow.ArrowException, OverflowError, ValueError) as error:
             raise ValueError(f"column `{name}`: {error}") from error
+        table = table.append_column(str(name), array)
     return table
+
+
+def _from_objects(arrow: Any, values: Any) -> Any:
+    """Arrow would silently coerce the values to the type of the first. Raises: ValueError."""
+    kinds = set(map(type, values)) - {type(None)}
+    if (
+        len(
+            {
+                next((family for family in _FAMILIES if issubclass(kind, family)), None)
+                for kind in kinds
+            }
+        )
+        > 1
+    ):
+        raise ValueError(f"it mixes the types {', '.join(sorted(kind.__name__ for kind in kinds))}")
+    if any(issubclass(kind, datetime | time) for kind in kinds):
+        present = [value for value in values if value is not None]
+        zones = {value.tzinfo for value in present}
+        if len(zones) > 1 or (isinstance(present[0], time) and zones != {None}):
+            raise ValueError(
+                "its time zones would be lost; convert it to strings, and declare its type in the name"
+            )
+        if any(getattr(value, "nanosecond", 0) for value in present):
+            raise ValueError("its nanoseconds would be lost; convert it with pandas.to_datetime")
+    # Without `from_pandas`, NaN in a list stays a number.
+    return arrow.array(values)
 
 
 def _with_index(frame: Any) -> Any:

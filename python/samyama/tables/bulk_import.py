@@ -28,8 +28,8 @@ def import_tables(
     """Create a new data directory from tables, bypassing queries and transactions. It appears atomically.
 
     A table is a pandas or polars DataFrame, or anything else that pyarrow can read. Its column names are a header of
-    ``samyama import``, such as ``id:ID``, ``:START_ID`` and ``:END_ID``. Arrow infers one type for each column of
-    Python objects.
+    ``samyama import``, such as ``id:ID``, ``:START_ID`` and ``:END_ID``. A column of Python objects must have one
+    type.
 
     Args:
         path: the new directory. Open it afterwards with :func:`samyama.open`.
@@ -48,7 +48,7 @@ def import_tables(
         ...     people.execute("MATCH (p:Person) RETURN count(p)").value()
         [2]
     """
-    sink = NewDirectory(Path(path))
+    sink = NewDirectory(Path(path).expanduser())
     groups = [_group(labels, table, of_nodes=True) for labels, table in nodes.items()]
     groups += [_group(name, table, of_nodes=False) for name, table in (relationships or {}).items()]
     sink.write(FileSource(groups, Dialect(), Rejects()), lambda _: None)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime as dt
+import uuid
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from samyama.errors import CheckFailed
 from samyama.tables import import_tables
 
 PEOPLE = pandas.DataFrame({"id:ID": [1, 2]})
+NOON = dt.datetime(2020, 1, 1, 12, tzinfo=dt.UTC)
 
 
 def knows(*ends: int) -> Any:
@@ -72,3 +74,32 @@ def test_bad_input_creates_nothing(
     with pytest.raises(CheckFailed, match=message):
         import_tables(tmp_path / "graph", {"Person": people}, {"KNOWS": pairs})
     assert not any(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("column", "message"),
+    [
+        (pandas.period_range("2020-01", periods=2, freq="M"), "pandas.period"),
+        (pandas.Series([2.5, True], dtype=object), "mixes the types"),
+        (pandas.Series(["a", b"b"], dtype=object), "mixes the types"),
+        (pandas.Series([NOON.date(), NOON], dtype=object), "mixes the types"),
+        (pandas.Series([NOON, NOON.replace(tzinfo=None)], dtype=object), "time zones"),
+        (pandas.Series([NOON.timetz(), None], dtype=object), "time zones"),
+        (pandas.Series([pandas.Timestamp(1), None], dtype=object), "nanoseconds"),
+    ],
+)
+def test_a_column_whose_values_would_change_is_rejected(
+    tmp_path: Path, column: Any, message: str
+) -> None:
+    with pytest.raises(CheckFailed, match=message):
+        import_tables(tmp_path / "graph", {"Person": PEOPLE.assign(value=column)})
+
+
+def test_uuid_keys_and_nan_in_a_list_are_kept(tmp_path: Path) -> None:
+    key = uuid.UUID(int=5)
+    frame = pandas.DataFrame({"id:ID": [key], "scores": [numpy.array([numpy.nan], "f4")]})
+    import_tables(tmp_path / "graph", {"Person": frame})
+    with samyama.open(tmp_path / "graph") as db:
+        assert db.execute("MATCH (n) RETURN n.id, isNaN(n.scores[0])").values() == [
+            [str(key), True]
+        ]

@@ -4,11 +4,10 @@
 //! `BudgetExceeded`, and the statement restarts on the pool. A retry after a conflict reuses the same downloads
 //! and plans.
 
-use std::any::Any;
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -38,9 +37,6 @@ pub struct CompletedWaits {
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
-    /// How many runs the writer has started. It is 0 for a read, which never conflicts.
-    write_runs: AtomicU64,
-    undo_log: OnceLock<Box<dyn Any + Send + Sync>>,
 }
 
 impl CompletedWaits {
@@ -52,18 +48,6 @@ impl CompletedWaits {
     /// Starts a run, resetting the requested sleep.
     pub fn begin_run(&self) {
         self.requested_ms.store(0, Ordering::Relaxed);
-    }
-
-    /// Counts a run that a conflict may repeat.
-    pub fn count_write_run(&self) {
-        self.write_runs.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Returns where procedures record their effects outside the graph, so that a later run can undo them, and
-    /// the number of the current run. A read has neither.
-    pub fn undo_log<T: Any + Send + Sync>(&self, new: impl FnOnce() -> T) -> Option<(&T, u64)> {
-        let run = Some(self.write_runs.load(Ordering::Relaxed)).filter(|run| *run > 0)?;
-        Some((self.undo_log.get_or_init(|| Box::new(new())).downcast_ref()?, run))
     }
 
     /// Returns the last run's outstanding sleep, or None if it ended for another reason.

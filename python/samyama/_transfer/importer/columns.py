@@ -19,6 +19,7 @@ _TICKS_PER_SECOND = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
 _STRINGS = (pa.string(), pa.large_string(), pa.string_view(), pa.null())
 _BINARIES = (pa.binary(), pa.large_binary(), pa.binary_view())
 _LISTS = (pa.ListType, pa.LargeListType, pa.FixedSizeListType)
+_TRANSPARENT_EXTENSIONS = ("arrow.json", "arrow.fixed_shape_tensor", "geoarrow.wkb", "geoarrow.wkt")
 
 
 def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = False) -> Buffers:
@@ -115,15 +116,23 @@ def _trim(array: Any) -> Any:
 
 def _prepare(array: Any, field: Field) -> tuple[Any, Field]:
     """Normalize an array. UUID properties are passed as strings with the column type uuid."""
-    if getattr(array.type, "extension_name", "") != "arrow.uuid" or field.role != "property":
-        return _normalize(array), field
-    strings = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
-    return pa.array(strings, pa.string()), replace(field, kind=field.kind or "uuid")
+    if getattr(array.type, "extension_name", "") == "arrow.uuid" and field.role == "property":
+        field = replace(field, kind=field.kind or "uuid")
+    return _normalize(array), field
 
 
 def _normalize(array: Any) -> Any:
     """Decode dictionaries and extension types, and copy slices into unshared buffers."""
     if isinstance(array, pa.ExtensionArray):
+        # The storage of other types, such as pandas periods, has a different meaning.
+        if (name := array.type.extension_name) == "arrow.uuid":
+            return pa.array(
+                [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()], pa.string()
+            )
+        if name not in _TRANSPARENT_EXTENSIONS:
+            raise BadInput(
+                f"Cypher has no type for a column of {name}; convert it, for example to strings"
+            )
         array = array.storage
     if isinstance(array, pa.DictionaryArray):
         array = array.dictionary_decode()
@@ -135,7 +144,7 @@ def _scalar_buffers(array: Any, field: Field) -> Buffers:
     if native is None and not (field.kind and pa.types.is_decimal(array.type)):
         advice = "float or string" if pa.types.is_decimal(array.type) else "IGNORE"
         raise BadInput(
-            f"`{field.text}`: a property cannot be a {array.type}; declare it as {advice} in a header file"
+            f"`{field.text}`: a property cannot be a {array.type}; declare it as {advice} in the header"
         )
     kind = field.kind or native or "string"
     if native in ("string", "bytes") or kind != native:
