@@ -40,6 +40,7 @@ pub use interface::resources::{
     InnerTransactions, QueryCompiler, Reservation, Resources, Scheduler, SharedMemory, SpareCores, SpillFile,
     SpillSpace,
 };
+pub use interface::run_state::{RunPosition, RunState};
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};
 pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};

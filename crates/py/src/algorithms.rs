@@ -13,10 +13,10 @@ use pyo3::{IntoPyObjectExt, ffi};
 use samyama_algorithms::rows::{PathRows, TableRows};
 use samyama_algorithms::{AlgorithmOperation, Array, Computation, OPERATIONS, Operand, TaskProgress};
 use samyama_base::allocator::untracked;
-use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
+use samyama_exec::{ExecError, RunPosition};
 use samyama_graph::Value;
-use samyama_session::node::resources::SessionState;
+use samyama_session::node::resources::{SessionState, UndoLog};
 use samyama_session::procedures::may_terminate;
 use samyama_session::run::relay::{await_committed, is_on_leader, leader_state};
 use samyama_session::shares::memory::Charge;
@@ -24,6 +24,7 @@ use tokio::runtime::Handle;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
 use crate::interpreter;
+use crate::lookups::{self, Lookup};
 
 /// The approximate number of values per transaction in `write` mode, small enough to delay other writes by
 /// only milliseconds.
@@ -148,10 +149,20 @@ impl Drop for OwnedObject {
     }
 }
 
-/// The undo log of a statement. It is freed in the background, because the writer must not wait for the GIL.
-struct UndoLog(Option<Arc<OwnedObject>>, Handle);
+/// A `samyama._engine.gds.undo._TransactionLog`. It is freed in the background, because a serving thread must not wait for
+/// the GIL.
+struct PythonUndoLog(Option<Arc<OwnedObject>>, Handle);
 
-impl Drop for UndoLog {
+impl UndoLog for PythonUndoLog {
+    fn undo(&self) {
+        let Some(OwnedObject(Some(log))) = self.0.as_deref() else { return };
+        if let Some(Err(error)) = interpreter::attach(|py| log.call_method0(py, "undo").map(drop)) {
+            tracing::warn!(%error, "could not undo the changes to projections");
+        }
+    }
+}
+
+impl Drop for PythonUndoLog {
     fn drop(&mut self) {
         let object = self.0.take();
         self.1.spawn_blocking(move || drop(object));
@@ -161,7 +172,7 @@ impl Drop for UndoLog {
 pub enum AlgorithmRequest {
     /// The argument is the catalog for a leader that has none yet.
     Caller(Py<PyAny>),
-    /// The argument is the undo log for a statement that has none yet.
+    /// The argument is the undo log for a transaction that has none yet.
     UndoLog(OwnedObject),
     IsOnLeader,
     MayTerminate(String),
@@ -175,6 +186,7 @@ pub enum AlgorithmRequest {
         progress: Arc<TaskProgress>,
     },
     Emit(Box<dyn RowCursor>),
+    Lookup(Lookup),
     Batch(TableRows),
 }
 
@@ -238,6 +250,18 @@ impl AlgorithmRequest {
                 field("is_traversal")?.extract()?,
                 field("are_stored")?.extract()?,
             ))),
+            "EmitLookup" => Self::Lookup(Lookup {
+                arguments: field("arguments")?
+                    .try_iter()?
+                    .map(|item| from_procedure(&item?))
+                    .collect::<PyResult<_>>()?,
+                ids: to_operand(&field("ids")?)?,
+                members: field("members")?
+                    .try_iter()?
+                    .map(|item| to_operand(&item?))
+                    .collect::<PyResult<_>>()?,
+                values: to_operand(&field("values")?)?,
+            }),
             "TakeBatch" => Self::Batch(table(None)?),
             name => return Err(PyTypeError::new_err(format!("unknown request {name}"))),
         })
@@ -252,7 +276,7 @@ impl AlgorithmRequest {
     ) -> Result<AlgorithmStep, ExecError> {
         Ok(AlgorithmStep::Reply(match self {
             Self::Caller(catalog) => caller(catalog, session, context)?,
-            Self::UndoLog(new) => undo_log(new, context),
+            Self::UndoLog(new) => undo_log(new, session, context),
             Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(session, context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(session, context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
@@ -260,6 +284,7 @@ impl AlgorithmRequest {
                 await_committed(session, context).map(|()| AlgorithmReply::Value(Value::Null))?
             }
             Self::Emit(rows) => return Ok(AlgorithmStep::Rows(rows)),
+            Self::Lookup(lookup) => return lookup.emit(context).map(AlgorithmStep::Rows),
             Self::Batch(mut table) => {
                 let batch = table.take(WRITE_BATCH_VALUES);
                 let count = AlgorithmReply::Value(Value::Integer(batch.len() as i64));
@@ -315,15 +340,17 @@ fn caller(
     ))
 }
 
-/// Returns the undo log of the statement and the number of its run, or null for a read.
-fn undo_log(new: OwnedObject, context: &dyn ProcedureContext) -> AlgorithmReply {
-    match context.caller().waits.undo_log(|| UndoLog(Some(Arc::new(new)), Handle::current())) {
-        Some((UndoLog(Some(log), _), run)) => AlgorithmReply::List(vec![
-            AlgorithmReply::Shared(Arc::<OwnedObject>::clone(log)),
-            AlgorithmReply::Value(Value::Integer(run.cast_signed())),
-        ]),
-        _ => AlgorithmReply::Value(Value::Null),
-    }
+/// Returns the undo log of the transaction, the number of the query, and its [`RunPosition`]. Every call begins with this.
+fn undo_log(new: OwnedObject, session: &SessionState, context: &dyn ProcedureContext) -> AlgorithmReply {
+    lookups::invalidate(context);
+    let new = PythonUndoLog(Some(Arc::new(new)), Handle::current());
+    let (log, query) = session.transaction.undo_log(Arc::new(new));
+    let object = (&*log as &dyn Any).downcast_ref().and_then(|PythonUndoLog(object, _)| object.clone());
+    let log = object.map_or(AlgorithmReply::Value(Value::Null), |object| AlgorithmReply::Shared(object));
+    let RunPosition { pipeline, statement, write_runs, barriers } = context.caller().waits.run.position();
+    let numbers =
+        [query, pipeline, statement, write_runs, barriers].map(|number| Value::Integer(number.cast_signed()));
+    AlgorithmReply::List([log].into_iter().chain(numbers.map(AlgorithmReply::Value)).collect())
 }
 
 impl AlgorithmReply {

@@ -17,6 +17,7 @@ mod import;
 mod interpreter;
 mod interrupts;
 mod load;
+mod lookups;
 mod node;
 mod panics;
 mod procedures;

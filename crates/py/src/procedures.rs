@@ -25,7 +25,7 @@ use samyama_session::run::relay::LeaderProcedure;
 use crate::algorithms::{AlgorithmReply, AlgorithmRequest, AlgorithmStep};
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
 use crate::footprint::{Footprint, fits_in_engine};
-use crate::interpreter;
+use crate::{interpreter, lookups};
 
 /// How often a statement checks for cancellation while waiting for its procedure.
 const CANCEL_POLL_INTERVAL_S: f64 = 0.02;
@@ -165,6 +165,9 @@ impl SessionProcedure for PythonProcedure {
         session: &Arc<SessionState>,
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
+        if let Some(rows) = lookups::cached(arguments, context) {
+            return rows;
+        }
         let (mut arguments, mut engine_arguments) = (arguments.to_vec(), Vec::new());
         for (field, argument) in self.declaration.arguments.iter().zip(&mut arguments) {
             if self.engine_arguments.iter().any(|name| *name == *field.name) {

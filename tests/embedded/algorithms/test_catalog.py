@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import pytest
 
@@ -16,6 +17,10 @@ STARS = """
     FOREACH (_ IN range(1, t) | CREATE (hub)-[:R]->(:Leaf))"""
 DEGREES = "MATCH (hub:Hub) RETURN hub.degree ORDER BY hub.t"
 WRITE = "CALL gds.degree.write('g', {writeProperty: 'degree'}) YIELD nodePropertiesWritten"
+#: Each row replaces the projection.
+REPLACE = """
+    UNWIND range(1, 3) AS t OPTIONAL CALL gds.graph.drop('g', false) YIELD graphName
+    CALL (t) { MATCH (a {t: t})-->(b) RETURN gds.graph.project('g', a, b) AS graph }"""
 
 
 @pytest.fixture
@@ -86,3 +91,60 @@ def test_a_statement_that_conflicts_undoes_its_catalog_changes_before_it_runs_ag
         "CALL gds.graph.list() YIELD graphName, schema RETURN graphName, keys(schema.nodes.Hub)"
     )
     assert db.execute(listed).values() == [["kept", ["degree"]], ["new", None]]
+
+
+def test_a_transaction_that_conflicts_undoes_its_catalog_changes(db: samyama.Database) -> None:
+    db.execute("CALL gds.graph.project('old', '*', '*')")
+    attempts: list[None] = []
+
+    def work(transaction: Any) -> None:
+        attempts.append(None)
+        transaction.run("CALL gds.graph.drop('old')").consume()
+        transaction.run("CALL gds.graph.project('new', '*', '*')").consume()
+        [visits] = transaction.run("MATCH (hub:Hub {t: 1}) RETURN hub.visits").value()
+        if len(attempts) == 1:
+            db.execute("MATCH (hub:Hub) SET hub.visits = 10")
+        transaction.run("MATCH (hub:Hub {t: 1}) SET hub.visits = $n", n=visits + 1).consume()
+
+    with db.session() as session:
+        session.execute_write(work)
+    assert len(attempts) == 2
+    assert db.execute("CALL gds.graph.list() YIELD graphName").value() == ["new"]
+
+
+def test_rows_that_begin_inside_a_pipeline_also_run_one_by_one(db: samyama.Database) -> None:
+    db.execute(f"""
+        CALL gds.graph.project('all', '*', '*') YIELD nodeCount
+        {REPLACE} {WRITE} RETURN t""")
+    assert db.execute(DEGREES).values() == [[1], [2], [3]]
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        f"WITH DISTINCT t {WRITE} RETURN t",
+        f"{WRITE} WITH t LIMIT 5 {WRITE} RETURN t",
+        f"{WRITE} RETURN COUNT {{ CALL gds.degree.stream('g') YIELD score RETURN score }}",
+        "CREATE () WITH t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
+        "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () }",
+        "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () } IN TRANSACTIONS",
+    ],
+)
+def test_a_row_never_reads_the_projection_of_a_later_row(db: samyama.Database, rest: str) -> None:
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(f"{REPLACE} {rest}")
+    db.execute(f"{REPLACE.replace('range(1, 3)', '[1]')} {rest}")
+
+
+def test_the_function_for_a_property_follows_the_changes_of_its_statement(
+    db: samyama.Database,
+) -> None:
+    result = db.execute(f"""
+        {REPLACE} CALL gds.degree.mutate('g', {{mutateProperty: 'd'}}) YIELD mutateMillis
+        MATCH (hub {{t: t}})-->(leaf)
+        RETURN gds.util.nodeProperty('g', hub, 'd'), gds.util.nodeProperty('g', leaf, 'd')""")
+    assert result.values() == [[t, 0] for t in (1, 2, 2, 3, 3, 3)]
+    with pytest.raises(SamyamaError, match="do not exist in the in-memory graph"):
+        db.execute(
+            "MATCH (hub:Hub) WITH hub ORDER BY hub.t DESC RETURN gds.util.nodeProperty('g', hub, 'd')"
+        )

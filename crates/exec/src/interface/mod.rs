@@ -5,6 +5,7 @@ pub(crate) mod id_allocator;
 pub(crate) mod memory_waiters;
 pub mod procedure;
 pub(crate) mod resources;
+pub(crate) mod run_state;
 pub mod security;
 pub(crate) mod waits;
 

@@ -15,6 +15,7 @@ use samyama_graph::Map;
 
 use super::WaitLimits;
 use super::resources::CompiledText;
+use super::run_state::RunState;
 use crate::ExecError;
 
 /// The number of plans that one statement keeps.
@@ -37,6 +38,7 @@ pub struct CompletedWaits {
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
+    pub run: RunState,
 }
 
 impl CompletedWaits {

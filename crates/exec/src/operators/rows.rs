@@ -338,6 +338,7 @@ impl RowOperator for Eager {
                 context.step()?;
                 self.buffer.push(row, context)?;
             }
+            context.caller.waits.run.count_barrier();
         }
         Ok(self.buffer.pop(row))
     }

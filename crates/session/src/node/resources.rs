@@ -1,5 +1,6 @@
 //! Assembles the execution resources for one session on one database.
 
+use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,12 @@ pub struct SessionState {
     pub memory: Option<Arc<TenantMemory>>,
     /// None for internal statements.
     pub client: Option<SessionClient>,
+}
+
+/// The effects of a transaction's procedures outside the graph.
+pub trait UndoLog: Any + Send + Sync {
+    /// Blocks.
+    fn undo(&self);
 }
 
 /// The client state needed to call another member on its behalf.

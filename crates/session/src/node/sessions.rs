@@ -21,6 +21,7 @@ use samyama_replica::engine::TransactionListing;
 
 use super::Row;
 use super::interrupt::Interrupt;
+use super::resources::UndoLog;
 use crate::failures::invalid;
 use crate::limits::{CLOSE_GRACE, METADATA_BYTES_MAX};
 use crate::security::principal::Principal;
@@ -80,6 +81,7 @@ struct ActiveTransaction {
     history_end: Option<(u64, u64)>,
     /// Whether an earlier statement has changed the graph on this node.
     has_written: bool,
+    undo_log: Option<Arc<dyn UndoLog>>,
 }
 
 /// A transaction that may keep views of its database.
@@ -156,6 +158,26 @@ impl CurrentTransaction {
 
     pub fn has_written(&self) -> bool {
         self.current.lock().as_ref().is_some_and(|current| current.has_written)
+    }
+
+    /// Returns the transaction's undo log, which is `new` at the first call, and the number of its last query.
+    pub fn undo_log(&self, new: Arc<dyn UndoLog>) -> (Arc<dyn UndoLog>, u64) {
+        match self.current.lock().as_mut() {
+            Some(current) => (Arc::clone(current.undo_log.get_or_insert(new)), current.queries),
+            None => (new, 0),
+        }
+    }
+
+    /// Undoes the effects of procedures if the client may retry the transaction, which would repeat them.
+    pub async fn undo_before_retry(&self, failure: &Failure) {
+        let log = self
+            .current
+            .lock()
+            .as_mut()
+            .and_then(|current| current.undo_log.take_if(|_| failure.is_transient()));
+        if let Some(log) = log {
+            drop(tokio::task::spawn_blocking(move || log.undo()).await);
+        }
     }
 
     pub fn take_changes(&self) -> Vec<AuditedChange> {
@@ -354,6 +376,7 @@ impl SessionRegistry {
             changes: Vec::new(),
             history_end: None,
             has_written: false,
+            undo_log: None,
         }
     }
 

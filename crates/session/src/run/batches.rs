@@ -23,7 +23,7 @@ use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
 use samyama_exec::{
     Batch, Batched, CancelFlag, CompiledText, Counters, ExecError, InnerOutcome, InnerTransactions, OnError,
-    Parameters, Plan, PlanKind, Resources,
+    Parameters, Plan, PlanKind, Resources, RunState,
 };
 use samyama_graph::{Map, Value, View};
 use samyama_raft::{Leadership, LogIndex, Member, MemberId};
@@ -65,6 +65,8 @@ struct BatchProgress {
     output: StageOutput,
     /// The view that the first stage reads. Later stages read the newest.
     first_view: Option<View>,
+    /// See [`samyama_exec::RunPosition::pipeline`].
+    pipeline: u64,
     counters: Counters,
     /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
@@ -133,6 +135,7 @@ impl ClientSession {
         let (published, _) = self.read_view(&pending.admitted.settings, Instant::now()).await?;
         let mut progress = BatchProgress {
             output: StageOutput::default(),
+            pipeline: 0,
             first_view: Some(published.view.clone()),
             counters: Counters::default(),
             index: published.index,
@@ -165,6 +168,7 @@ impl ClientSession {
             let is_discarded = at + 1 == pipelines.len() && !plan.root().input.uses_batch_rows();
             let input = replace(&mut progress.output, StageOutput { is_discarded, ..StageOutput::default() });
             self.run_pipeline(pending, stages, (at > 0).then_some(input), progress).await?;
+            progress.pipeline += 1;
         }
         Ok(self.finish_batches(pending, progress).await?)
     }
@@ -294,12 +298,13 @@ impl ClientSession {
         pending: &Pending,
         plan: Arc<Plan>,
         rows: Option<BatchRows>,
-        cancel: &CancelFlag,
+        progress: &BatchProgress,
     ) -> Statement {
         let mut statement = self.statement(pending, now_ns());
+        statement.waits.run = RunState::in_pipeline(progress.pipeline);
         // All parts share one flag, so that an interrupt cancels whichever is running.
-        *self.client.interrupt.cancel.lock() = cancel.clone();
-        statement.cancel = cancel.clone();
+        *self.client.interrupt.cancel.lock() = progress.cancel.clone();
+        statement.cancel = progress.cancel.clone();
         // Each part gets the full transaction timeout.
         statement.deadline = from_now(pending.admitted.settings.timeout);
         statement.program = Program::Plan(plan);
@@ -319,7 +324,7 @@ impl ClientSession {
         rows: Option<BatchRows>,
         progress: &BatchProgress,
     ) -> Statement {
-        let part = self.part(pending, Arc::clone(plan), rows, &progress.cancel);
+        let part = self.part(pending, Arc::clone(plan), rows, progress);
         Statement { transaction_ns: progress.started_ns, statement_ns: Some(progress.started_ns), ..part }
     }
 
@@ -340,7 +345,8 @@ impl ClientSession {
             batched.retry_time(&self.parameters(pending)).map_err(|error| from_exec_error(&error, false))?;
         let (started, mut backoff) = (Instant::now(), *BATCH_RETRY_BACKOFF.start());
         let outcome = loop {
-            let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), &progress.cancel);
+            progress.pipeline += 1;
+            let statement = self.part(pending, Arc::clone(inner), Some(rows.clone()), progress);
             let outcome = self.commit_batch(pending, Arc::new(statement), progress).await?;
             let is_transient = matches!(&outcome, BatchOutcome::Failed(failure) if failure.is_transient());
             if !is_transient || started.elapsed() + backoff > retry_time {
@@ -433,7 +439,7 @@ impl ClientSession {
                 Either::Left(CommitRequest { query, reply }) => {
                     let statement = Statement {
                         parameters: query.parameters,
-                        ..self.part(pending, query.plan, None, &progress.cancel)
+                        ..self.part(pending, query.plan, None, progress)
                     };
                     let outcome = match self.commit_batch(pending, Arc::new(statement), progress).await? {
                         _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
@@ -511,18 +517,19 @@ impl ClientSession {
         if output.is_discarded {
             return Ok(());
         }
-        output.bytes += rows.iter().flatten().map(value_bytes).sum::<usize>();
+        let first = output.rows.len();
+        output.rows.extend(rows);
+        output.bytes += added_bytes(&output.rows, first);
         let max = self.client.node_context.settings.query_memory_bytes_max;
         if output.bytes > max {
             let message = format!(
-                "The result of CALL {{ }} IN TRANSACTIONS needs more than limits.query_memory_bytes_max \
+                "The rows that this query keeps between its transactions need more than limits.query_memory_bytes_max \
                  ({max} bytes). Committed batches are not rolled back. Return less data."
             );
             return Err(from_exec_error(&ExecError::memory_limit(message), false));
         }
         output.charge = None;
         output.charge = Some(pending.admitted.settings.database.charge(output.bytes)?);
-        output.rows.extend(rows);
         Ok(())
     }
 

@@ -11,6 +11,7 @@ use samyama_api::Failure;
 
 use super::ClientSession;
 use super::statement::ResultState;
+use super::transaction::ExplicitTransaction;
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
 
@@ -28,7 +29,7 @@ impl ClientSession {
             };
             let reason = tokio::select! {
                 () = self.client.interrupt.raised() => self.interrupted(),
-                () = time => timed_out(by_client),
+                () = time => self.open.as_ref().map_or_else(|| timed_out(by_client), ExplicitTransaction::timeout_failure),
             };
             // Save the reason first, because the next request may cancel this future while it waits for the
             // leader.
@@ -88,7 +89,7 @@ impl ClientSession {
             return Err(Failure::terminated());
         }
         match open.settings.deadline {
-            Some(deadline) if Instant::now() >= deadline => Err(timed_out(open.settings.client_timeout)),
+            Some(deadline) if Instant::now() >= deadline => Err(open.timeout_failure()),
             _ => Ok(()),
         }
     }

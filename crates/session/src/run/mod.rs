@@ -301,6 +301,9 @@ impl Session for ClientSession {
         let index = Box::pin(self.commit_open(open, forwarding)).await;
         let index = index
             .map_err(|failure| explain_if_closed(&self.client.node_context, &settings.database, failure));
+        if let Err(failure) = &index {
+            Box::pin(self.client.registration.transaction_handle().undo_before_retry(failure)).await;
+        }
         self.client.audit_changes(&index);
         self.client.last_write_at = Instant::now();
         self.client.registration.end(true);

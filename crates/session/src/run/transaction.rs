@@ -172,6 +172,14 @@ impl ExplicitTransaction {
         ))
     }
 
+    pub fn timeout_failure(&self) -> Failure {
+        let mut failure = failures::timed_out(self.settings.client_timeout);
+        if self.has_independent_commits {
+            failure.message.push_str(" (What its procedures have committed is not rolled back.)");
+        }
+        failure
+    }
+
     /// Undoes the statements so far. A later one starts on the newest graph.
     pub async fn rollback(&mut self, forwarder: &Forwarder) {
         if let Mode::Writing(writing) = &mut self.mode
@@ -290,8 +298,12 @@ impl ClientSession {
             }
         };
         // After a failure the transaction is dropped, which releases everything that it holds.
-        if state.is_ok() {
-            self.open = Some(open);
+        match &state {
+            Ok(_) => self.open = Some(open),
+            Err(failure) => {
+                drop(open);
+                self.client.registration.transaction_handle().undo_before_retry(failure).await;
+            }
         }
         state
     }

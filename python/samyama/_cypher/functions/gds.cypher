@@ -26,7 +26,7 @@ gds.util.isFinite(value :: FLOAT) :: BOOLEAN
 gds.util.isInfinite(value :: FLOAT) :: BOOLEAN
     NOT gds.util.isFinite(value)
 
-// A property of a node in a projection, or null. For many nodes, gds.graph.nodeProperty.stream is much faster.
+// A property of a node in a projection, or null. For all nodes, gds.graph.nodeProperty.stream is faster.
 gds.util.nodeProperty(graphName :: STRING, nodeId :: ANY, propertyKey :: STRING, nodeLabel = '*' :: STRING) :: ANY -- ROW
     head(`first column`('CALL gds.graph.nodeProperty.get(name, node, key, label) YIELD value RETURN value',
         {name: graphName, node: nodeId, key: propertyKey, label: nodeLabel}))

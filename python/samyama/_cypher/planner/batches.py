@@ -19,7 +19,7 @@ from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.graphs import writes
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.planner.pipelines import commits, pipelined_clauses
+from samyama._cypher.planner.pipelines import commits, pipelined_clauses, starts_stage
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.planner.rules import optimize
@@ -58,7 +58,7 @@ def plan_batches(
     pipelined = pipelined_clauses(context, clauses)
     pending: list[ast.Clause] = []
     for at, clause in enumerate(clauses):
-        if pending and (at in pipelined) != (at - 1 in pipelined) and not stages.writes(pending):
+        if pending and starts_stage(clauses, pipelined, at) and not stages.writes(pending):
             stages.add_single_transaction(
                 pending, _used_variables(clauses[at:]), per_row=at - 1 in pipelined
             )

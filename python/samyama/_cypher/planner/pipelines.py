@@ -14,9 +14,10 @@ from samyama._cypher.planner.graphs import writes
 from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.tree import walk
 
-__all__ = ["commits", "pipelined_clauses"]
+__all__ = ["commits", "pipelined_clauses", "starts_stage"]
 
 _CATALOG = "gds.graph."
+_FUNCTIONS = (_CATALOG, "gds.util.nodeproperty")
 
 
 def commits(context: Context, clause: ast.Clause) -> bool:
@@ -25,6 +26,13 @@ def commits(context: Context, clause: ast.Clause) -> bool:
         context.registry.find(clause.name) if isinstance(clause, ast.ProcedureCall) else None
     )
     return procedure is not None and procedure.commits
+
+
+def starts_stage(clauses: list[ast.Clause], pipelined: set[int], at: int) -> bool:
+    """Returns whether a pipeline begins or ends before a clause, or must split its rows there."""
+    if at in pipelined and at - 1 in pipelined:
+        return _calls(clauses[at], "gds.")
+    return at in pipelined or at - 1 in pipelined
 
 
 def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
@@ -45,9 +53,9 @@ def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
 
 
 def _calls(clause: ast.Clause, prefix: str) -> bool:
-    """Returns whether a clause calls a procedure with this prefix, or a function of the catalog."""
+    """Returns whether a clause calls a procedure with this prefix, or a function that reads the catalog."""
     return any(
-        node.name.lower().startswith(_CATALOG if isinstance(node, ast.Call) else prefix)
+        node.name.lower().startswith(_FUNCTIONS if isinstance(node, ast.Call) else prefix)
         for node in walk(clause)
         if isinstance(node, ast.ProcedureCall | ast.Call)
     )

@@ -68,6 +68,7 @@ class Caller:
             raise ProcedureError(
                 f"Your privileges have changed since `{name}` was projected. Drop it, and project it again"
             )
+        self.engine.undo_log.check_current(self._catalog.entries, [(self._user_id, name)])
         return entry.projection
 
     def may_read(self, entry: Entry) -> bool:
@@ -92,11 +93,12 @@ class Caller:
             >= PROJECTIONS_MAX
         ):
             raise ProcedureError(
-                f"a user can have at most {PROJECTIONS_MAX} projections per database. Drop one"
+                f"a user can have at most {PROJECTIONS_MAX} projections per database. Drop one, or create them"
+                " one at a time in a CALL subquery"
             )
 
     def add(self, name: str, projection: Projection) -> None:
-        """Stores a projection. It survives even if the statement later fails.
+        """Stores a projection. It survives even if the statement fails, unless that is retryable.
 
         It must hold only committed nodes, because the id of any other can be reused.
         """

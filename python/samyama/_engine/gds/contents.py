@@ -21,6 +21,7 @@ from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.modes import require_stored
 from samyama._engine.gds.native import AGGREGATIONS, choice
 from samyama._engine.gds.projection import Projection, Relationships, Subgraph, select_entries
+from samyama._engine.gds.requests import EmitLookup
 from samyama._engine.gds.results import add_relationships, write_node_property, write_relationships
 from samyama._engine.procedures import Map, ProcedureError
 
@@ -34,6 +35,7 @@ def _node_values(
 ) -> dict[str, Subgraph]:
     """Returns the nodes that have each property. ``*`` selects the labels that have all the properties."""
     properties = select_entries(keys, projection.node_properties, "node properties")
+    engine.undo_log.check_current(projection.node_properties, properties)
     names = parse_names(labels or "*", "`nodeLabels`")
     if "*" in names:
         names = [
@@ -97,21 +99,15 @@ def stream_node_property(caller: Caller, name: str, key: str, labels: object, co
 )
 def get_node_property(caller: Caller, name: str, node: object, key: str, label: str | None) -> None:
     """Implements the function gds.util.nodeProperty."""
-    if not isinstance(node, int) or isinstance(node, bool):
-        raise ProcedureError("`nodeId` must be a node or its id")
-    engine, projection = caller.engine, caller.get(name)
+    engine, projection, label = caller.engine, caller.get(name), label or "*"
     found = select_entries([key], projection.node_properties, "node properties").get(key)
-    (position,) = Subgraph(engine, projection, "*", ()).find([node], "nodeId")
-    for label_name, positions in select_entries(
-        [label or "*"], projection.labels, "`nodeLabel`"
-    ).items():
-        if (
-            found
-            and label_name in found.labels
-            and engine.compute(ops.FindPositions(ids=positions, targets=(position,)), 0) != (None,)
-        ):
-            engine.emit(found.values, first=position, end=position + 1)
-            return
+    engine.undo_log.check_current(projection.node_properties, [key])
+    labels = select_entries([label], projection.labels, "`nodeLabel`")
+    if found:
+        members = tuple(labels[shared] for shared in found.labels & labels.keys())
+        engine.context.send(
+            EmitLookup((name, node, key, label), projection.ids, members, found.values)
+        )
 
 
 @gds(
@@ -257,6 +253,7 @@ def _write_type(
     stopwatch, job, projection = Stopwatch(), read(config, JobConfig), caller.get(name)
     require_stored(projection)
     relationships = _find_type(projection, type_name)
+    caller.engine.undo_log.check_current(projection.relationships, [type_name])
     properties = {
         key: prop.values
         for key, prop in select_entries(keys, relationships.properties, "properties").items()

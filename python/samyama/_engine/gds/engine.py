@@ -35,7 +35,7 @@ class Engine:
         self.context = context
         self.threads = os.cpu_count() or 1
         self.gauge = ProgressGauge()
-        self.undo_log = UndoLog.of(context)
+        self.undo_log = UndoLog(context)
 
     def compute(self, operation: Operation[T], memory_bytes: int | None = None) -> T:
         """Reserves the memory of an operation, and runs it."""

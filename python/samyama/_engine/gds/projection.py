@@ -143,6 +143,7 @@ class Subgraph:
         self.engine, self.projection = engine, projection
         self.labels = frozenset(select_entries(labels, projection.labels, "`nodeLabels`"))
         self.types = select_entries(types, projection.relationships, "`relationshipTypes`")
+        engine.undo_log.check_current(projection.relationships, self.types)
         #: The positions of its nodes in the projection. None if it has all.
         self.positions = projection.positions_of(engine, self.labels)
         self.ids = engine.gather(projection.ids, self.positions)
@@ -201,6 +202,7 @@ class Subgraph:
 
     def node_property(self, key: str, *type_names: str) -> Array:
         """Returns a property that all labels must have. With ``type_names``, it must have one of these types."""
+        self.engine.undo_log.check_current(self.projection.node_properties, [key])
         found = self.projection.node_properties.get(key)
         if found is None or not self.labels <= found.labels:
             missing = sorted(self.labels - (found.labels if found else frozenset()))

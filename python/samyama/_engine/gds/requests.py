@@ -15,6 +15,7 @@ __all__ = [
     "AwaitCommitted",
     "Compute",
     "DescribeCaller",
+    "EmitLookup",
     "EmitPaths",
     "EmitTable",
     "Forest",
@@ -48,8 +49,8 @@ class DescribeCaller(Request[tuple[T, ReadScope, str, str, str, int]]):
     new_catalog: T
 
 
-class GetUndoLog(Request[tuple[T, int] | None]):
-    """Returns the statement's undo log and the number of its run, or None for a read, which never runs again."""
+class GetUndoLog(Request[tuple[T, int, int, int, int, int]]):
+    """Returns the transaction's undo log, and the position of the call."""
 
     new_log: T
 
@@ -74,6 +75,17 @@ class EmitTable(Request[None]):
     columns: tuple[object, ...]
     first: int
     end: int | None
+
+
+class EmitLookup(Request[None]):
+    """Emits a node's value, if it has one. The engine answers the statement's later calls for other nodes itself."""
+
+    #: The arguments of the call. The second is the node, and the others are strings.
+    arguments: tuple[object, ...]
+    ids: Array
+    #: The positions of the nodes that have a value.
+    members: tuple[Array, ...]
+    values: Array
 
 
 class EmitPaths(Request[None]):

@@ -1,60 +1,140 @@
-"""Undoes the catalog changes of a statement that runs again after a conflict."""
+"""Tracks a transaction's changes to the catalog and to its projections, which are not transactional.
+
+They are undone before a statement or a transaction is retried. The log also notices when a row would read a projection
+that a later row has replaced.
+"""
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Iterable
 from typing import Any, NamedTuple
 
 from samyama._engine.gds.requests import GetUndoLog
-from samyama._engine.procedures import Context
+from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["UndoLog"]
 
+Table = dict[Any, Any]
+
+
+class _Position(NamedTuple):
+    """The number of a query in its transaction, and ``RunPosition`` of ``crates/exec/src/interface/run_state.rs``."""
+
+    query: int = -1
+    pipeline: int = -1
+    statement: int = -1
+    write_runs: int = 0
+    barriers: int = 0
+
+    @property
+    def scopes(self) -> frozenset[tuple[int, ...]]:
+        """All rows leave a scope before the first one enters the next."""
+        return frozenset({(self.pipeline,), (self.statement, self.barriers)})
+
 
 class _Change(NamedTuple):
-    table: dict[Any, Any]
+    table: Table
     key: object
     value: object
+    #: The tables inside ``value``.
+    nested: tuple[Table, ...]
     is_added: bool
 
 
-@dataclass
+class _Insertion(NamedTuple):
+    scopes: frozenset[tuple[int, ...]]
+    #: Those in which an earlier row has inserted the same key.
+    shared: frozenset[tuple[int, ...]]
+
+
+class _TransactionLog:
+    def __init__(self) -> None:
+        self._position = _Position()
+        #: The changes of the earlier statements, and of the current one.
+        self._earlier: list[_Change] = []
+        self.current: list[_Change] = []
+        #: The last insertions of the current query, by the id of the table and by key.
+        self.insertions: dict[int, dict[object, _Insertion]] = {}
+
+    def advance(self, position: _Position) -> None:
+        before, self._position = self._position, position
+        if position.statement != before.statement:
+            for change in self.current:
+                _append(self._earlier, change)
+            self.current = []
+        elif position.write_runs != before.write_runs:
+            _undo(self.current)
+            self.insertions = {}
+        if position.query != before.query:
+            self.insertions = {}
+
+    def undo(self) -> None:
+        """The engine calls this when the transaction fails with a retryable error."""
+        _undo(self.current)
+        _undo(self._earlier)
+
+
 class UndoLog:
-    """The changes to the catalog and to its projections in one run of a statement."""
+    """One call's access to the log of its transaction. Creating it undoes any earlier run of the statement."""
 
-    run: int = 0
-    _changes: list[_Change] = field(default_factory=list)
+    def __init__(self, context: Context) -> None:
+        reply = context.send(GetUndoLog(_TransactionLog()))
+        self._log, self._position = reply[0], _Position(*reply[1:])
+        self._log.advance(self._position)
 
-    @classmethod
-    def of(cls, context: Context) -> UndoLog:
-        """Returns the log of the current run, after undoing the previous one. The log of a read is never used."""
-        log, run = context.send(GetUndoLog(cls())) or (cls(), 0)
-        while log.run != run and log._changes:
-            # Another statement may have changed the entry since.
-            table, key, value, is_added = log._changes.pop()
-            if not is_added:
-                table.setdefault(key, value)
-            elif table.get(key) is value:
-                table.pop(key, None)
-        log.run = run
-        return log
-
-    def insert(self, table: dict[Any, Any], key: object, value: object) -> bool:
+    def insert(self, table: Table, key: object, value: object) -> bool:
         """Adds an entry atomically. Returns False if the key exists."""
-        if is_added := table.setdefault(key, value) is value:
-            self._changes.append(_Change(table, key, value, is_added=True))
-        return is_added
+        if table.setdefault(key, value) is not value:
+            return False
+        self._record(_Change(table, key, value, (), is_added=True))
+        insertions, scopes = self._log.insertions.setdefault(id(table), {}), self._position.scopes
+        earlier = insertions[key].scopes if key in insertions else frozenset()
+        insertions[key] = _Insertion(scopes, scopes & earlier)
+        return True
 
-    def remove(self, table: dict[Any, Any], key: object, *nested: dict[Any, Any]) -> None:
+    def remove(self, table: Table, key: object, *nested: Table) -> None:
         """Removes an entry, if it exists. ``nested`` are the tables inside its value."""
-        if (value := table.pop(key, None)) is None:
-            return
-        if not any(change.value is value for change in self._changes):
-            self._changes.append(_Change(table, key, value, is_added=False))
-            return
-        # It was added by this run, so its memory can be freed now.
-        self._changes = [
+        if (value := table.pop(key, None)) is not None:
+            self._record(_Change(table, key, value, nested, is_added=False))
+        for inner in nested:
+            self._log.insertions.pop(id(inner), None)
+
+    def _record(self, change: _Change) -> None:
+        # A read is never retried, so it frees what it drops at once.
+        if self._position.write_runs:
+            _append(self._log.current, change)
+
+    def check_current(self, table: Table, keys: Iterable[object]) -> None:
+        """Raises an error if these entries were replaced before all rows that they were made for have arrived."""
+        insertions = self._log.insertions.get(id(table), {})
+        if any(
+            not insertions[key].shared <= self._position.scopes for key in keys if key in insertions
+        ):
+            raise ProcedureError(
+                "several rows have created a projection or a property of the same name, and only the last one exists."
+                " They all ran before this call, because of a write, IN TRANSACTIONS, DISTINCT, SKIP, LIMIT or RETURN."
+                " Use a different name for each row"
+            )
+
+
+def _append(changes: list[_Change], new: _Change) -> None:
+    """Removing what was added cancels both changes, which frees the memory."""
+    if new.is_added or not any(change.value is new.value for change in changes):
+        changes.append(new)
+    else:
+        changes[:] = [
             change
-            for change in self._changes
-            if change.value is not value and not any(change.table is inner for inner in nested)
+            for change in changes
+            if change.value is not new.value
+            and not any(change.table is inner for inner in new.nested)
         ]
+
+
+def _undo(changes: list[_Change]) -> None:
+    while changes:
+        # Another transaction may have changed the entry since.
+        change = changes.pop()
+        if not change.is_added:
+            change.table.setdefault(change.key, change.value)
+        elif change.table.get(change.key) is change.value:
+            change.table.pop(change.key, None)
