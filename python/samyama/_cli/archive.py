@@ -119,5 +119,9 @@ def command(
         )
     if once and not is_complete:
         raise TimeoutError("not everything was archived")
+    if once and archiver.gaps_before_stops and not archiver.gaps:
+        raise CorruptBackup(
+            "the archive has the last state, but " + ". ".join(archiver.gaps_before_stops)
+        )
     if once and archiver.gaps:
         raise CorruptBackup(f"the archive is up to date, but has gaps. {'; '.join(archiver.gaps)}")

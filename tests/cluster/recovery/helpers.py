@@ -6,6 +6,7 @@ import tempfile
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
 from random import Random
@@ -83,11 +84,17 @@ def now() -> str:
     return datetime.now(UTC).isoformat()
 
 
-def restored_nodes(archive: Path, until: object = None, database: str = "neo4j") -> int:
+def restored_nodes(
+    archive: Path,
+    until: object = None,
+    database: str = "neo4j",
+    *,
+    trusts_commit_times: bool = False,
+) -> int:
     with tempfile.TemporaryDirectory() as directory:
         target = Target() if until is None else Target.parse(str(until))
         backup = Archive(open_store(str(archive)), lambda _: None).as_backup(
-            Path(directory), target, database
+            Path(directory), replace(target, trusts_commit_times=trusts_commit_times), database
         )
         return backup.graphs[database].nodes
 

@@ -26,7 +26,15 @@ import samyama
 from samyama._base.exit_codes import Exit
 from samyama._ops.inspect.identity import read_corrections
 from samyama._transfer.archive import open_store
-from samyama._transfer.archive.layout import Database, list_timelines, read_status
+from samyama._transfer.archive.layout import (
+    ClockStep,
+    Database,
+    LogFile,
+    SnapshotFile,
+    Timeline,
+    list_timelines,
+    read_status,
+)
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -112,6 +120,31 @@ def test_snapshots_and_expiry_continue_while_commit_times_are_ahead(tmp_path: Pa
         assert restored_nodes(tmp_path) == 2
 
 
+def test_databases_are_restored_although_system_is_ahead(tmp_path: Path) -> None:
+    with instrument(Cluster(1)) as cluster:
+        with injected(cluster, ClockJump(EIGHT_HOURS_S)):
+            query(cluster, "CREATE ROLE ahead", "system")
+        archive_once(cluster, tmp_path)
+        query(cluster, "CREATE DATABASE shop WAIT", "system")
+        for name in ("neo4j", "shop"):
+            query(cluster, ORDERS, name, count=1)
+        until = now()
+        archive_once(cluster, tmp_path)
+        query(cluster, "DROP DATABASE shop WAIT", "system")
+        archive_once(cluster, tmp_path)
+    assert restored_nodes(tmp_path, None, "shop") == 1
+    for name in ("neo4j", "shop"):
+        assert restored_nodes(tmp_path, until, name, trusts_commit_times=True) == 1
+
+
+def test_an_early_commit_time_neither_hastens_expiry_nor_becomes_trusted() -> None:
+    step = ClockStep(10, 11)
+    before, after = SnapshotFile(1, 10, 0, False, 0, 20), SnapshotFile(2, 11, 0, False, 0, 1_000)
+    timeline = Timeline(Database("neo4j", 1), [before, after], [LogFile(2, 2, 11, 0, step)])
+    assert [timeline.base_at(time_us) for time_us in (999, 1_000)] == [before, after]
+    assert timeline.superseded_by(after) == [before]
+
+
 def test_a_tool_does_not_expire_the_history_of_a_stopped_server() -> None:
     with instrument(Cluster(1, settings={"history": {"retention_ms": 10**10}})) as cluster:
         with injected(cluster, ClockJump(-9 * EIGHT_HOURS_S)) as node:
@@ -171,7 +204,7 @@ def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_
             archive_once(cluster, tmp_path)
         assert restored_nodes(tmp_path, 2) == 1
         with pytest.raises(Rejected, match="only known to be complete until"):
-            restored_nodes(tmp_path, now())
+            restored_nodes(tmp_path, now(), trusts_commit_times=True)
 
 
 @pytest.mark.parametrize("runs_meanwhile", [False, True])

@@ -252,11 +252,11 @@ class Run:
         *arguments: object,
         may_reject: bool = False,
         unless: str = "",
-        harmless: str = "",
+        harmless: Iterable[str] = (),
     ) -> bool:
         """Run ``samyama NAME ARGUMENTS``. Return false after an allowed failure.
 
-        A failure is also allowed if its message contains ``unless``, and counts as a success with ``harmless``.
+        A failure is also allowed if its message contains ``unless``, and counts as a success with one of ``harmless``.
         """
         argv = [*name.split(), *map(str, arguments)]
         try:
@@ -273,7 +273,7 @@ class Run:
         output += f"\n{result.stdout[-1_500:]}{result.stderr[-1_500:]}" if result.returncode else ""
         self.trace(output)
         self.check_processes()
-        if harmless and harmless in output:
+        if any(text in output for text in harmless):
             return True
         is_transient = any(
             w in output for w in ("TransientError", "NotALeader", *self.allowed_rejections())

@@ -63,7 +63,7 @@ log = logging.getLogger("samyama.archive")
 
 def _milestones(progress: Progress) -> tuple[int | None, ...]:
     """Return the fields whose changes are written at once."""
-    return progress.first, progress.lost, progress.dropped_us
+    return progress.first, progress.lost, progress.dropped_us, progress.from_beginning
 
 
 def _stop_times_us(catalog: Catalog) -> dict[Database, int | None]:
@@ -93,8 +93,12 @@ class Archiver:
         self._began_us = first.now_us
         self._verifier = Verifier(store, policy.verify_every_s)
         required_id = None if policy.replaces_archive else first.archive
-        last_group = max((database.group for database in first.sources), default=0)
-        self._marker = layout.claim(store, first.cluster, last_group, required_id)
+        self._marker = layout.claim(
+            store,
+            first.cluster,
+            lambda: download_catalog(self._members, timeout_s).last_group,
+            required_id,
+        )
         self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         status = self._read_status()
@@ -168,8 +172,8 @@ class Archiver:
                     or (began - healthy_at > until_complete_s and not is_in_progress)
                 )
                 if is_last or is_done:
-                    if any(follower.unreported_failures for follower in self._followers.values()):
-                        self._exchange(pool)
+                    # This confirms the last round, and reports its failures.
+                    self._exchange(pool)
                     return self._is_complete()
                 pause_s = began + self._policy.interval_s - time.monotonic()
                 stop.wait(
@@ -195,6 +199,11 @@ class Archiver:
             for database, follower in sorted(self._followers.items())
             for first, last in follower.gaps
         ]
+
+    @property
+    def gaps_before_stops(self) -> list[str]:
+        gaps = (follower.gap_before_stop for follower in self._followers.values())
+        return sorted(filter(None, gaps))
 
     def _is_complete(self) -> bool:
         status = self.status
@@ -250,10 +259,12 @@ class Archiver:
             else self._written.get(database, 0)
             for database, follower in self._followers.items()
         }
-        stopped = (
-            database.name for database, stopped_us in self._listed.items() if stopped_us is not None
-        )
-        if any(f"the snapshot of {name}" in self.problems for name in stopped):
+        if any(
+            f"the snapshot of {database.name}" in self.problems
+            or self._follower(database).gap_before_stop
+            for database, stopped_us in self._listed.items()
+            if stopped_us is not None
+        ):
             archived[SYSTEM] = 0
         ages_ms = {
             database: abs(self._now_us - follower.verified_us) // 1_000
@@ -390,7 +401,7 @@ class Archiver:
 
     def _new_follower(self, timeline: Timeline, progress: Progress | None) -> Follower:
         is_later = timeline.database.group > self._marker.last_group
-        return Follower(self._store, timeline, progress, starts_at_base=is_later)
+        return Follower(self._store, timeline, progress, is_later=is_later)
 
     def _refresh(self) -> None:
         """Begin to fetch the lists of members and of databases, if they may have changed."""
@@ -463,6 +474,7 @@ class Archiver:
     def _snapshot_in_background(self, database: Database) -> Future[SnapshotFile]:
         """The follower is read here, because the next round changes it."""
         follower, stopped_us = self._followers[database], self._listed[database]
+        stored = list(follower.timeline.snapshots)
         try:
             end = follower.committed_end()
         except OSError as error:
@@ -478,13 +490,18 @@ class Archiver:
                 stopped_us,
                 end,
                 self._latest_us,
+                stored,
             )
         )
 
     def _read_status(self) -> layout.Status:
-        with suppress(FileNotFoundError, CorruptBackup):
+        try:
             return layout.read_status(self._store)
-        return layout.Status({})
+        except FileNotFoundError:
+            return layout.Status({})
+        except CorruptBackup as error:
+            self._follower(SYSTEM).report_failure(f"{error}. It is rebuilt from the other objects")
+            return layout.Status({})
 
     def _list(self, status: layout.Status) -> None:
         """Reload the store's listing, which another archiver or an operator may have changed."""

@@ -76,7 +76,8 @@ def check_snapshot(end: tuple[int, int | None], number: int, fingerprint: int | 
 class Follower:
     """``progress`` is the database's last entry in ``STATUS``.
 
-    With ``starts_at_base``, an empty archive begins with the members' oldest transaction instead of their newest.
+    A database that ``is_later`` than its archive is archived from its first transaction, because the members have
+    retained it. A restore undoes transactions to reach those before the first snapshot.
     """
 
     def __init__(
@@ -85,10 +86,10 @@ class Follower:
         timeline: Timeline,
         progress: Progress | None,
         *,
-        starts_at_base: bool = False,
+        is_later: bool = False,
     ) -> None:
         self._store, self.timeline, self.progress = store, timeline, progress
-        self._starts_at_base = starts_at_base
+        self._from_beginning = progress.from_beginning if progress else is_later
         #: The transaction after which the next log file begins, and its short fingerprint, if known.
         self._end: tuple[int, int | None] | None = None
         #: The newest log files, which are not merged yet.
@@ -108,6 +109,8 @@ class Follower:
         self.corrupt_logs: list[LogFile] = []
         #: The first and last transaction of each missing range that has been reported.
         self.gaps: list[tuple[int, int]] = []
+        #: Describes the missing transactions of a stopped database.
+        self.gap_before_stop: str | None = None
         self.verified_us = progress.verified_us if progress else 0
         self._first = progress.first if progress else None
 
@@ -120,7 +123,7 @@ class Follower:
         sources = sorted(sources, key=lambda source: -source.last)
         self._reported_last = max(self._reported_last, sources[0].last)
         self._note_divergence(max(source.diverged for source in sources))
-        self._end = self._end or self._stored_end() or self._starting_point(sources[0])
+        self._end = self._end or self._stored_end() or self._starting_point(sources)
         try:
             self._catch_up(sources)
         except Diverged:
@@ -145,6 +148,8 @@ class Follower:
             raise _mismatch(end)
         self.has_diverged = False
         self._repair(end, sources)
+        if self.gap_before_stop:
+            self._check_stop()
         self._mark_complete(leader)
 
     def _repair(self, end: int, sources: list[Source]) -> None:
@@ -155,9 +160,14 @@ class Follower:
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
-        self._report_gaps(
-            [gap for gap in list(self.timeline.gaps(end)) if not self._fetch_again(*gap, sources)]
-        )
+        for first, last in self._gaps(end):
+            # A member may still have the end of a gap.
+            if (base := min((source.base for source in sources), default=last)) < last:
+                self._fetch_again(max(first, base + 1), last, sources)
+        self._report_gaps(self._gaps(end))
+
+    def _gaps(self, last: int) -> list[tuple[int, int]]:
+        return list(self.timeline.gaps(last, from_beginning=self._from_beginning))
 
     def _report_gaps(self, gaps: list[tuple[int, int]]) -> None:
         for first, last in gaps:
@@ -166,6 +176,12 @@ class Follower:
                     f"transactions {first} to {last} are missing, and no reachable member has them"
                 )
         self.gaps = gaps
+
+    def _check_stop(self) -> None:
+        gap = self.timeline.describe_gap_before_stop(from_beginning=self._from_beginning)
+        if gap and gap != self.gap_before_stop:
+            self.report_failure(gap)
+        self.gap_before_stop = gap
 
     def report_failure(self, reason: str) -> None:
         """Log an error, and raise the alert of the members."""
@@ -177,6 +193,9 @@ class Follower:
         if reason := self.timeline.describe_lost_start(self._first, expired_us):
             self.report_failure(reason)
         self._first = None
+        if (base := self.timeline.oldest_base()) and base.taken_us <= expired_us:
+            self._from_beginning = False
+            self.progress = self.progress and replace(self.progress, from_beginning=False)
 
     def _fetch_again(
         self, first: int, last: int, sources: list[Source], step: ClockStep | None = None
@@ -186,6 +205,7 @@ class Follower:
         files = []
         while sources and first <= last:
             wal, content = fetch_log(self.timeline.database, first - 1, sources)
+            self._store_initial_graph(wal)
             files.append(
                 LogFile.of(wal, len(content)).with_clock_steps(step, *self._clock_steps(wal))
             )
@@ -223,10 +243,10 @@ class Follower:
     def confirmed(self, base: int) -> int:
         """Return the last transaction that a member may evict, if its history begins after ``base``.
 
-        A snapshot does not replace the transactions before it, so the member keeps any gap that it can fill.
+        A snapshot does not replace the transactions before it, so the member keeps what it has of any gap.
         """
         last = self.timeline.restorable() or 0
-        gaps = (first for first, _ in self.timeline.gaps(last) if base < first)
+        gaps = (max(first, base + 1) for first, end in self._gaps(last) if base < end)
         return min(last, next(gaps, last + 1) - 1)
 
     def committed_end(self) -> tuple[int, int | None] | None:
@@ -258,12 +278,15 @@ class Follower:
         ):
             raise Diverged(f"its leader is at transaction {leader.last}, behind the archive")
 
-    def _starting_point(self, newest: Source) -> tuple[int, int | None]:
-        """Return where the log begins. A restore undoes transactions to reach those before the first snapshot."""
+    def _starting_point(self, sources: list[Source]) -> tuple[int, int | None]:
+        """Return where the log begins."""
+        if self._from_beginning:
+            return min(source.base for source in sources), None
+        newest = sources[0]
         for snapshot in self.timeline.snapshots:
             if newest.base <= snapshot.number <= newest.last:
                 return snapshot.number, None
-        return (newest.base, None) if self._starts_at_base else (newest.last, newest.checksum)
+        return newest.last, newest.checksum
 
     def _skip_gap(self, end: int, base: int) -> None:
         log.warning(
@@ -274,9 +297,15 @@ class Follower:
         )
         self._end, self._small = (base, None), []
 
-    def _store_initial_graph(self, fingerprint: int) -> None:
+    def _store_initial_graph(self, wal: HistoryLog) -> None:
         """A database that began empty needs no download, so it can be restored even if it is already dropped."""
-        if (graph := LoadedGraph.empty()).fingerprint != fingerprint:
+        (number, _, fingerprint), oldest = wal.base, self.timeline.oldest_base()
+        is_missing = oldest is None or (self._from_beginning and oldest.number > 0)
+        if (
+            number > 0
+            or not is_missing
+            or (graph := LoadedGraph.empty()).fingerprint != fingerprint
+        ):
             return
         with scratch_directory() as directory:
             (path := directory / "graph").touch()
@@ -290,8 +319,7 @@ class Follower:
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        if base == 0 and self.timeline.oldest_base() is None:
-            self._store_initial_graph(before)
+        self._store_initial_graph(wal)
         file = LogFile.of(wal, len(content)).with_clock_steps(*self._clock_steps(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
@@ -302,7 +330,9 @@ class Follower:
         small_bytes = sum(part.size_bytes for part, _ in self._small)
         if len(self._small) >= MERGED_FILES_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
-            merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
+            merged = file._replace(
+                first=small[0][0].first, size_bytes=small_bytes, is_first=small[0][0].is_first
+            )
             merged = merged.with_clock_steps(*(part.clock_step for part, _ in small))
             self._add_log(merged, b"".join(content for _, content in small))
             for part, _ in small:
@@ -360,7 +390,13 @@ class Follower:
         before = self.progress or Progress(0, 0)
         lost = before.lost if before.lost > last else 0
         self.progress = Progress(
-            last, complete_us, self.verified_us, self._first, lost, before.dropped_us
+            last,
+            complete_us,
+            self.verified_us,
+            self._first,
+            lost,
+            before.dropped_us,
+            self._from_beginning,
         )
 
     def mark_dropped(self) -> None:
@@ -369,8 +405,9 @@ class Follower:
             stopped = {
                 snapshot.number for snapshot in self.timeline.snapshots if snapshot.is_stopped
             }
-            gaps = self.timeline.gaps(self.progress.last if self.progress else 0)
+            gaps = self._gaps(self.progress.last if self.progress else 0)
             self._report_gaps([(first, last) for first, last in gaps if last not in stopped])
+            self._check_stop()
         elif self.timeline.logs and not self.needs_base:
             self.needs_base = True
             self.report_failure(
@@ -388,6 +425,11 @@ class Follower:
 
     def record_drop_time(self, now_us: int) -> None:
         """Keep when the drop was first seen. The last transaction may be much older, if the database was down."""
+        # `STATUS` may have been lost.
+        if self.progress is None and self.timeline.snapshots:
+            newest = self.timeline.snapshots[-1]
+            times_us = [newest.time_us, *(wal.time_us for wal in self.timeline.logs)]
+            self._set_progress(self.timeline.reachable_from(newest.number), max(times_us))
         if self.progress:
             dropped_us = self.progress.dropped_us or now_us
             self.progress = replace(self.progress, dropped_us=dropped_us)
@@ -404,6 +446,7 @@ class Follower:
             for snapshot in self.timeline.snapshots
         )
         if is_archived:
+            self._check_stop()
             numbers = [
                 snapshot.number
                 for snapshot in self.timeline.snapshots
@@ -422,7 +465,7 @@ class Follower:
         changed_us = later[0].time_us if later else now_us
         # After a clock jump, commit times can stay in the future for long.
         if changed_us > now_us + FUTURE_US_MAX:
-            changed_us = base.since_us
+            changed_us = base.taken_us
         is_old = changed_us < now_us - policy.snapshot_every_s * 1e6
         return is_old or sum(wal.size_bytes for wal in later) > max(base.size_bytes, LOG_BYTES_MIN)
 

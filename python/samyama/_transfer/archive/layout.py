@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import reduce
@@ -54,7 +54,7 @@ UNBOUNDED_US = 2**64 - 1
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 _NAME = re.compile(
-    r"([a-z][a-z0-9.-]*)_(\d+)/(\d{1,20}(?:-\d{1,20})+)\.(graph|stopped|run)", re.ASCII
+    r"([a-z][a-z0-9.-]*)_(\d+)/(\d{1,20}(?:-\d{1,20})+)\.(graph|stopped|run|first\.run)", re.ASCII
 )
 
 
@@ -108,18 +108,12 @@ class SnapshotFile(NamedTuple):
     #: The snapshot of a stopped database may end with entries that are never committed, so the log may not match it.
     is_stopped: bool
     size_bytes: int
-    #: When it was taken, if a clock jump had put ``time_us`` in the future, or else 0.
+    #: Its age counts from here, because a commit time can be wrong in either direction.
     taken_us: int = 0
-
-    @property
-    def since_us(self) -> int:
-        """The time from which its age counts."""
-        return self.taken_us or self.time_us
 
     def name(self, database: Database) -> str:
         kind = "stopped" if self.is_stopped else "graph"
-        taken = f"-{self.taken_us}" if self.taken_us else ""
-        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}{taken}.{kind}"
+        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.checksum}-{self.taken_us}.{kind}"
 
 
 class ClockStep(NamedTuple):
@@ -145,12 +139,14 @@ class LogFile(NamedTuple):
     time_us: int
     size_bytes: int
     clock_step: ClockStep | None = None
+    #: Whether it begins with the first transaction of its database. A copy continues the numbers of its source.
+    is_first: bool = False
 
     @classmethod
     def of(cls, wal: HistoryLog, size_bytes: int) -> LogFile:
-        step_us = wal.clock_step_us
+        (base, base_us, _), (last, last_us, _), step_us = wal.base, wal.last, wal.clock_step_us
         return cls(
-            wal.base[0] + 1, wal.last[0], wal.last[1], size_bytes, step_us and ClockStep(*step_us)
+            base + 1, last, last_us, size_bytes, step_us and ClockStep(*step_us), base_us == 0
         )
 
     def with_clock_steps(self, *steps: ClockStep | None) -> LogFile:
@@ -159,7 +155,7 @@ class LogFile(NamedTuple):
 
     def name(self, database: Database) -> str:
         times = "-".join(map(str, (self.time_us, *(self.clock_step or ()))))
-        return f"{database.folder}/{self.first:020}-{self.last:020}-{times}.run"
+        return f"{database.folder}/{self.first:020}-{self.last:020}-{times}{'.first' * self.is_first}.run"
 
 
 @dataclass
@@ -191,11 +187,17 @@ class Timeline:
                 number = wal.last
         return number
 
-    def gaps(self, last: int) -> Iterator[tuple[int, int]]:
-        """Yield the first and last transaction of each range that is missing before a log file, or up to ``last``."""
+    def gaps(self, last: int, *, from_beginning: bool = False) -> Iterator[tuple[int, int]]:
+        """Yield the first and last transaction of each range that is missing before a log file, or up to ``last``.
+
+        They begin at the oldest snapshot, or with ``from_beginning`` at the creation of the database.
+        """
         if (base := self.oldest_base()) is None:
             return
         reached = base.number
+        # Only the initial graph has no commit time.
+        if from_beginning and base.time_us:
+            reached = next((wal.first - 1 for wal in self.logs if wal.is_first), 0)
         for wal in self.logs:
             if wal.first > reached + 1:
                 yield reached + 1, wal.first - 1
@@ -203,10 +205,24 @@ class Timeline:
         if reached < last:
             yield reached + 1, last
 
+    def describe_gap_before_stop(self, *, from_beginning: bool) -> str | None:
+        """Describe the transactions that only the closed replicas of a stopped database have."""
+        if not self.snapshots or not (last := self.snapshots[-1]).is_stopped:
+            return None
+        if (reached := self.restorable()) is None:
+            first = next((wal.first - 1 for wal in self.logs if wal.is_first), 0)
+            reached = self.reachable_from(first) if from_beginning else last.number
+        if last.number <= reached + 1:
+            return None
+        return (
+            f"{self.database.name} was stopped before transactions {reached + 1} to {last.number} were archived."
+            " Unless it is dropped, START DATABASE lets the archiver fetch them"
+        )
+
     def describe_lost_start(self, first: int | None, expired_us: int) -> str | None:
         """Describe the oldest snapshot, of transaction ``first``, if it is gone although it has not expired."""
         base = self.oldest_base()
-        if first is None or (base and (base.number <= first or base.since_us <= expired_us)):
+        if first is None or (base and (base.number <= first or base.taken_us <= expired_us)):
             return None
         return f"the snapshot of transaction {first} is missing from {self.database.folder}"
 
@@ -216,7 +232,7 @@ class Timeline:
             snapshot
             for snapshot in self.snapshots
             if not snapshot.is_stopped
-            and snapshot.since_us <= time_us
+            and snapshot.taken_us <= time_us
             and snapshot.time_us <= commit_us_max
         )
         return max(bases, default=None)
@@ -224,7 +240,9 @@ class Timeline:
     def superseded_by(self, base: SnapshotFile) -> list[SnapshotFile | LogFile]:
         """Return the objects before a snapshot. Snapshots come first, so that deleting them in order leaves no gap."""
         snapshots = [snapshot for snapshot in self.snapshots if snapshot.number < base.number]
-        return [*snapshots, *(wal for wal in self.logs if wal.last <= base.number)]
+        logs = [wal for wal in self.logs if wal.last <= base.number]
+        # Only the log file shows that the time of the snapshot is unreliable.
+        return [*snapshots, *(wal for wal in logs if wal.last < base.number or not wal.clock_step)]
 
 
 def list_timelines(store: Store) -> dict[Database, Timeline]:
@@ -235,14 +253,14 @@ def list_timelines(store: Store) -> dict[Database, Timeline]:
             database = Database(match[1], int(match[2]))
             timeline = timelines.setdefault(database, Timeline(database))
             match [int(number) for number in match[3].split("-")], match[4]:
-                case [first, last, time_us, *step_us], "run" if len(step_us) in (0, 3):
+                case [first, last, time_us, *step_us], ("run" | "first.run") as kind if len(
+                    step_us
+                ) in (0, 3):
                     step = ClockStep(*step_us) if step_us else None
-                    timeline.logs.append(LogFile(first, last, time_us, size, step))
-                case [number, time_us, checksum, *taken_us], ("graph" | "stopped") as kind if (
-                    len(taken_us) <= 1
-                ):
+                    timeline.logs.append(LogFile(first, last, time_us, size, step, kind != "run"))
+                case [number, time_us, checksum, taken_us], ("graph" | "stopped") as kind:
                     timeline.snapshots.append(
-                        SnapshotFile(number, time_us, checksum, kind == "stopped", size, *taken_us)
+                        SnapshotFile(number, time_us, checksum, kind == "stopped", size, taken_us)
                     )
     return timelines
 
@@ -277,7 +295,9 @@ def repair_marker(store: Store, marker: Marker) -> None:
     store.write(MARKER, dump_checked(marker))
 
 
-def claim(store: Store, cluster: str, last_group: int, required_id: str | None) -> Marker:
+def claim(
+    store: Store, cluster: str, last_group: Callable[[], int], required_id: str | None
+) -> Marker:
     """Make a store the archive of a cluster, if it is empty and no existing archive is required.
 
     Raises: Rejected, CorruptBackup, OSError.
@@ -291,7 +311,7 @@ def claim(store: Store, cluster: str, last_group: int, required_id: str | None) 
         if required_id:
             raise ForeignArchive(store, another)
         store.write_if_absent(
-            MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()), last_group))
+            MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()), last_group()))
         )
     if (marker := read_marker(store)).cluster != cluster:
         raise ForeignArchive(store, "it is the archive of another cluster")
@@ -313,6 +333,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     lost: int = 0
     #: When an archiver first saw that the database was dropped. Its retention period begins then.
     dropped_us: int = 0
+    #: Whether the database is newer than the archive, and none of its restore points has expired.
+    from_beginning: bool = False
 
 
 class ClockCorrection(NamedTuple):

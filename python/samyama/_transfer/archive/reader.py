@@ -152,12 +152,20 @@ class Archive:
             if name is None:
                 raise Rejected(ambiguity)
             self.notes.append(ambiguity)
-        catalog, time_us = self._catalog(until, directory)
-        listed = _listed_databases(catalog)
-        if unknown := {*filter(None, [name]), *excluded} - listed.keys():
-            raise Rejected(
-                f"there was no database `{min(unknown)}` at {until}; available: {', '.join(listed)}"
-            )
+        try:
+            catalog, time_us = self._catalog(until, directory)
+            listed = _listed_databases(catalog)
+            if unknown := {*filter(None, [name]), *excluded} - listed.keys():
+                raise Rejected(
+                    f"there was no database `{min(unknown)}` at {until}; available: {', '.join(listed)}"
+                )
+        except Rejected:
+            # After a clock jump, the states of `system` that list it may have later times.
+            if name is None or not self._ambiguity(
+                SYSTEM, replace(until, trusts_commit_times=False)
+            ):
+                raise
+            return self._backup_database(directory, until, self._find_database(name))
         selected = [
             database
             for database in listed.values()
@@ -212,11 +220,14 @@ class Archive:
         # A gap in `system` at that time must not prevent the restore of another database.
         with suppress(CorruptBackup):
             target_catalog = self._listing(database, [Target(time_us=time_us + 1)], directory)
+        if until.time_us is not None and target_catalog is None:
+            self.notes.append(
+                f"`system` does not show that {database.folder} existed at {until}."
+                " If it is a later copy, you get its initial state"
+            )
         if not self._listing(database, [Target()], directory):
             if not self._listing(database, self._targets_before_drop(database), directory):
-                raise Rejected(
-                    f"no archived state of `system` lists `{database.name}`: pass a time to --until"
-                )
+                raise Rejected(f"no archived state of `system` lists `{database.name}`")
             self.notes.append(
                 f"The archived `{database.name}` was dropped or replaced."
                 " Any later database with that name is not in the archive"
@@ -251,6 +262,9 @@ class Archive:
             yield Target(row["txId"])
         yield until
         for row in self.transactions(SYSTEM.name, None, until):
+            yield Target(row["txId"])
+        # After a clock jump, the times of `system` may be later than the drop.
+        for row in self.transactions(SYSTEM.name, seen_dropped, Target()):
             yield Target(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
@@ -324,8 +338,7 @@ class Archive:
                         f"{self._store}/{snapshot.name(database)} does not match the replayed transactions"
                     )
             else:
-                earliest = replace(loaded)
-                replay.rewind(earliest, Target(state.number + 2 if state else 1))
+                earliest = replay.rewound(loaded, Target(state.number + 2 if state else 1))
                 if state is not None:
                     verification.ranges.append(
                         f"{database.folder}: from transaction {first} to {replay.point(state)}"
@@ -356,8 +369,10 @@ class Archive:
         )
         if stopped and (state is None or reached > state.number):
             verification.ranges.append(f"{database.folder}: stopped at transaction {reached}")
-            if state is not None and reached > state.number + 1:
-                verification.ranges.insert(-1, replay.describe_gap(state.number))
+        from_beginning = progress is not None and progress.from_beginning
+        problems += filter(
+            None, [replay.timeline.describe_gap_before_stop(from_beginning=from_beginning)]
+        )
         if reached >= 0 and progress and progress.complete_us:
             verification.ranges[-1] += f", complete until {format_time(progress.complete_us)}"
         if reached < 0 and (progress or database == SYSTEM):
@@ -367,6 +382,12 @@ class Archive:
                 f"{database.folder}: {replay.describe_gap(reached)}."
                 f" The last recoverable point is {replay.point(state) if state else f'transaction {reached}'}"
             )
+        if from_beginning and (base := replay.timeline.oldest_base()):
+            problems += [
+                f"{self._store}/{database.folder} has no log file with the transactions {low} to {high}"
+                for low, high in replay.timeline.gaps(base.number, from_beginning=True)
+                if low <= base.number
+            ]
         for file in read:
             if file.name(database) not in replay.was_read:
                 replay.read(file)

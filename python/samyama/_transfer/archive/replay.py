@@ -19,7 +19,7 @@ from samyama._transfer.archive.layout import (
     format_time,
     list_timelines,
 )
-from samyama._transfer.archive.store import Store
+from samyama._transfer.archive.store import Store, is_unreadable
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
@@ -125,10 +125,11 @@ class Replay:
             if self.is_continued(state) and self.advance(state, until):
                 return state
         reason = state and self._unreachable_reason(state, until)
-        if (state is None or reason) and (rewound := self._from_later_snapshot(until)):
+        rewound = self._from_later_snapshot(until) if state is None or reason else None
+        if rewound and until.includes(rewound.number, rewound.time_us):
             return rewound
         if state is None:
-            raise self._before_start_error(until)
+            raise self._before_start_error(until, rewound)
         if reason:
             kind = CorruptBackup if self.corrupt or state.number < self.last() else Rejected
             lines = [
@@ -139,12 +140,16 @@ class Replay:
         return state
 
     def _from_later_snapshot(self, until: Target) -> State | None:
-        """Reach a target that follows a gap, or precedes the first snapshot."""
-        for snapshot in self.timeline.snapshots:
-            if not snapshot.is_stopped and not until.includes(snapshot.number, snapshot.time_us):
-                state = self.load(snapshot) if self._logs_with(snapshot.number) else None
-                return state if state and self.rewind(state, until) else None
-        return None
+        """Return the state that is closest to a target which follows a gap, or precedes the first snapshot."""
+        later = (
+            self.load(snapshot)
+            for snapshot in self.timeline.snapshots
+            if not snapshot.is_stopped
+            and not until.includes(snapshot.number, snapshot.time_us)
+            and self._logs_with(snapshot.number)
+        )
+        state = next(filter(None, later), None)
+        return state and self.rewound(state, until)
 
     def is_continued(self, state: State) -> bool:
         """Return whether the log files continue a stopped database's snapshot, which may have uncommitted entries."""
@@ -222,13 +227,12 @@ class Replay:
             (wal.first - 1 for wal in self.timeline.logs if wal.first > number),
             default=self.last(),
         )
-        is_stopped = any(snapshot.is_stopped for snapshot in self.timeline.snapshots[-1:])
         return (
             f"{self._store}/{self._database.folder} has no log file with the transactions {number + 1} to {last}"
-            + " (the archiver can fetch them after START DATABASE)" * is_stopped
+            + self._describe_stop()
         )
 
-    def _before_start_error(self, until: Target) -> Exception:
+    def _before_start_error(self, until: Target, earliest: State | None) -> Exception:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
         if first is None and not self.timeline.logs and not self.last():
             return Rejected(
@@ -240,10 +244,16 @@ class Replay:
                 *self.corrupt.values(),
             ]
             return CorruptBackup("\n".join(lines))
-        since = f" of {format_time(first.time_us)}" if first.time_us else ""
+        start = earliest or first
+        since = f" of {format_time(start.time_us)}" if start.time_us else ""
         return Rejected(
-            f"`{name}` cannot be restored to {until}: its archive begins after transaction {first.number}{since}"
+            f"`{name}` cannot be restored to {until}: its archive begins after transaction {start.number}{since}"
+            + self._describe_stop()
         )
+
+    def _describe_stop(self) -> str:
+        is_stopped = any(snapshot.is_stopped for snapshot in self.timeline.snapshots[-1:])
+        return " (the archiver can fetch more transactions after START DATABASE)" * is_stopped
 
     def load(self, snapshot: SnapshotFile) -> State | None:
         """Return None if the snapshot is corrupt."""
@@ -256,6 +266,9 @@ class Replay:
                 self._store.download(name, directory / "graph")
             except FileNotFoundError:
                 self._record_corruption(name, "it is missing")
+                return None
+            except OSError as error:
+                self._record_read_error(name, error)
                 return None
             try:
                 graph = LoadedGraph.read(directory / "graph")
@@ -286,16 +299,17 @@ class Replay:
                     state.graph, state.time_us = state.graph.after(wal, last), time_us
                 except OSError as error:
                     self._record_corruption(file.name(self._database), str(error))
+                    _apply_intact_prefix(state, wal, included)
                     continue
             if len(included) < len(later):
                 break
         return True
 
-    def rewind(self, state: State, until: Target) -> bool:
-        """Undo transactions as far as possible. Returns whether the state is then the last before the target."""
+    def rewound(self, state: State, until: Target) -> State:
+        """Undo transactions until the state is before the target, or as far as possible."""
         while not until.includes(state.number, state.time_us):
             if (found := self.log_with(state.number)) is None:
-                return False
+                break
             wal = found[1]
             included = [
                 position
@@ -305,11 +319,11 @@ class Replay:
             number, time_us, _ = included[-1] if included else wal.base
             self._report(f"{self._database.name}: undoing the transactions after {number:,}")
             try:
-                state.graph, state.time_us = state.graph.rewound(wal, number), time_us
+                state = State(state.graph.rewound(wal, number), time_us)
             except OSError:
                 # A very large transaction has no undo log.
-                return False
-        return True
+                break
+        return state
 
     def log_with(self, number: int) -> tuple[LogFile, HistoryLog] | None:
         """Return the log file that has a transaction and reaches furthest, or None if none can be used."""
@@ -328,6 +342,9 @@ class Replay:
             listed = list_timelines(self._store).get(self._database, Timeline(self._database))
             self.timeline.logs = [wal for wal in listed.logs if wal != file]
             return None
+        except OSError as error:
+            self._record_read_error(name, error)
+            return None
         try:
             wal = HistoryLog(content)
         except OSError as error:
@@ -340,5 +357,22 @@ class Replay:
             return None
         return wal
 
+    def _record_read_error(self, name: str, error: OSError) -> None:
+        if not is_unreadable(error):
+            raise error
+        self._record_corruption(name, str(error))
+
     def _record_corruption(self, name: str, reason: str) -> None:
         self.corrupt[name] = f"{self._store}/{name}: {reason}"
+
+
+def _apply_intact_prefix(state: State, wal: HistoryLog, positions: list[tuple[int, int]]) -> None:
+    """Bisect the transactions, of which one does not apply."""
+    while positions:
+        middle = len(positions) // 2
+        number, time_us = positions[middle]
+        try:
+            state.graph, state.time_us = state.graph.after(wal, number), time_us
+            positions = positions[middle + 1 :]
+        except OSError:
+            positions = positions[:middle]

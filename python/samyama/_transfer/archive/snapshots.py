@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive.follower import check_snapshot
 from samyama._transfer.archive.layout import (
-    FUTURE_US_MAX,
     Database,
     SnapshotFile,
     short_fingerprint,
@@ -30,8 +29,12 @@ def take_snapshot(
     stopped_us: int | None,
     end: tuple[int, int | None] | None,
     now_us: Callable[[], int],
+    stored: Iterable[SnapshotFile] = (),
 ) -> SnapshotFile:
-    """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
+    """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`.
+
+    It overwrites any of the ``stored`` ones that has the same state, and may be corrupt.
+    """
     with scratch_directory() as directory:
         download = Download(
             *database, directory / "graph", timeout_s, lambda _: None, end and end[0]
@@ -47,7 +50,7 @@ def take_snapshot(
                 short_fingerprint(graph.header.fingerprint),
                 download.commit_us is None,
                 graph.bytes,
-                taken_us if time_us > (taken_us := now_us()) + FUTURE_US_MAX else 0,
+                now_us(),
             )
             if end is not None:
                 is_at_end = file.number == end[0]
@@ -55,6 +58,9 @@ def take_snapshot(
                     graph.header.fingerprint if is_at_end else download.earlier_fingerprint
                 )
                 check_snapshot(end, file.number, fingerprint)
+        file = next(
+            (file._replace(taken_us=old.taken_us) for old in stored if old[:4] == file[:4]), file
+        )
         store.write(file.name(database), download.path)
     check_stored(store, database, file)
     return file

@@ -6,6 +6,7 @@ Writes are atomic.
 
 from __future__ import annotations
 
+import errno
 import os
 import shutil
 import tempfile
@@ -18,7 +19,7 @@ from typing import Protocol
 
 from samyama._base.directory import create_private, make_private_directory, sync_directory
 
-__all__ = ["MARKER", "Store", "is_archive", "open_store"]
+__all__ = ["is_unreadable", "MARKER", "Store", "is_archive", "open_store"]
 
 #: The object that every archive has.
 MARKER = "ARCHIVE"
@@ -51,6 +52,11 @@ class Store(Protocol):
 def is_archive(location: str) -> bool:
     """Return whether a location is meant as an archive, even if its marker is missing."""
     return "://" in location or any(Path(location, name).exists() for name in (MARKER, "STATUS"))
+
+
+def is_unreadable(error: OSError) -> bool:
+    """Return whether a read has failed because of the object, as on a bad sector, and not of the store."""
+    return error.errno == errno.EIO
 
 
 def open_store(location: str) -> Store:

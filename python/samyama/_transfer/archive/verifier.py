@@ -18,7 +18,7 @@ from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Follower
 from samyama._transfer.archive.layout import Database, LogFile, Progress, SnapshotFile, Timeline
 from samyama._transfer.archive.replay import Replay, Target
-from samyama._transfer.archive.store import Store
+from samyama._transfer.archive.store import Store, is_unreadable
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
 
@@ -35,7 +35,12 @@ log = logging.getLogger("samyama.archive")
 def check_stored(store: Store, database: Database, snapshot: SnapshotFile) -> None:
     """Recompute a stored snapshot's fingerprint, without loading it. Raises: CorruptBackup, OSError."""
     with scratch_directory() as directory:
-        store.download(snapshot.name(database), directory / "graph")
+        try:
+            store.download(snapshot.name(database), directory / "graph")
+        except OSError as error:
+            if not is_unreadable(error):
+                raise
+            raise CorruptBackup(f"{store}/{snapshot.name(database)}: {error}") from None
         try:
             LoadedGraph.check(directory / "graph")
         except OSError as error:

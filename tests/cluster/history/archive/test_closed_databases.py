@@ -248,3 +248,17 @@ def test_a_folder_selects_a_replaced_database_and_system_outlives_it(source: Sou
     run(*restore, "--as", "earlier")
     assert source.node.status(database="earlier").fingerprint == source.fingerprints[number]
     administer(source.node, "DROP DATABASE earlier WAIT")
+
+
+def test_a_dropped_database_expires_although_its_status_was_lost(
+    source: Source, caplog: pytest.LogCaptureFixture
+) -> None:
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.node.kill()
+    source.node.restart()
+    source.store.write("STATUS", b"corrupt")
+    source.archive()
+    assert "It is rebuilt" in caplog.text
+    wait_until("expiry", lambda: source.archive(keep_s=0.001) or not source.files("graph"), 60)

@@ -112,6 +112,38 @@ def test_a_transaction_of_any_size_fits_and_a_gap_leads_to_a_new_snapshot(source
     assert f"and before transaction {kept} can be reached" in source.problems()
 
 
+def test_the_beginning_of_a_later_database_is_fetched_again_or_reported(source: Source) -> None:
+    source.write()
+    source.archive()
+    administer(
+        source.node,
+        "CREATE DATABASE later OPTIONS {copyOf: 'films'} WAIT",
+        "ALTER DATABASE later SET ACCESS READ WRITE",
+    )
+    source.name, source.fingerprints = "later", {}
+    loaded, _ = source.write(), source.write("MATCH (n) DETACH DELETE n")
+    administer(source.node, "STOP DATABASE later WAIT")
+    # Otherwise the node serves the history of the stopped database for another minute.
+    source.node.kill()
+    source.node.restart()
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    assert "later was stopped before transactions" in run(*once, code=1)
+    assert "later was stopped before transactions" in source.problems()
+    wait_until("the alert", lambda: source.node.metrics("system")["samyama_archive_lag_ms"], 60)
+    with pytest.raises(Rejected, match="after START DATABASE"):
+        source.fingerprint(Target(loaded + 1))
+    administer(source.node, "START DATABASE later WAIT")
+    for _ in range(2):
+        source.archive()
+        assert (source.fingerprint(Target(loaded + 1)), source.problems()) == (
+            source.fingerprints[loaded],
+            "",
+        )
+        min(source.directory.glob("archive/later_*/*.run")).unlink()
+        assert "has no log file with the transactions 1 to" in source.problems()
+    administer(source.node, "DROP DATABASE later WAIT")
+
+
 @pytest.mark.parametrize("is_copy", [False, True])
 def test_a_database_that_is_created_during_an_outage_is_archived_from_its_start(
     source: Source, is_copy: bool
@@ -216,8 +248,8 @@ def test_a_run_without_keep_uses_the_retention_of_the_archive(source: Source) ->
     )
     ten_days_us = 10 * 86_400 * 10**6
     for file in source.files("graph"):
-        number, time_us, rest = file.name.split("-")
-        file.rename(file.with_name(f"{number}-{max(0, int(time_us) - ten_days_us)}-{rest}"))
+        rest, _, taken_us = file.stem.rpartition("-")
+        file.rename(file.with_stem(f"{rest}-{max(0, int(taken_us) - ten_days_us)}"))
     oldest = source.files("graph")[0]
     run(*once)
     assert oldest.exists()
@@ -388,3 +420,14 @@ def test_time_travel_and_the_feed_use_current_privileges(source: Source) -> None
         "n",
         "r",
     ]
+
+
+def test_an_unreadable_snapshot_counts_as_corrupt(source: Source) -> None:
+    source.archive()
+    number = source.write()
+    source.archive(snapshot_every_s=0.001)
+    (newest := source.files("graph")[-1]).unlink()
+    # Reading this fails with EIO.
+    newest.symlink_to("/proc/self/mem")
+    assert newest.name in source.problems()
+    assert source.fingerprint(Target()) == source.fingerprints[number]

@@ -25,6 +25,8 @@ from samyama.errors import Rejected
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.packstream import Structure
 
+#: A database can be stopped while the archiver is down, or with entries that were never committed.
+STOPPED_EARLY = "was stopped before transactions"
 ARCHIVE = "archive"
 #: With one of these, transactions may leave the history before they are read.
 LIMITS = {"history.bytes_max", "history.retention_ms"}
@@ -83,8 +85,8 @@ def _start_archiver(run: Run, state: State) -> None:
 
 def archive_once(run: Run, *options: str) -> None:
     arguments = (run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms", *options)
-    gaps = "is up to date, but has gaps" if archive_may_have_gaps(run) else ""
-    if not run.command("archive", *arguments, harmless=gaps):
+    gaps = ["is up to date, but has gaps"] * archive_may_have_gaps(run)
+    if not run.command("archive", *arguments, harmless=[*gaps, "has the last state, but"]):
         raise Skip
 
 
@@ -433,10 +435,12 @@ def _check_all(run: Run) -> None:
     state.archiver.close()
     run.last_checks = []
     _archive_all(run)
-    run.command(
-        "backup verify", ARCHIVE, may_reject=archive_may_have_gaps(run) or state.had_corrupt_leader
-    )
+    may_have_gaps = archive_may_have_gaps(run) or state.had_corrupt_leader
+    run.command("backup verify", ARCHIVE, may_reject=may_have_gaps, unless=STOPPED_EARLY)
     archive = Archive(_store(run), lambda _: None)
+    problems = [text for text in archive.verify().problems if STOPPED_EARLY not in text]
+    if problems and not may_have_gaps:
+        raise Finding("corrupt archive", "\n".join(problems))
     for checkpoint in (checkpoint for checkpoint in _restorable(run) if checkpoint.fingerprint):
         with tempfile.TemporaryDirectory() as directory:
             try:
