@@ -148,3 +148,12 @@ def test_the_function_for_a_property_follows_the_changes_of_its_statement(
         db.execute(
             "MATCH (hub:Hub) WITH hub ORDER BY hub.t DESC RETURN gds.util.nodeProperty('g', hub, 'd')"
         )
+
+
+def test_calls_for_several_rows_share_only_an_identical_subgraph(db: samyama.Database) -> None:
+    db.execute("MATCH (a:Hub {t: 1}), (b:Hub {t: 2}) CREATE (a)-[:S]->(b)")
+    db.execute("CALL gds.graph.project('g', ['Hub', 'Leaf'], ['R', 'S'])")
+    result = db.execute("""
+        UNWIND [['Hub'], ['Hub'], ['Hub'], ['Leaf'], ['*'], ['*'], ['*'], ['Hub']] AS labels
+        CALL gds.wcc.stats('g', {nodeLabels: labels}) YIELD componentCount RETURN componentCount""")
+    assert result.value() == [2, 2, 2, 6, 2, 2, 2, 2]

@@ -175,8 +175,10 @@ class Subgraph:
             return graphs[0]
         count = self.projection.ids.count
         memory_bytes = 24 * count + (24 if weight_key else 8) * self.relationship_count
-        adjacency, weights = self.engine.compute(
-            ops.InducedSubgraph(graphs=graphs, count=count, positions=self.positions), memory_bytes
+        operation = ops.InducedSubgraph(graphs=graphs, count=count, positions=self.positions)
+        adjacency, weights = self.engine.undo_log.reuse(
+            (self.projection.ids, graphs, self.labels),
+            lambda: self.engine.compute(operation, memory_bytes),
         )
         return adjacency, weights
 

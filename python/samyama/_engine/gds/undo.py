@@ -6,14 +6,15 @@ that a later row has replaced.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from typing import Any, NamedTuple
+from collections.abc import Callable, Iterable
+from typing import Any, NamedTuple, TypeVar, cast
 
 from samyama._engine.gds.requests import GetUndoLog
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["UndoLog"]
 
+T = TypeVar("T")
 Table = dict[Any, Any]
 
 
@@ -55,6 +56,8 @@ class _TransactionLog:
         self.current: list[_Change] = []
         #: The last insertions of the current query, by the id of the table and by key.
         self.insertions: dict[int, dict[object, _Insertion]] = {}
+        #: The last key of :meth:`UndoLog.reuse`, and its value once the key has repeated.
+        self.reused: tuple[object, object] = None, None
 
     def advance(self, position: _Position) -> None:
         before, self._position = self._position, position
@@ -96,6 +99,7 @@ class UndoLog:
         """Removes an entry, if it exists. ``nested`` are the tables inside its value."""
         if (value := table.pop(key, None)) is not None:
             self._record(_Change(table, key, value, nested, is_added=False))
+        self._log.reused = None, None
         for inner in nested:
             self._log.insertions.pop(id(inner), None)
 
@@ -103,6 +107,15 @@ class UndoLog:
         # A read is never retried, so it frees what it drops at once.
         if self._position.write_runs:
             _append(self._log.current, change)
+
+    def reuse(self, key: object, compute: Callable[[], T]) -> T:
+        """Keeps a value that consecutive calls need, such as one for each row. A single call frees it at once."""
+        last_key, value = self._log.reused
+        if last_key != key:
+            self._log.reused = key, None
+            return compute()
+        self._log.reused = key, (value := value or compute())
+        return cast("T", value)
 
     def check_current(self, table: Table, keys: Iterable[object]) -> None:
         """Raises an error if these entries were replaced before all rows that they were made for have arrived."""
