@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import logging
+import time
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -32,6 +33,8 @@ __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 MERGED_FILES_MAX, MERGED_BYTES_MAX = 256, 4 << 20
 #: A new snapshot is taken once the log files exceed both the last snapshot and this size.
 LOG_BYTES_MIN = 64 << 20
+#: If the next transaction cannot be fetched for this long, a new snapshot protects the later ones.
+STALL_S_MAX = 20
 
 log = logging.getLogger("samyama.archive")
 
@@ -92,6 +95,8 @@ class Follower:
         self._from_beginning = progress.from_beginning if progress else is_later
         #: The transaction after which the next log file begins, and its short fingerprint, if known.
         self._end: tuple[int, int | None] | None = None
+        #: Since when the transaction after ``_end`` is being fetched.
+        self._fetching_since: float | None = None
         #: The newest log files, which are not merged yet.
         self._small: list[tuple[LogFile, bytes]] = []
         #: Whether the cluster and the archive have different transactions with the same numbers.
@@ -138,9 +143,11 @@ class Follower:
             return
         while (end := self._end[0]) < sources[0].last:
             if candidates := [source for source in sources if source.base <= end < source.last]:
+                self._fetching_since = self._fetching_since or time.monotonic()
                 self._store_log(*fetch_log(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(end, min(source.base for source in sources if source.base > end))
+            self._fetching_since = None
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
@@ -230,9 +237,18 @@ class Follower:
 
     def add_snapshot(self, file: SnapshotFile, verified_us: int) -> None:
         self.timeline.snapshots = sorted({*self.timeline.snapshots, file})
+        # The members keep the transactions that this skips, and `_repair` retries them.
+        if self._is_stalled() and not file.is_stopped:
+            self._end, self._small, self._fetching_since = (file.number, file.checksum), [], None
         # A routine snapshot must not postpone the verification of the log files before it.
         if self.needs_base or not self.verified_us:
             self.needs_base, self.verified_us = False, verified_us
+
+    def _is_stalled(self) -> bool:
+        return (
+            self._fetching_since is not None
+            and time.monotonic() > self._fetching_since + STALL_S_MAX
+        )
 
     def mark_verified(self, time_us: int) -> None:
         self.verified_us, self.recent_failures = time_us, 0
@@ -459,7 +475,13 @@ class Follower:
         base, last = self.timeline.newest_base(), self.timeline.restorable()
         if self._end is None or self.has_diverged:
             return False
-        if base is None or last is None or last < self._end[0] or self.needs_base:
+        if (
+            base is None
+            or last is None
+            or last < self._end[0]
+            or self.needs_base
+            or self._is_stalled()
+        ):
             return True
         later = [wal for wal in self.timeline.logs if wal.last > base.number]
         changed_us = later[0].time_us if later else now_us

@@ -7,6 +7,7 @@ import shutil
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -29,8 +30,9 @@ from samyama._transfer.archive.layout import (
     read_status,
     write_status,
 )
+from samyama._transfer.archive.sources import fetch_log
 from samyama._transfer.errors import CorruptBackup
-from samyama.errors import Rejected
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltFailure
 
@@ -431,3 +433,31 @@ def test_an_unreadable_snapshot_counts_as_corrupt(source: Source) -> None:
     newest.symlink_to("/proc/self/mem")
     assert newest.name in source.problems()
     assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
+def test_a_transaction_that_cannot_be_fetched_does_not_block_the_later_ones(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fetch_others(database: Database, after: int, sources: list[Any]) -> Any:
+        if database.name == "films" and after < blocked:
+            raise Unavailable("too little free memory")
+        return fetch_log(database, after, sources)
+
+    def is_protected(number: int) -> bool:
+        archiver.run(threading.Event(), 0)
+        timelines = list_timelines(source.store)
+        return (
+            timelines[max(entry for entry in timelines if entry.name == "films")].restorable()
+            == number
+        )
+
+    source.archive()
+    blocked, archiver = source.write(), source.archiver()
+    with monkeypatch.context() as patched:
+        patched.setattr(follower, "fetch_log", fetch_others)
+        patched.setattr(follower, "STALL_S_MAX", 0)
+        for _ in range(2):
+            wait_until("the write", partial(is_protected, source.write()), 60)
+    source.archive()
+    assert source.problems() == ""
+    assert source.fingerprint(Target(blocked + 1)) == source.fingerprints[blocked]
