@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Sized
-from datetime import date, datetime, time
+from collections.abc import Iterable, Iterator, Sized
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
 from functools import partial
+from numbers import Real
 from typing import Any
+from uuid import UUID
 
 from samyama._base.optional import require
 
@@ -18,8 +21,9 @@ Objects = list[tuple[str, list[Any]]]
 
 #: The engine decodes one batch at a time, which bounds its temporary memory.
 _BATCH_ROWS = 4_096
-#: Arrow converts between these and other types without an error.
-_FAMILIES = (bool, bytes, datetime, date)
+#: The objects that Arrow converts without loss, unless a column mixes them. Subclasses come first.
+_FAMILIES = (bool, Real, Decimal, str, bytes | bytearray, UUID, datetime, date, time, timedelta)
+_USE_STRINGS = "convert it to strings, and declare its type in the name"
 
 
 def encode_table(source: object) -> tuple[bytes, Objects]:
@@ -149,28 +153,42 @@ def _from_pandas(arrow: Any, frame: Any, objects: Objects | None) -> Any:
 
 def _from_objects(arrow: Any, values: Any) -> Any:
     """Arrow would silently coerce the values to the type of the first. Raises: ValueError."""
-    kinds = set(map(type, values)) - {type(None)}
-    if (
-        len(
-            {
-                next((family for family in _FAMILIES if issubclass(kind, family)), None)
-                for kind in kinds
-            }
-        )
-        > 1
-    ):
+    scalars = list(_scalars(values))
+    kinds = set(map(type, scalars))
+    families = {_family(kind) for kind in kinds}
+    if len(families) > 1:
         raise ValueError(f"it mixes the types {', '.join(sorted(kind.__name__ for kind in kinds))}")
-    if any(issubclass(kind, datetime | time) for kind in kinds):
-        present = [value for value in values if value is not None]
-        zones = {value.tzinfo for value in present}
-        if len(zones) > 1 or (isinstance(present[0], time) and zones != {None}):
-            raise ValueError(
-                "its time zones would be lost; convert it to strings, and declare its type in the name"
-            )
-        if any(getattr(value, "nanosecond", 0) for value in present):
-            raise ValueError("its nanoseconds would be lost; convert it with pandas.to_datetime")
+    if families & {datetime, time}:
+        zones = {str(value.tzinfo) for value in scalars}
+        if len(zones) > 1 or (time in families and scalars[0].tzinfo):
+            raise ValueError(f"its time zones would be lost; {_USE_STRINGS}")
+    if families & {datetime, timedelta} and any(
+        getattr(value, "nanosecond", 0) or getattr(value, "nanoseconds", 0) for value in scalars
+    ):
+        raise ValueError(
+            "its nanoseconds would be lost; convert it with pandas.to_datetime or to_timedelta"
+        )
     # Without `from_pandas`, NaN in a list stays a number.
     return arrow.array(values)
+
+
+def _scalars(values: Iterable[Any]) -> Iterator[Any]:
+    """Flatten lists, and skip nulls and typed NumPy values. The driver's points and durations subclass ``tuple``."""
+    for value in values:
+        is_numpy = type(value).__module__ == "numpy"
+        if type(value) in (list, tuple) or (is_numpy and value.dtype.hasobject):
+            yield from _scalars(value)
+        elif is_numpy and value.dtype.kind in "biuf":
+            yield from value.ravel()[:1].tolist()
+        elif value is not None and not is_numpy:
+            yield value
+
+
+def _family(kind: type) -> object:
+    for family in _FAMILIES:
+        if issubclass(kind, family):
+            return family
+    raise ValueError(f"Arrow cannot hold a {kind.__name__}; {_USE_STRINGS}")
 
 
 def _with_index(frame: Any) -> Any:

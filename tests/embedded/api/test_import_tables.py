@@ -7,6 +7,8 @@ import uuid
 from pathlib import Path
 from typing import Any
 
+import neo4j.spatial
+import neo4j.time
 import numpy
 import pandas
 import pyarrow as pa
@@ -86,6 +88,11 @@ def test_bad_input_creates_nothing(
         (pandas.Series([NOON, NOON.replace(tzinfo=None)], dtype=object), "time zones"),
         (pandas.Series([NOON.timetz(), None], dtype=object), "time zones"),
         (pandas.Series([pandas.Timestamp(1), None], dtype=object), "nanoseconds"),
+        (pandas.Series([pandas.Timedelta(1), None], dtype=object), "nanoseconds"),
+        (pandas.Series([[2.5, True], None]), "mixes the types"),
+        (pandas.Series([[NOON, NOON.replace(tzinfo=None)], None]), "time zones"),
+        (pandas.Series([neo4j.spatial.CartesianPoint((1, 2)), None]), "a CartesianPoint"),
+        (pandas.Series([neo4j.time.Duration(months=1), None]), "a Duration"),
     ],
 )
 def test_a_column_whose_values_would_change_is_rejected(
@@ -103,3 +110,17 @@ def test_uuid_keys_and_nan_in_a_list_are_kept(tmp_path: Path) -> None:
         assert db.execute("MATCH (n) RETURN n.id, isNaN(n.scores[0])").values() == [
             [str(key), True]
         ]
+
+
+def test_a_column_is_converted_to_its_declared_type(tmp_path: Path) -> None:
+    noon = pandas.to_datetime(["2020-01-01 12:00"])
+    frame = pandas.DataFrame(
+        {"count:long": [1e15], "day:date": noon.floor("D"), "at:datetime": noon}
+    )
+    import_tables(tmp_path / "graph", {"Person": frame})
+    with samyama.open(tmp_path / "graph") as db:
+        result = db.execute("MATCH (n) RETURN n.count, toString(n.day), toString(n.at)")
+        assert result.values() == [[10**15, "2020-01-01", "2020-01-01T12:00:00Z"]]
+    for name, column in {"count:long": [0.5], "day:date": noon}.items():
+        with pytest.raises(CheckFailed, match=name.split(":")[0]):
+            import_tables(tmp_path / "other", {"Person": pandas.DataFrame({name: column})})

@@ -148,7 +148,7 @@ def _scalar_buffers(array: Any, field: Field) -> Buffers:
         )
     kind = field.kind or native or "string"
     if native in ("string", "bytes") or kind != native:
-        array = array.cast(pa.binary() if native == "bytes" else pa.string())
+        array = array.cast(pa.binary()) if native == "bytes" else _as_text(array, kind, field)
         data, offsets = _buffer(array, 2), _buffer(array, 1)
         return Buffers(field.text, kind, _valid(array), data, offsets, default=field.default)
     ticks = _TICKS_PER_SECOND[getattr(array.type, "unit", "s")]
@@ -160,6 +160,20 @@ def _scalar_buffers(array: Any, field: Field) -> Buffers:
     array = array.cast(pa.float64() if kind == "float" else pa.int64())
     data = _buffer(array, 1)
     return Buffers(field.text, kind, _valid(array), data, default=zone, ticks_per_second=ticks)
+
+
+def _as_text(array: Any, kind: str, field: Field) -> Any:
+    """Format an array for the parser of ``kind``. Arrow's own format has exponents, and a space before the time."""
+    if pa.types.is_floating(array.type) and kind == "integer":
+        try:
+            array = array.cast(pa.int64())
+        except pa.ArrowInvalid as error:
+            raise BadInput(f"`{field.text}`: {error}") from error
+    if not pa.types.is_timestamp(array.type) or kind == "string":
+        return array.cast(pa.string())
+    if kind == "date" and pc.all(pc.equal(array, pc.floor_temporal(array, unit="day"))).as_py():
+        return pc.strftime(array, "%Y-%m-%d")
+    return pc.replace_substring(array.cast(pa.string()), " ", "T")
 
 
 def _kind(type: Any) -> str | None:
