@@ -153,12 +153,22 @@ impl Drop for OwnedObject {
 /// the GIL.
 struct PythonUndoLog(Option<Arc<OwnedObject>>, Handle);
 
-impl UndoLog for PythonUndoLog {
-    fn undo(&self) {
+impl PythonUndoLog {
+    fn call(&self, method: &str) {
         let Some(OwnedObject(Some(log))) = self.0.as_deref() else { return };
-        if let Some(Err(error)) = interpreter::attach(|py| log.call_method0(py, "undo").map(drop)) {
+        if let Some(Err(error)) = interpreter::attach(|py| log.call_method0(py, method).map(drop)) {
             tracing::warn!(%error, "could not undo the changes to projections");
         }
+    }
+}
+
+impl UndoLog for PythonUndoLog {
+    fn undo(&self) {
+        self.call("undo");
+    }
+
+    fn undo_statement(&self) {
+        self.call("undo_statement");
     }
 }
 
@@ -346,8 +356,10 @@ fn undo_log(new: OwnedObject, session: &SessionState, context: &dyn ProcedureCon
     let new = PythonUndoLog(Some(Arc::new(new)), Handle::current());
     let (log, query) = session.transaction.undo_log(Arc::new(new));
     let object = (&*log as &dyn Any).downcast_ref().and_then(|PythonUndoLog(object, _)| object.clone());
+    let run = &context.caller().waits.run;
+    run.set_undo(move || log.undo_statement());
     let log = object.map_or(AlgorithmReply::Value(Value::Null), |object| AlgorithmReply::Shared(object));
-    let RunPosition { pipeline, statement, write_runs, barriers } = context.caller().waits.run.position();
+    let RunPosition { pipeline, statement, write_runs, barriers } = run.position();
     let numbers =
         [query, pipeline, statement, write_runs, barriers].map(|number| Value::Integer(number.cast_signed()));
     AlgorithmReply::List([log].into_iter().chain(numbers.map(AlgorithmReply::Value)).collect())

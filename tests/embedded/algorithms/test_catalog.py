@@ -62,6 +62,32 @@ def test_one_transaction_projects_writes_and_drops(db: samyama.Database) -> None
         del unconsumed
 
 
+def conflict_once(db: samyama.Database) -> list[None]:
+    """Register ``test.conflict``, whose first call sets all ``visits`` to 10. The list gets an item for each call."""
+    runs: list[None] = []
+
+    @samyama.procedure("test.conflict")
+    def conflict(_context: samyama.ProcedureContext) -> None:
+        runs.append(None)
+        if len(runs) == 1:
+            with ThreadPoolExecutor() as thread:
+                thread.submit(db.execute, "MATCH (hub:Hub) SET hub.visits = 10").result()
+
+    db.register(conflict)
+    return runs
+
+
+def test_a_statement_that_finds_no_row_after_a_conflict_leaves_no_projection(
+    db: samyama.Database,
+) -> None:
+    runs = conflict_once(db)
+    db.execute("""
+        MATCH (hub:Hub {t: 1, visits: 0}) CALL gds.graph.project('g', '*', '*') YIELD nodeCount
+        CALL test.conflict() SET hub.visits = 1""")
+    assert len(runs) == 1
+    assert db.execute("RETURN gds.graph.exists('g')").value() == [False]
+
+
 def test_a_statement_that_conflicts_undoes_its_catalog_changes_before_it_runs_again(
     db: samyama.Database,
 ) -> None:
@@ -74,16 +100,7 @@ def test_a_statement_that_conflicts_undoes_its_catalog_changes_before_it_runs_ag
         CALL gds.graph.nodeProperties.drop('kept', 't') YIELD propertiesRemoved
         CALL gds.degree.mutate('kept', {mutateProperty: 'degree'}) YIELD nodePropertiesWritten
         CALL test.conflict() SET hub.visits = visits + 1"""
-    runs: list[None] = []
-
-    @samyama.procedure("test.conflict")
-    def conflict_once(_context: samyama.ProcedureContext) -> None:
-        runs.append(None)
-        if len(runs) == 1:
-            with ThreadPoolExecutor() as thread:
-                thread.submit(db.execute, "MATCH (hub:Hub) SET hub.visits = 10").result()
-
-    db.register(conflict_once)
+    runs = conflict_once(db)
     db.execute(statement)
     assert len(runs) == 2
     assert db.execute("MATCH (hub:Hub {t: 1}) RETURN hub.visits").values() == [[11]]
@@ -125,6 +142,8 @@ def test_rows_that_begin_inside_a_pipeline_also_run_one_by_one(db: samyama.Datab
         f"WITH DISTINCT t {WRITE} RETURN t",
         f"{WRITE} WITH t LIMIT 5 {WRITE} RETURN t",
         f"{WRITE} RETURN COUNT {{ CALL gds.degree.stream('g') YIELD score RETURN score }}",
+        "WITH t ORDER BY t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
+        "WITH collect(t) AS ts UNWIND ts AS t CALL gds.graph.list('g') YIELD nodeCount RETURN t",
         "CREATE () WITH t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
         "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () }",
         "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () } IN TRANSACTIONS",
@@ -134,6 +153,44 @@ def test_a_row_never_reads_the_projection_of_a_later_row(db: samyama.Database, r
     with pytest.raises(SamyamaError, match="Use a different name for each row"):
         db.execute(f"{REPLACE} {rest}")
     db.execute(f"{REPLACE.replace('range(1, 3)', '[1]')} {rest}")
+
+
+def test_a_batch_reads_its_own_projection_but_a_later_clause_does_not(db: samyama.Database) -> None:
+    batches = """
+        UNWIND range(1, 3) AS t CALL (t) {
+          OPTIONAL CALL gds.graph.drop('g', false) YIELD graphName
+          CALL (t) { MATCH (a {t: t})-->(b) RETURN gds.graph.project('g', a, b) AS graph }
+          CALL gds.graph.list('g') YIELD nodeCount CREATE () RETURN nodeCount
+        } IN TRANSACTIONS OF 1 ROW"""
+    assert db.execute(f"{batches} RETURN nodeCount").value() == [2, 3, 4]
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(f"{batches} CALL gds.wcc.stats('g') YIELD componentCount RETURN t")
+
+
+@pytest.mark.parametrize(
+    "read",
+    [
+        "gds.graph.relationships.stream('g', 'U') YIELD sourceNodeId",
+        "gds.graph.relationships.toUndirected('g', {relationshipType: 'U', mutateRelationshipType: 'V'})"
+        " YIELD mutateMillis",
+    ],
+)
+def test_a_row_never_reads_the_relationships_of_a_later_row(
+    db: samyama.Database, read: str
+) -> None:
+    db.execute("CALL gds.graph.project('g', '*', {R: {}, U: {type: 'R'}})")
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(f"""
+            UNWIND [1, 2] AS t CALL gds.graph.relationships.drop('g', 'U') YIELD graphName
+            CALL gds.graph.relationships.toUndirected('g', {{relationshipType: 'R', mutateRelationshipType: 'U'}})
+            YIELD relationshipsWritten WITH t ORDER BY t CALL {read} RETURN t""")
+
+
+def test_a_subquery_that_reads_the_catalog_runs_for_each_row(db: samyama.Database) -> None:
+    result = db.execute(f"""{REPLACE} MATCH (hub:Hub)
+        WHERE hub.t + 1 IN COLLECT {{ CALL gds.graph.list('g') YIELD nodeCount RETURN nodeCount }}
+        RETURN t, hub.t""")
+    assert result.values() == [[1, 1], [2, 2], [3, 3]]
 
 
 def test_the_function_for_a_property_follows_the_changes_of_its_statement(

@@ -16,6 +16,7 @@ pub struct RunState {
     write_runs: AtomicU64,
     barriers: AtomicU64,
     cache: Mutex<Option<Box<dyn Any + Send>>>,
+    undo: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
 
 pub struct RunPosition {
@@ -43,7 +44,16 @@ impl RunState {
         }
     }
 
-    pub fn count_write_run(&self) {
+    /// Sets the function that undoes the effects of this run, if the writer starts another.
+    pub fn set_undo(&self, undo: impl FnOnce() + Send + 'static) {
+        *self.undo.lock() = Some(Box::new(undo));
+    }
+
+    pub fn begin_write_run(&self) {
+        let undo = self.undo.lock().take();
+        if let Some(undo) = undo {
+            undo();
+        }
         self.advance(&self.write_runs);
     }
 

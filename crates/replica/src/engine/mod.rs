@@ -318,7 +318,7 @@ fn execute_write(
     concurrency: Concurrency<'_>,
 ) -> Result<WriteResult, Failed> {
     let mut result = WriteResult::default();
-    statement.waits.run.count_write_run();
+    statement.waits.run.begin_write_run();
     let clock_and_seed = statement.begin_run(host);
     let limits = statement.limits(run_on);
     #[cfg(test)]

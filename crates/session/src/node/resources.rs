@@ -38,6 +38,8 @@ pub struct SessionState {
 pub trait UndoLog: Any + Send + Sync {
     /// Blocks.
     fn undo(&self);
+    /// Undoes only the effects of the last statement. Blocks.
+    fn undo_statement(&self);
 }
 
 /// The client state needed to call another member on its behalf.

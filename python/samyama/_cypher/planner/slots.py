@@ -100,6 +100,6 @@ def is_volatile_call(node: ast.Node) -> bool:
 
 
 def is_volatile(value: Any) -> bool:
-    """Returns whether an expression gives a new value at each evaluation, as rand() does."""
+    """Returns whether an expression gives a new value at each evaluation, as rand() and the catalog of GDS do."""
     calls = (part for part in walk_plan(value) if isinstance(part, p.Function | p.ProcedureCall))
-    return any(call.name in _VOLATILE for call in calls)
+    return any(call.name in _VOLATILE or call.name.startswith("gds.") for call in calls)

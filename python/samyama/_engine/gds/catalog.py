@@ -68,8 +68,11 @@ class Caller:
             raise ProcedureError(
                 f"Your privileges have changed since `{name}` was projected. Drop it, and project it again"
             )
-        self.engine.undo_log.check_current(self._catalog.entries, [(self._user_id, name)])
+        self.check_current(name)
         return entry.projection
+
+    def check_current(self, name: str) -> None:
+        self.engine.undo_log.check_current(self._catalog.entries, [(self._user_id, name)])
 
     def may_read(self, entry: Entry) -> bool:
         return self._scope.covers(entry.scope)

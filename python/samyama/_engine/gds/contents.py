@@ -203,6 +203,7 @@ def _stream_relationships(
         raise ProcedureError(
             f"Expecting the relationship projections to contain property key(s) {keys[:10]}."
         )
+    caller.engine.undo_log.check_current(projection.relationships, matching)
     for type_name, rels in matching.items():
         ends = _ids(caller.engine, projection, rels)
         for tail in [
@@ -360,6 +361,7 @@ def to_undirected(caller: Caller, name: str, config: Map) -> Iterator[Map]:
         caller.get(name),
     )
     source = _find_type(projection, conf.relationship_type)
+    caller.engine.undo_log.check_current(projection.relationships, [conf.relationship_type])
     if source.is_undirected:
         raise ProcedureError(
             f"The specified relationship type `{conf.relationship_type}` is already undirected."

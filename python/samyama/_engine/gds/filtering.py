@@ -137,6 +137,7 @@ def filter_projection(
 ) -> Projection:
     """``graph`` is a whole projection. Labels and types that become empty are dropped."""
     engine, source = graph.engine, graph.projection
+    engine.undo_log.check_current(source.node_properties, list(source.node_properties))
     positions = engine.compute(
         ops.MaskPositions(mask=_Predicate(graph, nodes, parameters).evaluate())
     )

@@ -43,8 +43,8 @@ class _Change(NamedTuple):
 
 
 class _Insertion(NamedTuple):
-    scopes: frozenset[tuple[int, ...]]
-    #: Those in which an earlier row has inserted the same key.
+    position: _Position
+    #: The scopes in which an earlier row has inserted the same key.
     shared: frozenset[tuple[int, ...]]
 
 
@@ -65,11 +65,13 @@ class _TransactionLog:
             for change in self.current:
                 _append(self._earlier, change)
             self.current = []
-        elif position.write_runs != before.write_runs:
-            _undo(self.current)
-            self.insertions = {}
         if position.query != before.query:
             self.insertions = {}
+
+    def undo_statement(self) -> None:
+        """The engine calls this before the writer runs a statement again."""
+        _undo(self.current)
+        self.insertions = {}
 
     def undo(self) -> None:
         """The engine calls this when the transaction fails with a retryable error."""
@@ -78,7 +80,7 @@ class _TransactionLog:
 
 
 class UndoLog:
-    """One call's access to the log of its transaction. Creating it undoes any earlier run of the statement."""
+    """One call's access to the log of its transaction."""
 
     def __init__(self, context: Context) -> None:
         reply = context.send(GetUndoLog(_TransactionLog()))
@@ -90,9 +92,13 @@ class UndoLog:
         if table.setdefault(key, value) is not value:
             return False
         self._record(_Change(table, key, value, (), is_added=True))
-        insertions, scopes = self._log.insertions.setdefault(id(table), {}), self._position.scopes
-        earlier = insertions[key].scopes if key in insertions else frozenset()
-        insertions[key] = _Insertion(scopes, scopes & earlier)
+        insertions, position = self._log.insertions.setdefault(id(table), {}), self._position
+        earlier = insertions[key].position if key in insertions else _Position()
+        shared = position.scopes & earlier.scopes
+        if position.write_runs and earlier.write_runs:
+            # Each batch of IN TRANSACTIONS is a pipeline of its own, yet all batches run before the next clause.
+            shared |= {(position.pipeline,)}
+        insertions[key] = _Insertion(position, shared)
         return True
 
     def remove(self, table: Table, key: object, *nested: Table) -> None:
@@ -124,9 +130,9 @@ class UndoLog:
             not insertions[key].shared <= self._position.scopes for key in keys if key in insertions
         ):
             raise ProcedureError(
-                "several rows have created a projection or a property of the same name, and only the last one exists."
-                " They all ran before this call, because of a write, IN TRANSACTIONS, DISTINCT, SKIP, LIMIT or RETURN."
-                " Use a different name for each row"
+                "this statement has created several projections or properties of the same name, and only the last one"
+                " exists. They were all created before this call, because of a write, IN TRANSACTIONS, an aggregation,"
+                " DISTINCT, ORDER BY, SKIP, LIMIT or RETURN. Use a different name for each row"
             )
 
 
