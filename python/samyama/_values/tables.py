@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from functools import partial
@@ -110,8 +110,13 @@ def _plain_type(arrow: Any, data_type: Any, column: str, *, keeps_dictionaries: 
     )
 
 
-def as_table(arrow: Any, source: Any, objects: Objects | None = None) -> Any:
-    """Return any object with ``__arrow_c_stream__`` as a table.
+def as_table(
+    arrow: Any,
+    source: Any,
+    objects: Objects | None = None,
+    is_ignored: Callable[[str], bool] = lambda _: False,
+) -> Any:
+    """Return a dictionary of columns, or any object with ``__arrow_c_stream__``, as a table.
 
     Columns of Python objects are appended to ``objects`` instead. Without that list, Arrow infers their types.
 
@@ -119,7 +124,12 @@ def as_table(arrow: Any, source: Any, objects: Objects | None = None) -> Any:
     """
     pandas, polars = sys.modules.get("pandas"), sys.modules.get("polars")
     if pandas is not None and isinstance(source, pandas.DataFrame):
-        return _from_pandas(arrow, _with_index(source), objects)
+        frame = _with_index(source)
+        return _from_columns(arrow, frame.items(), len(frame), objects, is_ignored)
+    if isinstance(source, Mapping):
+        return _from_columns(
+            arrow, source.items(), len(next(iter(source.values()), ())), objects, is_ignored
+        )
     if (
         polars is not None
         and isinstance(source, polars.DataFrame)
@@ -130,29 +140,55 @@ def as_table(arrow: Any, source: Any, objects: Objects | None = None) -> Any:
     return source if isinstance(source, arrow.Table) else arrow.table(source)
 
 
-def _from_pandas(arrow: Any, frame: Any, objects: Objects | None) -> Any:
+def _from_columns(
+    arrow: Any,
+    columns: Iterable[tuple[Any, Any]],
+    row_count: int,
+    objects: Objects | None,
+    is_ignored: Callable[[str], bool],
+) -> Any:
     # A table that is created without columns would have no rows.
-    table = arrow.table({"": arrow.nulls(len(frame))}).select([])
-    for name, series in frame.items():
-        column = series.sparse.to_dense() if hasattr(series, "sparse") else series
-        has_objects = getattr(column.dtype, "categories", column).dtype.name == "object"
-        if has_objects and objects is not None:
-            objects.append((str(name), column.to_numpy(object, na_value=None).tolist()))
+    table = arrow.table({"": arrow.nulls(row_count)}).select([])
+    for name, given in ((str(name), given) for name, given in columns if not is_ignored(str(name))):
+        column = given.sparse.to_dense() if hasattr(given, "sparse") else given
+        values = _as_objects(column)
+        if values is not None and objects is not None:
+            objects.append((name, values))
             continue
         try:
             array = (
-                _from_objects(arrow, column.to_numpy(object, na_value=None))
-                if has_objects
-                else arrow.array(column, from_pandas=True)
+                arrow.array(column, from_pandas=True)
+                if values is None
+                else _from_objects(arrow, values)
             )
+            table = table.append_column(name, array)
         except (arrow.ArrowException, OverflowError, ValueError) as error:
             raise ValueError(f"column `{name}`: {error}") from error
-        table = table.append_column(str(name), array)
     return table
+
+
+def _as_objects(column: Any) -> list[Any] | None:
+    """Return the values of a column, unless it has a type of its own."""
+    if isinstance(column, list | tuple):
+        return list(column)
+    dtype = getattr(column, "dtype", None)
+    if (
+        getattr(getattr(getattr(dtype, "categories", None), "dtype", dtype), "name", None)
+        != "object"
+    ):
+        return None
+    return list(column.to_numpy(object, na_value=None) if hasattr(column, "to_numpy") else column)
 
 
 def _from_objects(arrow: Any, values: Any) -> Any:
     """Arrow would silently coerce the values to the type of the first. Raises: ValueError."""
+    # Cells such as those of `groupby().unique()` are pandas arrays, which Arrow rejects.
+    values = [
+        value.to_numpy(object, na_value=None)
+        if hasattr(value, "to_numpy") and isinstance(value, Sized)
+        else value
+        for value in values
+    ]
     scalars = list(_scalars(values))
     kinds = set(map(type, scalars))
     families = {_family(kind) for kind in kinds}
@@ -176,7 +212,7 @@ def _scalars(values: Iterable[Any]) -> Iterator[Any]:
     """Flatten lists, and skip nulls and typed NumPy values. The driver's points and durations subclass ``tuple``."""
     for value in values:
         is_numpy = type(value).__module__ == "numpy"
-        if type(value) in (list, tuple) or (is_numpy and value.dtype.hasobject):
+        if type(value) in (list, tuple, set) or (is_numpy and value.dtype.hasobject):
             yield from _scalars(value)
         elif is_numpy and value.dtype.kind in "biuf":
             yield from value.ravel()[:1].tolist()

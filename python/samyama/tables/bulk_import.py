@@ -12,6 +12,7 @@ import pyarrow as pa
 from samyama._transfer.errors import BadInput
 from samyama._transfer.importer.files import Dialect, reading
 from samyama._transfer.importer.groups import FileGroup, table_group
+from samyama._transfer.importer.header import is_ignored
 from samyama._transfer.importer.rejects import Rejects
 from samyama._transfer.importer.source import FileSource
 from samyama._transfer.snapshot_sink import NewDirectory
@@ -58,7 +59,7 @@ def _group(names: str, source: Any, *, of_nodes: bool) -> FileGroup:
     name = Path(f"{'nodes' if of_nodes else 'relationships'}[{names!r}]")
     with reading(name):
         try:
-            table = as_table(pa, source)
+            table = as_table(pa, source, is_ignored=is_ignored)
         except (TypeError, ValueError) as error:
             raise BadInput(str(error)) from None
         return table_group(names, table, name, of_nodes=of_nodes)

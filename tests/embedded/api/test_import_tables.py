@@ -20,6 +20,8 @@ from samyama.tables import import_tables
 
 PEOPLE = pandas.DataFrame({"id:ID": [1, 2]})
 NOON = dt.datetime(2020, 1, 1, 12, tzinfo=dt.UTC)
+#: As polars exports it.
+CATEGORICAL = pa.DictionaryArray.from_arrays([0], pa.array(["a"], pa.string_view()))
 
 
 def knows(*ends: int) -> Any:
@@ -67,6 +69,8 @@ def test_relationships_find_their_nodes_across_batches(tmp_path: Path) -> None:
         (pandas.concat([PEOPLE] * 2), knows(), r"nodes\['Person'\], row 3: "),
         (PEOPLE, PEOPLE, r"relationships\['KNOWS'\]: .*cannot have :ID"),
         (PEOPLE.assign(mixed=[1, "a"]), knows(), r"nodes\['Person'\]: column `mixed`"),
+        ({"id:ID": [1, 2], "at": [NOON, 5]}, knows(), "column `at`: it mixes the types"),
+        ({"id:ID": [1], "age:long": [dt.timedelta(1)]}, knows(), "a duration has no unit"),
         (object(), knows(), r"nodes\['Person'\]: "),
     ],
 )
@@ -124,3 +128,19 @@ def test_a_column_is_converted_to_its_declared_type(tmp_path: Path) -> None:
     for name, column in {"count:long": [0.5], "day:date": noon}.items():
         with pytest.raises(CheckFailed, match=name.split(":")[0]):
             import_tables(tmp_path / "other", {"Person": pandas.DataFrame({name: column})})
+
+
+@pytest.mark.parametrize(
+    ("table", "expected"),
+    [
+        (pa.table({"x": CATEGORICAL}), "a"),
+        (pa.table({"x": pa.LargeListArray.from_arrays([0, 1], CATEGORICAL)}), ["a"]),
+        (pandas.DataFrame({"x": [pandas.array(["a", "b"], "string")]}), ["a", "b"]),
+        (pandas.DataFrame({"x": [{1}], "notes:IGNORE": [{"a": 1}]}), [1]),
+        ({"x:string": [4915112345678.0], ":LABEL": [["Person", None]]}, "4915112345678"),
+    ],
+)
+def test_usual_columns_are_accepted(tmp_path: Path, table: Any, expected: object) -> None:
+    import_tables(tmp_path / "graph", {"" if isinstance(table, dict) else "Person": table})
+    with samyama.open(tmp_path / "graph") as db:
+        assert db.execute("MATCH (n:Person) RETURN n.x").value() == [expected]

@@ -59,8 +59,6 @@ class Context:
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
         self.has_external_call = False
         self.calls_user_function = False
-        #: An Eager is needed for another reason than a conflict between reads and writes.
-        self.keeps_eagers = False
         self.notifications: list[p.Notification] = []
         #: The required privileges; see ``Plan.requires``.
         self.requires: list[tuple[str, str]] = []

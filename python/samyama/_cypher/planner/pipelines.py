@@ -1,8 +1,7 @@
-"""Orders the rows of a statement that creates several projections of one name.
+"""Finds the clauses around a committing GDS call that must run row by row.
 
 Stages normally run one after another, each on all rows. If each row projects, writes and drops a graph of the same
-name, it must pass through all of those clauses before the next row starts. Where it cannot, the GDS call fails
-(``samyama._engine.gds.undo``).
+name, it must pass through all of those clauses before the next row starts.
 """
 
 from __future__ import annotations
@@ -15,7 +14,7 @@ from samyama._cypher.planner.graphs import writes
 from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.tree import walk
 
-__all__ = ["Barriers", "commits", "pipelined_clauses", "starts_stage"]
+__all__ = ["commits", "pipelined_clauses", "starts_stage"]
 
 _CATALOG = "gds.graph."
 _FUNCTIONS = (_CATALOG, "gds.util.nodeproperty")
@@ -51,32 +50,6 @@ def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
         if is_row_wise and committing.intersection(calls):
             found.update(range(calls[0], calls[-1] + 1))
     return found
-
-
-class Barriers:
-    """Finds the GDS calls that follow a drop and then a clause that buffers all rows.
-
-    The engine counts only an Eager as a barrier, so the planner adds one.
-    """
-
-    def __init__(self, context: Context) -> None:
-        self._context, self._has_dropped, self._is_buffered = context, False, False
-
-    def precede(self, clause: ast.Clause) -> bool:
-        """Returns whether this clause needs that Eager. Call it for each clause of a query, in order."""
-        if not (self._has_dropped or _calls(clause, _CATALOG)):
-            return False
-        if needs_eager := self._is_buffered and _calls(clause, "gds."):
-            self._is_buffered, self._context.keeps_eagers = False, True
-        is_sorted = isinstance(clause, ast.Projection) and (
-            clause.order or any(map(find_aggregate, clause.items))
-        )
-        self._is_buffered |= self._has_dropped and bool(is_sorted or isinstance(clause, ast.Delete))
-        self._has_dropped |= any(
-            isinstance(node, ast.ProcedureCall) and node.name.lower().endswith(".drop")
-            for node in walk(clause)
-        )
-        return needs_eager
 
 
 def _calls(clause: ast.Clause, prefix: str) -> bool:

@@ -17,7 +17,6 @@ from samyama._cypher.planner.estimates import (
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.graphs import plan_on_graph, writes
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.planner.pipelines import Barriers
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.procedures import plan_call
 from samyama._cypher.planner.projection import Column, plan_projection
@@ -60,7 +59,6 @@ class SingleQueryPlanner:
         self.written: set[type[ast.Clause]] = set()
         #: This is the inner plan of a CALL { } IN TRANSACTIONS, whose batch is the transaction.
         self.batch = False
-        self._barriers = Barriers(context)
 
     def run(self, clauses: list[ast.Clause]) -> None:
         for clause in (
@@ -83,8 +81,7 @@ class SingleQueryPlanner:
             writes_conflict(earlier, type(clause)) for earlier in self.written
         )
         if (
-            self._barriers.precede(clause)
-            or (is_write and self.reads)
+            (is_write and self.reads)
             or ((not is_write or is_read) and self.pending_writes)
             or conflicts
         ):

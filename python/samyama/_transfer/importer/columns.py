@@ -93,7 +93,13 @@ def distinct_names(
         if field.role != "label":
             cells.append(array.cast(pa.string()))
         elif isinstance(array.type, _LISTS):
-            cells.append(pc.binary_join(array.cast(pa.list_(pa.string())), "\0"))
+            lists = array.cast(pa.list_(array.type.value_type))
+            items = _normalize(lists.values).cast(pa.string()).fill_null("")
+            cells.append(
+                pc.binary_join(
+                    pa.ListArray.from_arrays(lists.offsets, items, mask=lists.is_null()), "\0"
+                )
+            )
         else:
             cells.append(pc.replace_substring(array.cast(pa.string()), delimiter, "\0"))
     filled = [column.fill_null("") for column in cells]
@@ -135,7 +141,11 @@ def _normalize(array: Any) -> Any:
             )
         array = array.storage
     if isinstance(array, pa.DictionaryArray):
-        array = array.dictionary_decode()
+        # Arrow cannot take from string views, which polars uses.
+        values = array.dictionary
+        array = (values.cast(pa.string()) if values.type == pa.string_view() else values).take(
+            array.indices
+        )
     return pa.concat_arrays([array]) if array.offset or isinstance(array.type, _LISTS) else array
 
 
@@ -164,11 +174,17 @@ def _scalar_buffers(array: Any, field: Field) -> Buffers:
 
 def _as_text(array: Any, kind: str, field: Field) -> Any:
     """Format an array for the parser of ``kind``. Arrow's own format has exponents, and a space before the time."""
-    if pa.types.is_floating(array.type) and kind == "integer":
+    if pa.types.is_duration(array.type):
+        raise BadInput(
+            f"`{field.text}`: a duration has no unit as {kind}; convert the column first"
+        )
+    if pa.types.is_floating(array.type) and kind in ("integer", "string"):
+        # In pandas, one missing value turns a column of integers into floats.
         try:
             array = array.cast(pa.int64())
         except pa.ArrowInvalid as error:
-            raise BadInput(f"`{field.text}`: {error}") from error
+            if kind == "integer":
+                raise BadInput(f"`{field.text}`: {error}") from error
     if not pa.types.is_timestamp(array.type) or kind == "string":
         return array.cast(pa.string())
     if kind == "date" and pc.all(pc.equal(array, pc.floor_temporal(array, unit="day"))).as_py():

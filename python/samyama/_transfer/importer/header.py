@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from samyama._engine.admin.schema import VECTOR_DIMENSIONS_MAX
 from samyama._transfer.errors import BadInput
 
-__all__ = ["Field", "parse_header"]
+__all__ = ["is_ignored", "Field", "parse_header"]
 
 _ROLES = ("id", "start_id", "end_id", "label", "type", "ignore")
 #: The engine's name for each header type.
@@ -82,6 +82,10 @@ def parse_header(texts: list[str], *, of_nodes: bool) -> list[Field]:
         if name and count > 1:
             raise BadInput(f"the header names the property `{name}` more than once")
     return fields
+
+
+def is_ignored(text: str) -> bool:
+    return _parse_field(text).role == "ignore"
 
 
 def _parse_field(text: str) -> Field:

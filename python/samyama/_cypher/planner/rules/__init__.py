@@ -110,7 +110,7 @@ def optimize(context: Context, source: p.Operator, columns: list[int]) -> p.Prod
     if context.has_long_paths and "unused_groups" not in context.disabled:
         source = unused_groups.apply(p.ProduceResults(source, columns)).input
     source = rewrite(source, context)
-    if context.writes and not context.keeps_eagers and "drop_eager" not in context.disabled:
+    if context.writes and "drop_eager" not in context.disabled:
         source = drop_eager.apply(source)
     if not (context.writes or context.has_external_call or "first_subquery" in context.disabled):
         source = first_subquery.apply(source)
