@@ -185,7 +185,7 @@ def _from_objects(arrow: Any, values: Any) -> Any:
     # Cells such as those of `groupby().unique()` are pandas arrays, which Arrow rejects.
     values = [
         value.to_numpy(object, na_value=None)
-        if hasattr(value, "to_numpy") and isinstance(value, Sized)
+        if hasattr(value, "to_numpy") and hasattr(value, "__len__")
         else value
         for value in values
     ]
