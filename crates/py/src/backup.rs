@@ -55,16 +55,17 @@ impl LoadedGraph {
     }
 
     /// Builds the graph from the snapshot and the log of a stopped database. Also returns its fingerprint
-    /// after the transaction `earlier`, if available.
+    /// after the transaction `earlier`, if available, and whether it is still the initial graph.
     #[staticmethod]
-    fn replay(py: Python<'_>, path: PathBuf, earlier: Option<u64>) -> PyResult<(Self, Option<u128>)> {
+    fn replay(py: Python<'_>, path: PathBuf, earlier: Option<u64>) -> PyResult<(Self, Option<u128>, bool)> {
         let replay = || -> io::Result<_> {
             let replica = ReplicaState::new();
             replica.history.configure(HistoryLimits::of_size(earlier.map_or(0, |_| u64::MAX)));
             let mut machine = Machine::new(Arc::clone(&replica), false);
             samyama_raft::replicas::replay(&mut BufReader::new(File::open(path)?), &mut machine)?;
             let position = earlier.and_then(|number| replica.history.position(number, Io::Allowed).ok()?);
-            Ok((Self(machine.view().clone()), position.map(|position| position.fingerprint)))
+            let is_initial = replica.history.last().commit_us == 0;
+            Ok((Self(machine.view().clone()), position.map(|position| position.fingerprint), is_initial))
         };
         Ok(detached(py, replay)??)
     }

@@ -119,6 +119,8 @@ def command(
         )
     if once and not is_complete:
         raise TimeoutError("not everything was archived")
+    if once and (error := archiver.verification_error):
+        raise CorruptBackup(f"the archive is up to date, but could not be verified: {error}")
     if once and archiver.gaps_before_stops and not archiver.gaps:
         raise CorruptBackup(
             "the archive has the last state, but " + ". ".join(archiver.gaps_before_stops)

@@ -56,8 +56,11 @@ impl History {
     pub fn segments_after(&self, mut number: u64, bytes_max: usize) -> Lookup<Vec<HistorySegment>> {
         let (mut found, mut bytes, last) = (Vec::new(), 0, self.last().number);
         while number < last && bytes < bytes_max {
-            let Some(segment) = self.segment_with(number + 1, Io::Allowed)? else {
-                return Ok((!found.is_empty()).then_some(found));
+            let segment = match self.segment_with(number + 1, Io::Allowed) {
+                Ok(Some(segment)) => segment,
+                // The next call runs into it again.
+                _ if !found.is_empty() => break,
+                missing => return missing.map(|_| None),
             };
             if segment.verify().is_err() {
                 self.index.lock().is_suspect = true;

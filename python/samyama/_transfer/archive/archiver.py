@@ -51,6 +51,9 @@ SNAPSHOT_PAUSE_ROUNDS = 2
 #: The pause after a failed check of the store or a failed expiry, in rounds.
 RETRY_PAUSE_ROUNDS = 10
 
+#: After a pause of this length, another archiver may have stored what this one has missed.
+PAUSE_S_MAX = 10
+
 #: A dropped database closes within this time, until which it can report that it is complete.
 CLOSING_US_MAX = 60_000_000
 #: A database without a leader is reported after this long.
@@ -99,7 +102,8 @@ class Archiver:
             lambda: download_catalog(self._members, timeout_s).last_group,
             required_id,
         )
-        self._keep_s = retention.establish(store, policy.keep_s)
+        self._retention = retention.Setting(store, policy.keep_s)
+        self._keep_s = self._retention.refresh()
         self._followers: dict[Database, Follower] = {}
         status = self._read_status()
         self._list(status)
@@ -116,10 +120,13 @@ class Archiver:
         self._catalog: tuple[int, Future[Catalog]] | None = None
         self._lookup: Future[list[Member]] | None = None
         self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
+        #: How often in a row the store has rejected a snapshot.
+        self._unstored_snapshots = 0
         self._written: dict[Database, int] = {}
         #: The last report of each member.
         self._reports: dict[int, Report] = {}
         self._system_last = 0
+        self._active_at = time.monotonic()
         #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
         self._lacks_dropped = False
         #: When each periodic task last ran, and when each current problem was last logged.
@@ -204,6 +211,11 @@ class Archiver:
     def gaps_before_stops(self) -> list[str]:
         gaps = (follower.gap_before_stop for follower in self._followers.values())
         return sorted(filter(None, gaps))
+
+    @property
+    def verification_error(self) -> OSError | None:
+        """The last failure that kept a verification from running."""
+        return self._verifier.error
 
     def _is_complete(self) -> bool:
         status = self.status
@@ -361,6 +373,8 @@ class Archiver:
     def _round(self, pool: ThreadPoolExecutor) -> None:
         self._collect()
         valid = self._exchange(pool)
+        if valid:
+            self._attempt("the listing", self._list_after_pause)
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
@@ -400,7 +414,9 @@ class Archiver:
         return self._followers.setdefault(database, self._new_follower(Timeline(database), None))
 
     def _new_follower(self, timeline: Timeline, progress: Progress | None) -> Follower:
-        is_later = timeline.database.group > self._marker.last_group
+        base, expired_us = timeline.oldest_base(), _core.now_us() - self._keep_s * 1e6
+        has_expired = base is not None and base.taken_us <= expired_us
+        is_later = timeline.database.group > self._marker.last_group and not has_expired
         return Follower(self._store, timeline, progress, is_later=is_later)
 
     def _refresh(self) -> None:
@@ -435,6 +451,8 @@ class Archiver:
         if self._snapshot is not None and self._snapshot[2].done():
             (database, began_us, future), self._snapshot = self._snapshot, None
             self._done_at[database] = time.monotonic()
+            is_unstored = isinstance(future.exception(), OSError)
+            self._unstored_snapshots = self._unstored_snapshots + 1 if is_unstored else 0
             if isinstance(future.exception(), Diverged):
                 self._follower(database).has_diverged = True
             if file := self._attempt(f"the snapshot of {database.name}", future.result):
@@ -462,6 +480,7 @@ class Archiver:
         # A database that keeps failing, or always needs a snapshot, must not starve the others.
         for database in sorted(candidates, key=lambda database: self._done_at.get(database, 0)):
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
+            pause_s *= 2 ** min(self._unstored_snapshots, 5)
             # Replicas that keep diverging must not fill the store.
             pause_s *= 2 ** min(self._follower(database).recent_failures, 10)
             # A diverged database needs an operator, and each attempt downloads all of it.
@@ -511,13 +530,23 @@ class Archiver:
             new = self._new_follower(timeline, status.databases.get(database))
             self._followers.setdefault(database, new).timeline = timeline
 
+    def _list_after_pause(self) -> None:
+        if time.monotonic() > self._active_at + PAUSE_S_MAX:
+            self._list(status := self._read_status())
+            for database, progress in status.databases.items():
+                self._followers[database].adopt(progress)
+        self._active_at = time.monotonic()
+
+    @property
+    def _list_every_s(self) -> float:
+        return min(LIST_EVERY_S, self._keep_s / 4)
+
     def _maintain(self) -> None:
         """Periodically check the store and delete expired objects. A failed expiry does not delay ``STATUS``."""
-        every_s = min(LIST_EVERY_S, self._keep_s / 4)
-        retry_s = min(every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s)
+        retry_s = min(self._list_every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s)
         for task, work in (("the marker", self._check_marker), ("expiry", self._expire)):
             is_retry = task in self.problems
-            if self._is_due(task, retry_s if is_retry else every_s):
+            if self._is_due(task, retry_s if is_retry else self._list_every_s):
                 self._attempt(task, work)
                 # One failure of a remote store is no reason for an alert.
                 if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
@@ -537,6 +566,7 @@ class Archiver:
         written = {database: progress.last for database, progress in status.items()}
         if (
             self._is_due("status", STATUS_EVERY_S)
+            or "the store" in self.problems
             or written != self._written
             or self._clock.corrections != self._stored_corrections
             or any(
@@ -563,8 +593,7 @@ class Archiver:
 
     def _expire(self) -> None:
         self._list(self._read_status())
-        # Another archiver may have been given a new retention.
-        self._keep_s = retention.read(self._store)
+        self._keep_s = self._retention.refresh()
         keep_us = int(self._keep_s * 1e6)
         before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
         self._store.remove_unfinished()
@@ -574,10 +603,12 @@ class Archiver:
         for follower in self._dropped():
             follower.record_drop_time(self._latest_us())
         for database, follower in list(self._followers.items()):
-            if self._is_dropped(database) and follower.was_dropped_before(before_us):
+            # Another archiver may have seen the drop a little earlier, and deleted the objects.
+            margin_us = 0 if follower.timeline.snapshots else int(2e6 * self._list_every_s)
+            if self._is_dropped(database) and follower.was_dropped_before(before_us + margin_us):
                 follower.delete_all()
                 del self._followers[database]
-            else:
+            elif self._listed_at >= 0:
                 follower.check_start(self._clock.observed_us - keep_us)
                 if database != SYSTEM:
                     self._verifier.request_expiry(follower, before_us)

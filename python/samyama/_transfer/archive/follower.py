@@ -112,8 +112,9 @@ class Follower:
         self.unreported_failures = self.recent_failures = 0
         #: The log files to fetch again.
         self.corrupt_logs: list[LogFile] = []
-        #: The first and last transaction of each missing range that has been reported.
+        #: The first and last transaction of each missing range.
         self.gaps: list[tuple[int, int]] = []
+        self._reported_gaps = self.gaps
         #: Describes the missing transactions of a stopped database.
         self.gap_before_stop: str | None = None
         self.verified_us = progress.verified_us if progress else 0
@@ -141,23 +142,32 @@ class Follower:
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
             return
+        # A follower is also empty while it waits for a seed.
+        if self._from_beginning and leader.complete_us:
+            self._store_initial_graph(leader.last, leader.checksum)
         while (end := self._end[0]) < sources[0].last:
             if candidates := [source for source in sources if source.base <= end < source.last]:
                 self._fetching_since = self._fetching_since or time.monotonic()
-                self._store_log(*fetch_log(self.timeline.database, end, candidates))
+                fetched = fetch_log(self.timeline.database, end, candidates)
+                self._fetching_since = None
+                self._store_log(*fetched)
             else:
                 self._skip_gap(end, min(source.base for source in sources if source.base > end))
-            self._fetching_since = None
         if end == sources[0].last and self._trusted(self._end)[1] not in (
             None,
             sources[0].checksum,
         ):
             raise _mismatch(end)
         self.has_diverged = False
-        self._repair(end, sources)
+        try:
+            self._repair(end, sources)
+        finally:
+            # A gap that cannot be fetched does not affect the restore points after it.
+            self.gaps = self._gaps(end)
+            self._mark_complete(leader)
+        self._report_gaps()
         if self.gap_before_stop:
             self._check_stop()
-        self._mark_complete(leader)
 
     def _repair(self, end: int, sources: list[Source]) -> None:
         while self.corrupt_logs:
@@ -171,18 +181,17 @@ class Follower:
             # A member may still have the end of a gap.
             if (base := min((source.base for source in sources), default=last)) < last:
                 self._fetch_again(max(first, base + 1), last, sources)
-        self._report_gaps(self._gaps(end))
 
     def _gaps(self, last: int) -> list[tuple[int, int]]:
         return list(self.timeline.gaps(last, from_beginning=self._from_beginning))
 
-    def _report_gaps(self, gaps: list[tuple[int, int]]) -> None:
-        for first, last in gaps:
-            if (first, last) not in self.gaps:
+    def _report_gaps(self) -> None:
+        for first, last in self.gaps:
+            if (first, last) not in self._reported_gaps:
                 self.report_failure(
                     f"transactions {first} to {last} are missing, and no reachable member has them"
                 )
-        self.gaps = gaps
+        self._reported_gaps = self.gaps
 
     def _check_stop(self) -> None:
         gap = self.timeline.describe_gap_before_stop(from_beginning=self._from_beginning)
@@ -212,7 +221,7 @@ class Follower:
         files = []
         while sources and first <= last:
             wal, content = fetch_log(self.timeline.database, first - 1, sources)
-            self._store_initial_graph(wal)
+            self._store_initial_graph(wal.base[0], short_fingerprint(wal.base[2]))
             files.append(
                 LogFile.of(wal, len(content)).with_clock_steps(step, *self._clock_steps(wal))
             )
@@ -249,6 +258,12 @@ class Follower:
             self._fetching_since is not None
             and time.monotonic() > self._fetching_since + STALL_S_MAX
         )
+
+    def adopt(self, other: Progress) -> None:
+        """Continue from another archiver's progress, if it is ahead."""
+        own = self.progress or Progress(0, 0)
+        if other.last >= own.last and other.complete_us > own.complete_us:
+            self.progress, self._first = other, other.first
 
     def mark_verified(self, time_us: int) -> None:
         self.verified_us, self.recent_failures = time_us, 0
@@ -311,22 +326,22 @@ class Follower:
             " Point-in-time recovery is unavailable until the next snapshot",
             *(self.timeline.database.name, end + 1, base),
         )
-        self._end, self._small = (base, None), []
+        self._end, self._small, self._fetching_since = (base, None), [], None
 
-    def _store_initial_graph(self, wal: HistoryLog) -> None:
+    def _store_initial_graph(self, number: int, checksum: int) -> None:
         """A database that began empty needs no download, so it can be restored even if it is already dropped."""
-        (number, _, fingerprint), oldest = wal.base, self.timeline.oldest_base()
+        oldest = self.timeline.oldest_base()
         is_missing = oldest is None or (self._from_beginning and oldest.number > 0)
         if (
             number > 0
             or not is_missing
-            or (graph := LoadedGraph.empty()).fingerprint != fingerprint
+            or short_fingerprint((graph := LoadedGraph.empty()).fingerprint) != checksum
         ):
             return
         with scratch_directory() as directory:
             (path := directory / "graph").touch()
             graph.write(path)
-            file = SnapshotFile(0, 0, short_fingerprint(fingerprint), False, path.stat().st_size)
+            file = SnapshotFile(0, 0, checksum, False, path.stat().st_size)
             self._store.write(file.name(self.timeline.database), path)
         self.timeline.snapshots = sorted({*self.timeline.snapshots, file})
 
@@ -335,7 +350,7 @@ class Follower:
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        self._store_initial_graph(wal)
+        self._store_initial_graph(wal.base[0], short_fingerprint(wal.base[2]))
         file = LogFile.of(wal, len(content)).with_clock_steps(*self._clock_steps(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
@@ -422,13 +437,16 @@ class Follower:
                 snapshot.number for snapshot in self.timeline.snapshots if snapshot.is_stopped
             }
             gaps = self._gaps(self.progress.last if self.progress else 0)
-            self._report_gaps([(first, last) for first, last in gaps if last not in stopped])
+            self.gaps = [(first, last) for first, last in gaps if last not in stopped]
+            self._report_gaps()
             self._check_stop()
-        elif self.timeline.logs and not self.needs_base:
+        elif self.timeline.logs:
+            self.gaps = [(self.timeline.logs[0].first, self.timeline.logs[-1].last)]
+            if not self.needs_base:
+                self.report_failure(
+                    "it was dropped before its first snapshot, so it cannot be restored"
+                )
             self.needs_base = True
-            self.report_failure(
-                "it was dropped before its first snapshot, so it cannot be restored"
-            )
         if self.progress and self._reported_last > max(
             self.progress.last, self.progress.lost, self.timeline.restorable() or 0
         ):
@@ -496,9 +514,13 @@ class Follower:
         for file in self.timeline.superseded_by(base):
             self._delete(file)
         self._first = base.number
+        self.progress = self.progress and replace(self.progress, first=base.number)
 
     def delete_all(self) -> None:
-        log.info("%s: deleting the archive of this dropped database", self.timeline.database.folder)
+        if self.timeline.snapshots or self.timeline.logs:
+            log.info(
+                "%s: deleting the archive of this dropped database", self.timeline.database.folder
+            )
         for snapshot in self.timeline.snapshots:
             self._delete(snapshot)
         for wal in self.timeline.logs:

@@ -375,7 +375,7 @@ class Archive:
         )
         if reached >= 0 and progress and progress.complete_us:
             verification.ranges[-1] += f", complete until {format_time(progress.complete_us)}"
-        if reached < 0 and (progress or database == SYSTEM):
+        if reached < 0 and (progress or read or database == SYSTEM):
             problems.append(f"{self._store}/{database.folder} has no usable snapshot")
         elif progress and reached < replay.last():
             problems.append(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 from typing import Annotated
 
 import msgspec
@@ -11,7 +12,7 @@ from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.directory import dump_checked, load_checked
 from samyama._transfer.errors import CorruptBackup
 
-__all__ = ["establish", "read"]
+__all__ = ["Setting", "read"]
 
 NAME, FORMAT = "RETENTION", ("samyama-archive-retention", 1)
 KEEP_MS_DEFAULT = 7 * 86_400_000
@@ -34,10 +35,25 @@ def read(store: Store) -> float:
         raise CorruptBackup(f"{error}. {_ADVICE}") from None
 
 
-def establish(store: Store, requested_s: float | None) -> float:
-    """Store a requested retention, or the default in a new archive. Return the one that applies, like :func:`read`."""
-    if requested_s is not None:
-        store.write(NAME, dump_checked(_Retention(*FORMAT, round(requested_s * 1_000))))
-    elif not list_timelines(store):
-        store.write_if_absent(NAME, dump_checked(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
-    return read(store)
+class Setting:
+    """Stores a requested retention, or the default in a new archive."""
+
+    def __init__(self, store: Store, requested_s: float | None) -> None:
+        self._store, self._unsaved_s = store, requested_s
+        if requested_s is None and not list_timelines(store):
+            store.write_if_absent(NAME, dump_checked(_Retention(*FORMAT, KEEP_MS_DEFAULT)))
+
+    def refresh(self) -> float:
+        """Return the retention that applies, like :func:`read`. Another archiver may have changed it."""
+        if self._unsaved_s is not None:
+            try:
+                self._store.write(
+                    NAME, dump_checked(_Retention(*FORMAT, round(self._unsaved_s * 1_000)))
+                )
+            except OSError as error:
+                if error.errno not in (errno.ENOSPC, errno.EDQUOT):
+                    raise
+                # Only expiry can make room.
+                return self._unsaved_s
+            self._unsaved_s = None
+        return read(self._store)

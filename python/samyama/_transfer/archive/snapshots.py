@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection
 
 from samyama._base.directory import scratch_directory
 from samyama._client.admin import Member
@@ -29,7 +29,7 @@ def take_snapshot(
     stopped_us: int | None,
     end: tuple[int, int | None] | None,
     now_us: Callable[[], int],
-    stored: Iterable[SnapshotFile] = (),
+    stored: Collection[SnapshotFile] = (),
 ) -> SnapshotFile:
     """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`.
 
@@ -41,14 +41,16 @@ def take_snapshot(
         )
         # Retry in a later round, so that this database does not block the others.
         download.run(members, retries=False)
-        if (time_us := stopped_us if download.commit_us is None else download.commit_us) is None:
+        # Only an ordinary snapshot shows that a copy, whose numbers continue its source's, lacks no transactions.
+        commit_us = 0 if download.is_initial and not stored else download.commit_us
+        if (time_us := stopped_us if commit_us is None else commit_us) is None:
             raise Unavailable("the database has just been stopped")
         with GraphFile(download.path) as graph:
             file = SnapshotFile(
                 graph.header.transaction_number,
                 time_us,
                 short_fingerprint(graph.header.fingerprint),
-                download.commit_us is None,
+                commit_us is None,
                 graph.bytes,
                 now_us(),
             )

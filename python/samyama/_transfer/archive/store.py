@@ -127,6 +127,9 @@ class DirectoryStore:
                 file.flush()
                 os.fsync(descriptor)
             yield Path(name)
+        except OSError as error:
+            error.filename = error.filename or str(directory)
+            raise
         finally:
             Path(name).unlink(missing_ok=True)
         sync_directory(directory)

@@ -97,7 +97,7 @@ class _Check(NamedTuple):
     on_success: Callable[[], None] = lambda: None
     on_corruption: Callable[[Follower, CorruptBackup], None] = _repair
 
-    def finish(self) -> None:
+    def finish(self) -> OSError | None:
         try:
             self.outcome.result()
             self.on_success()
@@ -105,7 +105,13 @@ class _Check(NamedTuple):
             self.on_corruption(self.follower, error)
         except OSError as error:
             name = self.follower.timeline.database.name
-            log.warning("%s: verification or expiry will be retried: %s", name, error)
+            log.warning(
+                "%s: verification or expiry will be retried: %s",
+                name,
+                " ".join([str(error), *getattr(error, "__notes__", ())]),
+            )
+            return error
+        return None
 
 
 class Verifier:
@@ -122,6 +128,8 @@ class Verifier:
         self._dropped_turns: dict[Follower, int] = {}
         #: Checks that become due later are not run, so that a single run of the archiver ends.
         self.due_until_us = math.inf
+        #: The last failure that kept a check from running.
+        self.error: OSError | None = None
 
     @property
     def is_idle(self) -> bool:
@@ -144,7 +152,7 @@ class Verifier:
         previous = self._running
         if previous is not None and previous.outcome.done():
             self._running = None
-            previous.finish()
+            self.error = previous.finish() or self.error
         # Dropped and existing databases alternate, so that neither starves.
         if previous is None or previous.follower not in dropped:
             self._start_dropped(dropped, now_us)

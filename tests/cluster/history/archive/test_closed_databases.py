@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 import time
 from typing import Any
@@ -262,3 +263,95 @@ def test_a_dropped_database_expires_although_its_status_was_lost(
     source.archive()
     assert "It is rebuilt" in caplog.text
     wait_until("expiry", lambda: source.archive(keep_s=0.001) or not source.files("graph"), 60)
+
+
+def test_a_dropped_database_that_another_archiver_has_expired_is_forgotten(
+    source: Source, caplog: pytest.LogCaptureFixture
+) -> None:
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive(keep_s=3_600)
+    status, clock = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    # This archiver saw the drop a minute later than the other one.
+    dropped = replace(status[films], dropped_us=status[films].dropped_us - 3_540_000_000)
+    write_status(source.store, status | {films: dropped}, clock)
+    shutil.rmtree(source.directory / "archive" / films.folder)
+    source.archive()
+    assert films not in read_status(source.store).databases
+    assert "is missing" not in caplog.text
+
+
+def test_a_copy_that_is_stopped_without_a_write_has_no_gap(source: Source) -> None:
+    number = [source.write() for _ in range(3)][-1]
+    source.archive()
+    run("restore", source.store, "--to", source.cluster.uri, "--database", "films", "--as", "idle")
+    administer(source.node, "STOP DATABASE idle WAIT")
+    source.archive()
+    assert source.problems() == ""
+    source.name = "idle"
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+    administer(source.node, "DROP DATABASE idle WAIT")
+
+
+def test_a_longer_retention_does_not_miss_what_has_expired(source: Source) -> None:
+    source.archive()
+    source.write()
+    wait_until(
+        "a second snapshot",
+        lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
+        60,
+    )
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    # The first snapshot is past its retention, but the drop is not.
+    status, clock = read_status(source.store)
+    films = max(entry for entry in status if entry.name == "films")
+    write_status(source.store, status | {films: replace(status[films], dropped_us=2**52)}, clock)
+    wait_until(
+        "expiry", lambda: source.archive(keep_s=0.001) or len(source.files("graph")) == 1, 60
+    )
+    source.archive(keep_s=3_600)
+    assert source.problems() == ""
+
+
+def test_a_copy_that_is_dropped_before_its_first_snapshot_is_reported(source: Source) -> None:
+    source.write()
+    source.archive()
+    run("restore", source.store, "--to", source.cluster.uri, "--database", "films", "--as", "brief")
+    administer(source.node, "CREATE ()", db="brief")
+    administer(source.node, "DROP DATABASE brief WAIT")
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    assert "has gaps. brief" in run(*once, code=1)
+    assert "has no usable snapshot" in source.problems()
+    # Later tests must not find its history.
+    source.node.kill()
+    source.node.restart()
+
+
+def test_an_archiver_that_was_paused_keeps_the_progress_of_another(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    paused = source.archiver()
+    assert paused.run(threading.Event(), 60)
+    number = source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.node.kill()
+    source.node.restart()
+    monkeypatch.setattr("samyama._transfer.archive.archiver.PAUSE_S_MAX", 0)
+    monkeypatch.setattr("samyama._transfer.archive.archiver.STATUS_EVERY_S", 0)
+    paused.run(threading.Event(), 0)
+    status = read_status(source.store).databases
+    assert status[max(entry for entry in status if entry.name == "films")].last == number
+
+
+def test_an_empty_database_that_is_dropped_between_two_runs_can_be_restored(source: Source) -> None:
+    source.archive()
+    administer(source.node, "CREATE DATABASE scratch WAIT")
+    empty, existed_us = source.node.status(database="scratch").fingerprint, time.time_ns() // 1_000
+    administer(source.node, "DROP DATABASE scratch WAIT")
+    source.archive()
+    source.name = "scratch"
+    assert source.fingerprint(Target(time_us=existed_us)) == empty

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import json
 import shutil
 import threading
@@ -294,6 +295,29 @@ def test_archiving_continues_while_expiry_fails(
     assert source.fingerprint(Target()) == source.fingerprints[number]
 
 
+def test_a_shorter_retention_makes_room_in_a_full_store(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source.archive()
+    number = source.write()
+    wait_until(
+        "a second snapshot",
+        lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
+        60,
+    )
+    write = source.store.write
+
+    def write_unless_full(name: str, content: bytes | Path) -> None:
+        if len(source.files("graph")) > 1:
+            raise OSError(errno.ENOSPC, "No space left on device")
+        write(name, content)
+
+    monkeypatch.setattr(source.store, "write", write_unless_full)
+    source.archive(keep_s=0.001)
+    assert len(source.files("graph")) == 1
+    assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
 def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
     source.archive()
     status = read_status(source.store).databases
@@ -457,7 +481,12 @@ def test_a_transaction_that_cannot_be_fetched_does_not_block_the_later_ones(
         patched.setattr(follower, "fetch_log", fetch_others)
         patched.setattr(follower, "STALL_S_MAX", 0)
         for _ in range(2):
-            wait_until("the write", partial(is_protected, source.write()), 60)
+            wait_until("the write", partial(is_protected, number := source.write()), 60)
+        archiver.run(threading.Event(), 0)
+        assert [entry.last for key, entry in archiver.status.items() if key.name == "films"] == [
+            number
+        ]
+        assert archiver.gaps
     source.archive()
     assert source.problems() == ""
     assert source.fingerprint(Target(blocked + 1)) == source.fingerprints[blocked]

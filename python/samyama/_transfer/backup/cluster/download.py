@@ -40,6 +40,8 @@ class Download:
     earlier_fingerprint: int | None = None
     #: Set by ``run``: the time of the last commit, in microseconds. None if the database is stopped.
     commit_us: int | None = None
+    #: Set by ``run`` for a stopped database: whether it has had no transaction since its creation or import.
+    is_initial: bool = False
 
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Try each member until one sends the graph, retrying for ``timeout_s``.
@@ -119,7 +121,7 @@ class Download:
                 LoadedGraph.check(self.path)
             else:
                 self.progress(f"{self.database}: replaying its log")
-                graph, fingerprint = LoadedGraph.replay(self.path, self.earlier)
+                graph, fingerprint, self.is_initial = LoadedGraph.replay(self.path, self.earlier)
                 graph.write(self.path)
                 self.earlier_fingerprint = fingerprint
         except OSError as error:
