@@ -13,8 +13,8 @@ use pyo3::{IntoPyObjectExt, ffi};
 use samyama_algorithms::rows::{PathRows, TableRows};
 use samyama_algorithms::{AlgorithmOperation, Array, Computation, OPERATIONS, Operand, TaskProgress};
 use samyama_base::allocator::untracked;
+use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
-use samyama_exec::{ExecError, RunPosition};
 use samyama_graph::Value;
 use samyama_session::node::resources::{SessionState, UndoLog};
 use samyama_session::procedures::may_terminate;
@@ -350,7 +350,7 @@ fn caller(
     ))
 }
 
-/// Returns the undo log of the transaction, the number of the query, and its [`RunPosition`]. Every call begins with this.
+/// Returns the undo log of the transaction, the number of the query, and its [`samyama_exec::RunPosition`]. Every call begins with this.
 fn undo_log(new: OwnedObject, session: &SessionState, context: &dyn ProcedureContext) -> AlgorithmReply {
     lookups::invalidate(context);
     let new = PythonUndoLog(Some(Arc::new(new)), Handle::current());
@@ -359,10 +359,8 @@ fn undo_log(new: OwnedObject, session: &SessionState, context: &dyn ProcedureCon
     let run = &context.caller().waits.run;
     run.set_undo(move || log.undo_statement());
     let log = object.map_or(AlgorithmReply::Value(Value::Null), |object| AlgorithmReply::Shared(object));
-    let RunPosition { pipeline, statement, write_runs, barriers } = run.position();
-    let numbers =
-        [query, pipeline, statement, write_runs, barriers].map(|number| Value::Integer(number.cast_signed()));
-    AlgorithmReply::List([log].into_iter().chain(numbers.map(AlgorithmReply::Value)).collect())
+    let values = [Value::Integer(query.cast_signed()), run.begin_call().to_value()];
+    AlgorithmReply::List([log].into_iter().chain(values.map(AlgorithmReply::Value)).collect())
 }
 
 impl AlgorithmReply {

@@ -60,6 +60,18 @@ def test_a_forwarded_transaction_projects_writes_and_drops(cluster: Cluster) -> 
     administer(cluster.nodes[0], "MATCH (n) REMOVE n.degree")
 
 
+def test_on_a_follower_a_row_never_reads_the_projection_of_a_later_row(cluster: Cluster) -> None:
+    replace = """
+        UNWIND [0, 1] AS k OPTIONAL CALL gds.graph.drop($name, false) YIELD graphName
+        CALL (k) { MATCH (a {k: k})-->(b) RETURN gds.graph.project($name, a, b) AS graph }"""
+    count = "CALL gds.graph.list($name) YIELD nodeCount RETURN nodeCount"
+    follower = cluster.followers()[0]
+    assert read(follower, f"{replace} {count}", "each") == [[3], [2]]
+    with pytest.raises(BoltFailure, match="Use a different name for each row"):
+        read(follower, f"{replace} WITH k ORDER BY k {count}", "each")
+    assert read(follower, "CALL gds.graph.drop($name) YIELD nodeCount", "each") == [[2]]
+
+
 def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
     first, other = cluster.followers()
     assert read(

@@ -129,6 +129,18 @@ def test_a_transaction_that_conflicts_undoes_its_catalog_changes(db: samyama.Dat
     assert db.execute("CALL gds.graph.list() YIELD graphName").value() == ["new"]
 
 
+def test_a_retryable_failure_undoes_the_projection_of_an_auto_commit_statement() -> None:
+    visit = "MATCH (hub:Hub {t: 1}) SET hub.visits = hub.visits + 1"
+    with samyama.open(settings={"limits.lock_timeout_ms": 50}) as db:
+        db.execute(STARS)
+        with db.begin() as holder:
+            holder.run(visit).consume()
+            with pytest.raises(SamyamaError) as raised:
+                db.execute(f"CALL gds.graph.project('g', '*', '*') YIELD nodeCount {visit}")
+        assert raised.value.retryable
+        assert db.execute("RETURN gds.graph.exists('g')").value() == [False]
+
+
 def test_rows_that_begin_inside_a_pipeline_also_run_one_by_one(db: samyama.Database) -> None:
     db.execute(f"""
         CALL gds.graph.project('all', '*', '*') YIELD nodeCount
@@ -144,6 +156,8 @@ def test_rows_that_begin_inside_a_pipeline_also_run_one_by_one(db: samyama.Datab
         f"{WRITE} RETURN COUNT {{ CALL gds.degree.stream('g') YIELD score RETURN score }}",
         "WITH t ORDER BY t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
         "WITH collect(t) AS ts UNWIND ts AS t CALL gds.graph.list('g') YIELD nodeCount RETURN t",
+        "WITH t ORDER BY t WHERE COUNT { CALL gds.degree.stream('g') YIELD score RETURN score } > t RETURN t",
+        "RETURN t, count(*) + COUNT { CALL gds.degree.stream('g') YIELD score RETURN score }",
         "CREATE () WITH t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
         "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () }",
         "CALL () { CALL gds.degree.stream('g') YIELD score CREATE () } IN TRANSACTIONS",
@@ -153,6 +167,14 @@ def test_a_row_never_reads_the_projection_of_a_later_row(db: samyama.Database, r
     with pytest.raises(SamyamaError, match="Use a different name for each row"):
         db.execute(f"{REPLACE} {rest}")
     db.execute(f"{REPLACE.replace('range(1, 3)', '[1]')} {rest}")
+
+
+def test_a_single_row_may_replace_its_projection(db: samyama.Database) -> None:
+    result = db.execute("""
+        CALL gds.graph.project('g', '*', '*') YIELD nodeCount CALL gds.graph.drop('g') YIELD graphName
+        CALL gds.graph.project('g', {Hub: {properties: 't'}}, '*') YIELD projectMillis
+        MATCH (hub:Hub) WITH hub ORDER BY hub.t DESC LIMIT 2 RETURN gds.util.nodeProperty('g', hub, 't')""")
+    assert result.value() == [3, 2]
 
 
 def test_a_batch_reads_its_own_projection_but_a_later_clause_does_not(db: samyama.Database) -> None:

@@ -13,6 +13,7 @@ use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::functions::aggregation::Accumulator;
 use crate::expression::{Context, Expression};
+use crate::interface::run_state::Barrier;
 use crate::plan::AggregateFunction;
 
 /// One aggregate function; see [`crate::plan::Aggregate`].
@@ -47,8 +48,10 @@ impl Aggregation {
         let mut groups: Vec<(Vec<Equivalent>, Vec<Accumulator>)> = Vec::new();
         let (mut key, mut arguments) = (Vec::new(), Vec::new());
         let (mut overflow, mut number, mut trigger) = (None, 0, SpillTrigger::default());
+        let mut barrier = Barrier::default();
         while self.input.next(row, context)? {
             context.step()?;
+            barrier.hold_row(&context.caller.waits.run);
             key.clear();
             for expression in &self.keys {
                 key.push(Equivalent(expression.evaluate(row, context)?));
@@ -76,6 +79,7 @@ impl Aggregation {
             };
             self.add(&mut groups[position].1, &arguments, context)?;
         }
+        barrier.release(&context.caller.waits.run);
         if groups.is_empty() && self.keys.is_empty() {
             groups.push((Vec::new(), self.accumulators()));
         }

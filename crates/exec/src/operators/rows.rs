@@ -10,6 +10,7 @@ use super::scans::lookahead::{Lookahead, WINDOW};
 use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::{Context, Elements, Expression};
+use crate::interface::run_state::Barrier;
 
 /// Emits the argument row once.
 pub(super) struct Argument {
@@ -334,11 +335,13 @@ impl RowOperator for Eager {
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         if !std::mem::replace(&mut self.is_full, true) {
+            let mut barrier = Barrier::default();
             while self.input.next(row, context)? {
                 context.step()?;
+                barrier.hold_row(&context.caller.waits.run);
                 self.buffer.push(row, context)?;
             }
-            context.caller.waits.run.count_barrier();
+            barrier.release(&context.caller.waits.run);
         }
         Ok(self.buffer.pop(row))
     }

@@ -7,6 +7,7 @@ use super::sorter::Sorter;
 use super::{RowOperator, Source};
 use crate::ExecError;
 use crate::expression::{Context, Expression};
+use crate::interface::run_state::Barrier;
 
 /// Runs [`crate::plan::Sort`].
 pub(super) struct Sort {
@@ -32,8 +33,10 @@ impl Sort {
         };
         let sorter = self.sorted.insert(Sorter::new(self.descending.clone(), limit));
         let (mut rows, mut last_key) = (0, Value::Null);
+        let mut barrier = Barrier::default();
         while self.input.next(row, context)? {
             context.step()?;
+            barrier.hold_row(&context.caller.waits.run);
             let mut record = Vec::with_capacity(self.keys.len() + row.len());
             for key in &self.keys {
                 record.push(key.evaluate(row, context)?);
@@ -48,6 +51,7 @@ impl Sort {
             self.dead.iter().for_each(|slot| record[self.keys.len() + slot] = Value::Null);
             sorter.push(record, context)?;
         }
+        barrier.release(&context.caller.waits.run);
         sorter.finish(context)
     }
 }

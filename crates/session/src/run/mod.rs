@@ -212,24 +212,11 @@ impl Session for ClientSession {
     ) -> Result<PullReply, Failure> {
         self.check_open()?;
         let qid = qid.filter(|qid| *qid >= 0).unwrap_or(self.next_qid - 1);
-        let before = self.sent(qid);
-        let mut retry_until = None;
-        loop {
-            self.start(qid).await?;
-            // If a leader was lost during this call, the client has received some of the `n` rows already.
-            let remaining = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
-            if let PullAttempt::Replied(reply) =
-                self.pull_once(qid, remaining, discard, records, &mut retry_until).await?
-            {
-                if matches!(reply, PullReply::Done(_)) {
-                    self.finish_result(qid);
-                    if self.open.is_none() {
-                        self.await_forwarded_command().await;
-                    }
-                }
-                return Ok(reply);
-            }
+        let pulled = self.pull_with_retries(qid, n, discard, records).await;
+        if let (Err(failure), false) = (&pulled, self.is_committed) {
+            Box::pin(self.client.registration.transaction_handle().undo_before_retry(failure)).await;
         }
+        pulled
     }
 
     fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
@@ -502,6 +489,33 @@ impl ClientSession {
             self.start(qid).await?;
         }
         Ok(())
+    }
+
+    async fn pull_with_retries<R: RecordSink>(
+        &mut self,
+        qid: i64,
+        n: Option<u64>,
+        discard: bool,
+        records: &mut R,
+    ) -> Result<PullReply, Failure> {
+        let before = self.sent(qid);
+        let mut retry_until = None;
+        loop {
+            self.start(qid).await?;
+            // If a leader was lost during this call, the client has received some of the `n` rows already.
+            let remaining = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
+            if let PullAttempt::Replied(reply) =
+                self.pull_once(qid, remaining, discard, records, &mut retry_until).await?
+            {
+                if matches!(reply, PullReply::Done(_)) {
+                    self.finish_result(qid);
+                    if self.open.is_none() {
+                        self.await_forwarded_command().await;
+                    }
+                }
+                return Ok(reply);
+            }
+        }
     }
 
     /// Starts a statement, unless it already started.

@@ -7,7 +7,7 @@ use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::microseconds;
 use samyama_exec::expression::map_bytes;
 use samyama_exec::{
-    CancelFlag, CompletedWaits, Counters, ExecError, GraphQuery, Notification, PlanKind, Resources,
+    CancelFlag, CompletedWaits, Counters, ExecError, GraphQuery, Notification, PlanKind, Resources, RunState,
     SecurityContext,
 };
 use samyama_graph::{Digest, Map, Value};
@@ -263,6 +263,10 @@ impl ClientSession {
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
         let inherited_ns = settings.is_subquery.then(|| GraphQuery::clocks_ns(parameters)).flatten();
+        let mut waits = CompletedWaits::default();
+        if self.client.info.forwarded_by.is_some() {
+            waits.run = RunState::forwarded(parameters);
+        }
         let client = admitted.user_scoped_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {
@@ -288,7 +292,7 @@ impl ClientSession {
                 _ => Arc::clone(&settings.database.resources),
             },
             security: security.clone(),
-            waits: CompletedWaits::default(),
+            waits,
             origin: (prepared.plan.kind() != PlanKind::Read)
                 .then(|| Box::new(self.origin(admitted, transaction_ns))),
         }

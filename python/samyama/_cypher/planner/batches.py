@@ -58,7 +58,7 @@ def plan_batches(
     pipelined = pipelined_clauses(context, clauses)
     pending: list[ast.Clause] = []
     for at, clause in enumerate(clauses):
-        if pending and starts_stage(clauses, pipelined, at) and not stages.writes(pending):
+        if pending and starts_stage(context, clauses, pipelined, at) and not stages.writes(pending):
             stages.add_single_transaction(
                 pending, _used_variables(clauses[at:]), per_row=at - 1 in pipelined
             )

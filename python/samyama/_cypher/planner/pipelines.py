@@ -1,12 +1,14 @@
 """Finds the clauses around a committing GDS call that must run row by row.
 
 Stages normally run one after another, each on all rows. If each row projects, writes and drops a graph of the same
-name, it must pass through all of those clauses before the next row starts.
+name, it must pass through all of those clauses before the next row starts. Where it cannot, the GDS call fails
+(``samyama._engine.gds.undo``).
 """
 
 from __future__ import annotations
 
-from itertools import groupby
+import re
+from itertools import count, groupby, takewhile
 
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
@@ -16,8 +18,8 @@ from samyama._cypher.tree import walk
 
 __all__ = ["commits", "pipelined_clauses", "starts_stage"]
 
-_CATALOG = "gds.graph."
-_FUNCTIONS = (_CATALOG, "gds.util.nodeproperty")
+_DROP = re.compile(r"gds\.graph\.(\w+\.)?drop", re.IGNORECASE)
+_FUNCTIONS = ("gds.graph.", "gds.util.nodeproperty")
 
 
 def commits(context: Context, clause: ast.Clause) -> bool:
@@ -28,34 +30,39 @@ def commits(context: Context, clause: ast.Clause) -> bool:
     return procedure is not None and procedure.commits
 
 
-def starts_stage(clauses: list[ast.Clause], pipelined: set[int], at: int) -> bool:
+def starts_stage(context: Context, clauses: list[ast.Clause], pipelined: set[int], at: int) -> bool:
     """Returns whether a pipeline begins or ends before a clause, or must split its rows there."""
     if at in pipelined and at - 1 in pipelined:
-        return _calls(clauses[at], "gds.")
+        # Within one stage, rows already stream one by one.
+        later = takewhile(pipelined.__contains__, count(at))
+        return _calls_gds(clauses[at]) and any(commits(context, clauses[index]) for index in later)
     return at in pipelined or at - 1 in pipelined
 
 
 def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
     """Returns their positions."""
-    committing = {at for at, clause in enumerate(clauses) if commits(context, clause)}
+    # Without a drop, rows cannot share a name.
     if not any(
-        _calls(clause, _CATALOG) for at, clause in enumerate(clauses) if at not in committing
+        isinstance(node, ast.ProcedureCall) and _DROP.fullmatch(node.name)
+        for clause in clauses
+        for node in walk(clause)
     ):
         return set()
+    committing = {at for at, clause in enumerate(clauses) if commits(context, clause)}
     found: set[int] = set()
     for is_row_wise, group in groupby(
         range(len(clauses)), lambda at: at in committing or _is_row_wise(context, clauses[at])
     ):
-        calls = [at for at in group if at in committing or _calls(clauses[at], "gds.")]
+        calls = [at for at in group if at in committing or _calls_gds(clauses[at])]
         if is_row_wise and committing.intersection(calls):
             found.update(range(calls[0], calls[-1] + 1))
     return found
 
 
-def _calls(clause: ast.Clause, prefix: str) -> bool:
-    """Returns whether a clause calls a procedure with this prefix, or a function that reads the catalog."""
+def _calls_gds(clause: ast.Clause) -> bool:
+    """Returns whether a clause calls a procedure of GDS, or a function that reads the catalog."""
     return any(
-        node.name.lower().startswith(_FUNCTIONS if isinstance(node, ast.Call) else prefix)
+        node.name.lower().startswith(_FUNCTIONS if isinstance(node, ast.Call) else "gds.")
         for node in walk(clause)
         if isinstance(node, ast.ProcedureCall | ast.Call)
     )

@@ -12,6 +12,7 @@ from samyama._engine.gds.configuration import JobConfig
 from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
 from samyama._engine.gds.projection import Projection
 from samyama._engine.gds.requests import AwaitCommitted, DescribeCaller, MayTerminate
+from samyama._engine.gds.undo import RelayedStatements, UndoLog
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Caller", "Entry", "Job"]
@@ -45,16 +46,17 @@ class _Catalog:
     #: Keyed by user id and projection name.
     entries: dict[tuple[str, str], Entry] = field(default_factory=dict)
     jobs: dict[object, Job] = field(default_factory=dict)
+    relayed: RelayedStatements = field(default_factory=RelayedStatements)
 
 
 class Caller:
     """The calling user's view of the catalog."""
 
     def __init__(self, context: Context) -> None:
-        self.engine = Engine(context)
         reply = context.send(DescribeCaller(_Catalog()))
         self._catalog, self._scope = reply[:2]
         self.database, self._user_id, self.user, self.memory_bytes_max = reply[2:]
+        self.engine = Engine(context, UndoLog(context, self._catalog.relayed))
 
     def find(self, name: str) -> Entry | None:
         return self._catalog.entries.get((self._user_id, name))

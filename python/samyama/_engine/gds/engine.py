@@ -31,11 +31,10 @@ T = TypeVar("T")
 
 
 class Engine:
-    def __init__(self, context: Context) -> None:
-        self.context = context
+    def __init__(self, context: Context, undo_log: UndoLog) -> None:
+        self.context, self.undo_log = context, undo_log
         self.threads = os.cpu_count() or 1
         self.gauge = ProgressGauge()
-        self.undo_log = UndoLog(context)
 
     def compute(self, operation: Operation[T], memory_bytes: int | None = None) -> T:
         """Reserves the memory of an operation, and runs it."""

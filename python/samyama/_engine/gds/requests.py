@@ -49,8 +49,8 @@ class DescribeCaller(Request[tuple[T, ReadScope, str, str, str, int]]):
     new_catalog: T
 
 
-class GetUndoLog(Request[tuple[T, int, int, int, int, int]]):
-    """Returns the transaction's undo log, and the position of the call."""
+class GetUndoLog(Request[tuple[T, int, list[int]]]):
+    """Returns the transaction's undo log, the number of its query, and the position of the call."""
 
     new_log: T
 

@@ -7,30 +7,38 @@ that a later row has replaced.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from typing import Any, NamedTuple, TypeVar, cast
 
 from samyama._engine.gds.requests import GetUndoLog
 from samyama._engine.procedures import Context, ProcedureError
 
-__all__ = ["UndoLog"]
+__all__ = ["RelayedStatements", "UndoLog"]
 
 T = TypeVar("T")
 Table = dict[Any, Any]
+
+_RELAYED_STATEMENTS_MAX = 1_000
 
 
 class _Position(NamedTuple):
     """The number of a query in its transaction, and ``RunPosition`` of ``crates/exec/src/interface/run_state.rs``."""
 
     query: int = -1
+    process: int = 0
     pipeline: int = -1
     statement: int = -1
     write_runs: int = 0
-    barriers: int = 0
+    call: int = 0
+    held_calls: int = 0
 
     @property
-    def scopes(self) -> frozenset[tuple[int, ...]]:
+    def scopes(self) -> frozenset[tuple[str, int]]:
         """All rows leave a scope before the first one enters the next."""
-        return frozenset({(self.pipeline,), (self.statement, self.barriers)})
+        return frozenset({("pipeline", self.pipeline), ("statement", self.statement)})
+
+    def was_held_during(self, earlier: _Position) -> bool:
+        return earlier.statement == self.statement and self.call - earlier.call <= self.held_calls
 
 
 class _Change(NamedTuple):
@@ -42,10 +50,35 @@ class _Change(NamedTuple):
     is_added: bool
 
 
-class _Insertion(NamedTuple):
+@dataclass
+class _Insertion:
     position: _Position
     #: The scopes in which an earlier row has inserted the same key.
-    shared: frozenset[tuple[int, ...]]
+    shared: frozenset[tuple[str, int]]
+    #: Whether it has replaced the entry of a row that was still waiting in a sort, for example.
+    is_premature: bool = False
+
+    def is_current_at(self, position: _Position) -> bool:
+        return not self.is_premature and self.shared <= position.scopes
+
+
+#: The last insertions of a query, by the id of the table and by key.
+_Insertions = dict[int, dict[object, _Insertion]]
+
+
+class RelayedStatements:
+    """The insertions of the latest statements on followers, which relay each call in a transaction of its own."""
+
+    def __init__(self) -> None:
+        self._statements: dict[tuple[int, int], _Insertions] = {}
+
+    def get(self, position: _Position) -> _Insertions:
+        return self._statements.get((position.process, position.statement), {})
+
+    def keep(self, position: _Position, insertions: _Insertions) -> None:
+        self._statements[position.process, position.statement] = insertions
+        for key in list(self._statements)[:-_RELAYED_STATEMENTS_MAX]:
+            self._statements.pop(key, None)
 
 
 class _TransactionLog:
@@ -54,19 +87,28 @@ class _TransactionLog:
         #: The changes of the earlier statements, and of the current one.
         self._earlier: list[_Change] = []
         self.current: list[_Change] = []
-        #: The last insertions of the current query, by the id of the table and by key.
-        self.insertions: dict[int, dict[object, _Insertion]] = {}
+        self.insertions: _Insertions = {}
         #: The last key of :meth:`UndoLog.reuse`, and its value once the key has repeated.
         self.reused: tuple[object, object] = None, None
 
-    def advance(self, position: _Position) -> None:
+    def advance(self, position: _Position, relayed: RelayedStatements) -> None:
         before, self._position = self._position, position
         if position.statement != before.statement:
             for change in self.current:
                 _append(self._earlier, change)
             self.current = []
         if position.query != before.query:
-            self.insertions = {}
+            self.insertions = relayed.get(position)
+        for insertions in self.insertions.values() if position.held_calls else ():
+            for insertion in insertions.values():
+                insertion.is_premature |= bool(insertion.shared) and position.was_held_during(
+                    insertion.position
+                )
+
+    def forget(self, removal: _Change) -> None:
+        """A read frees what it drops at once, so that cannot be undone."""
+        _cancel(self.current, removal)
+        _cancel(self._earlier, removal)
 
     def undo_statement(self) -> None:
         """The engine calls this before the writer runs a statement again."""
@@ -82,10 +124,10 @@ class _TransactionLog:
 class UndoLog:
     """One call's access to the log of its transaction."""
 
-    def __init__(self, context: Context) -> None:
-        reply = context.send(GetUndoLog(_TransactionLog()))
-        self._log, self._position = reply[0], _Position(*reply[1:])
-        self._log.advance(self._position)
+    def __init__(self, context: Context, relayed: RelayedStatements) -> None:
+        self._log, query, position = context.send(GetUndoLog(_TransactionLog()))
+        self._position, self._relayed = _Position(query, *position), relayed
+        self._log.advance(self._position, relayed)
 
     def insert(self, table: Table, key: object, value: object) -> bool:
         """Adds an entry atomically. Returns False if the key exists."""
@@ -97,8 +139,10 @@ class UndoLog:
         shared = position.scopes & earlier.scopes
         if position.write_runs and earlier.write_runs:
             # Each batch of IN TRANSACTIONS is a pipeline of its own, yet all batches run before the next clause.
-            shared |= {(position.pipeline,)}
+            shared |= {("pipeline", position.pipeline)}
         insertions[key] = _Insertion(position, shared)
+        if position.process:
+            self._relayed.keep(position, self._log.insertions)
         return True
 
     def remove(self, table: Table, key: object, *nested: Table) -> None:
@@ -110,9 +154,10 @@ class UndoLog:
             self._log.insertions.pop(id(inner), None)
 
     def _record(self, change: _Change) -> None:
-        # A read is never retried, so it frees what it drops at once.
-        if self._position.write_runs:
+        if change.is_added or self._position.write_runs:
             _append(self._log.current, change)
+        else:
+            self._log.forget(change)
 
     def reuse(self, key: object, compute: Callable[[], T]) -> T:
         """Keeps a value that consecutive calls need, such as one for each row. A single call frees it at once."""
@@ -126,8 +171,8 @@ class UndoLog:
     def check_current(self, table: Table, keys: Iterable[object]) -> None:
         """Raises an error if these entries were replaced before all rows that they were made for have arrived."""
         insertions = self._log.insertions.get(id(table), {})
-        if any(
-            not insertions[key].shared <= self._position.scopes for key in keys if key in insertions
+        if not all(
+            insertions[key].is_current_at(self._position) for key in keys if key in insertions
         ):
             raise ProcedureError(
                 "this statement has created several projections or properties of the same name, and only the last one"
@@ -141,12 +186,16 @@ def _append(changes: list[_Change], new: _Change) -> None:
     if new.is_added or not any(change.value is new.value for change in changes):
         changes.append(new)
     else:
-        changes[:] = [
-            change
-            for change in changes
-            if change.value is not new.value
-            and not any(change.table is inner for inner in new.nested)
-        ]
+        _cancel(changes, new)
+
+
+def _cancel(changes: list[_Change], removal: _Change) -> None:
+    changes[:] = [
+        change
+        for change in changes
+        if change.value is not removal.value
+        and not any(change.table is inner for inner in removal.nested)
+    ]
 
 
 def _undo(changes: list[_Change]) -> None:

@@ -10,6 +10,7 @@ use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
 use crate::ExecError;
 use crate::expression::statement::Dangling;
 use crate::expression::{Context, Expression, rejected_type};
+use crate::interface::run_state::Barrier;
 use crate::operators::rows::Buffer;
 use crate::operators::{RowOperator, Source};
 
@@ -124,13 +125,16 @@ fn detach_dangling(deleted: NodeId, context: &mut Context<'_>) -> Result<(), Exe
 impl Delete {
     fn run(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let mut deletes = PendingDeletes::default();
+        let mut barrier = Barrier::default();
         while self.input.next(row, context)? {
             context.step()?;
+            barrier.hold_row(&context.caller.waits.run);
             for target in &self.targets {
                 deletes.add(&target.evaluate(row, context)?)?;
             }
             self.buffer.push(row, context)?;
         }
+        barrier.release(&context.caller.waits.run);
         deletes.remove(self.detach, context)
     }
 }

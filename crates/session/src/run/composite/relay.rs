@@ -4,13 +4,14 @@
 //! read for the same user, like a composite query on a remote constituent.
 
 use std::any::Any;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
 use samyama_api::TransactionOptions;
+use samyama_base::clock::now_ns;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{Declaration, ProcedureContext, ProcedureRows, RowCursor, copy_of_node};
-use samyama_exec::{ExecError, GraphRows, Read};
+use samyama_exec::{ExecError, GraphRows, Read, RunPosition};
 use samyama_graph::{Copied, Map, Value};
 use samyama_raft::{Leadership, MemberId};
 use samyama_replica::writer::ProposalLog;
@@ -25,6 +26,9 @@ use crate::node::procedures::SessionProcedure;
 use crate::node::resources::SessionState;
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// See [`RunPosition::process`].
+static PROCESS: LazyLock<u64> = LazyLock::new(|| now_ns() as u64);
 
 /// A procedure that runs on the leader. Node arguments are replaced with their ids.
 pub struct LeaderProcedure(pub Arc<dyn SessionProcedure>);
@@ -191,7 +195,7 @@ fn relay(
         && arguments.iter().map(value_bytes).sum::<usize>() > session.node_context.settings.message_bytes_max
     {
         let reason = "the rows are too large to send to the leader (limits.message_bytes_max). Run the statement \
-                      on the leader, for example in a write session of a neo4j:// driver";
+                      on the leader, for example with execute_query or execute_write";
         return Err(ExecError::call_failed("procedure", &declaration.name, reason));
     }
     let remote = Remote {
@@ -217,9 +221,9 @@ fn relay(
         timeout_ms: Some(context.wait_limits().until.map_or(0, |until| remaining_ms(until).max(1))),
         ..TransactionOptions::default()
     };
-    let parameters = Map::from_pairs(
-        declaration.arguments.iter().map(|argument| Arc::clone(&argument.name)).zip(arguments),
-    );
+    let position = RunPosition { process: *PROCESS, ..context.caller().waits.run.begin_call() };
+    let named = declaration.arguments.iter().map(|argument| Arc::clone(&argument.name)).zip(arguments);
+    let parameters = Map::from_pairs(named.chain([(RunPosition::PARAMETER.into(), position.to_value())]));
     let text = call_statement(declaration, context).into();
     let mut subtx =
         Subtx::open(memory, SubtxLocation::Remote(Box::new(remote)), options, None, Arc::default());
