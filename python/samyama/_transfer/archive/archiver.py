@@ -125,6 +125,8 @@ class Archiver:
         self._written: dict[Database, int] = {}
         #: The last report of each member.
         self._reports: dict[int, Report] = {}
+        #: The dropped databases whose archive was deleted. Members may still offer their history.
+        self._expired: set[Database] = set()
         self._system_last = 0
         self._active_at = time.monotonic()
         #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
@@ -377,7 +379,8 @@ class Archiver:
             self._attempt("the listing", self._list_after_pause)
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
-            sources[database].append(source)
+            if database not in self._expired:
+                sources[database].append(source)
         stepped = pool.map(self._step, [*map(self._follower, sources)], sources.values())
         failed = [database for database, is_ok in zip(sources, stepped, strict=True) if not is_ok]
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
@@ -608,6 +611,7 @@ class Archiver:
             if self._is_dropped(database) and follower.was_dropped_before(before_us + margin_us):
                 follower.delete_all()
                 del self._followers[database]
+                self._expired.add(database)
             elif self._listed_at >= 0:
                 follower.check_start(self._clock.observed_us - keep_us)
                 if database != SYSTEM:
