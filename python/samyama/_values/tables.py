@@ -172,10 +172,9 @@ def _as_objects(column: Any) -> list[Any] | None:
     if isinstance(column, list | tuple):
         return list(column)
     dtype = getattr(column, "dtype", None)
-    if (
-        getattr(getattr(getattr(dtype, "categories", None), "dtype", dtype), "name", None)
-        != "object"
-    ):
+    if (categories := getattr(dtype, "categories", None)) is not None:
+        dtype = getattr(categories, "dtype", None)
+    if getattr(dtype, "name", None) != "object":
         return None
     return list(column.to_numpy(object, na_value=None) if hasattr(column, "to_numpy") else column)
 

@@ -534,7 +534,7 @@ class Archiver:
             self._followers.setdefault(database, new).timeline = timeline
 
     def _list_after_pause(self) -> None:
-        if time.monotonic() > self._active_at + PAUSE_S_MAX:
+        if time.monotonic() > self._active_at + self._policy.interval_s + PAUSE_S_MAX:
             self._list(status := self._read_status())
             for database, progress in status.databases.items():
                 self._followers[database].adopt(progress)

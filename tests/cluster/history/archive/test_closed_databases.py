@@ -99,6 +99,7 @@ def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_star
     numbers = [source.write()]
     administer(source.node, "STOP DATABASE films WAIT")
     source.archive()
+    assert not source.files("graph")
     stopped_us = time.time_ns() // 1_000
     administer(source.node, "START DATABASE films WAIT")
     numbers += [source.write(), source.write()]
@@ -340,7 +341,7 @@ def test_an_archiver_that_was_paused_keeps_the_progress_of_another(
     administer(source.node, "DROP DATABASE films WAIT")
     source.node.kill()
     source.node.restart()
-    monkeypatch.setattr("samyama._transfer.archive.archiver.PAUSE_S_MAX", 0)
+    monkeypatch.setattr("samyama._transfer.archive.archiver.PAUSE_S_MAX", -1)
     monkeypatch.setattr("samyama._transfer.archive.archiver.STATUS_EVERY_S", 0)
     paused.run(threading.Event(), 0)
     status = read_status(source.store).databases
