@@ -163,9 +163,7 @@ class Follower:
             self._repair(end, sources)
         finally:
             # A gap that cannot be fetched does not affect the restore points after it.
-            self.gaps = self._gaps(end)
             self._mark_complete(leader)
-        self._report_gaps()
         if self.gap_before_stop:
             self._check_stop()
 
@@ -177,10 +175,13 @@ class Follower:
             if names and corrupt.name(self.timeline.database) not in names:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
-        for first, last in self._gaps(end):
+        self.gaps = self._gaps(end)
+        for first, last in self.gaps:
             # A member may still have the end of a gap.
             if (base := min((source.base for source in sources), default=last)) < last:
                 self._fetch_again(max(first, base + 1), last, sources)
+        self.gaps = self._gaps(end)
+        self._report_gaps()
 
     def _gaps(self, last: int) -> list[tuple[int, int]]:
         return list(self.timeline.gaps(last, from_beginning=self._from_beginning))
