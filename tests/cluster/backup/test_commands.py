@@ -133,7 +133,8 @@ def test_invalid_requests_fail_with_an_exit_code(source: Path, tmp_path: Path) -
     assert (duplicate.returncode, "already exists" in duplicate.stderr) == (2, True)
     assert run("restore", str(file), "--to", str(source)).returncode == 2
     assert run("restore", str(file)).returncode == 2
-    assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
+    unreachable = ("bolt://127.0.0.1:1", "--timeout-s", "1")
+    assert run("backup", *unreachable, "--to", str(tmp_path / "x")).returncode == 3
     corrupted = tmp_path / "corrupt"
     corrupted.write_bytes(file.read_bytes()[:-30])
     failed_restore = run("restore", str(corrupted), "--to", str(tmp_path / "target"))
