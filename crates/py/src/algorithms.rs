@@ -24,7 +24,7 @@ use tokio::runtime::Handle;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
 use crate::interpreter;
-use crate::lookups::{self, Lookup};
+use crate::lookups::{self, PropertyLookup};
 
 /// The approximate number of values per transaction in `write` mode, small enough to delay other writes by
 /// only milliseconds.
@@ -196,7 +196,7 @@ pub enum AlgorithmRequest {
         progress: Arc<TaskProgress>,
     },
     Emit(Box<dyn RowCursor>),
-    Lookup(Lookup),
+    Lookup(PropertyLookup),
     Batch(TableRows),
 }
 
@@ -260,7 +260,7 @@ impl AlgorithmRequest {
                 field("is_traversal")?.extract()?,
                 field("are_stored")?.extract()?,
             ))),
-            "EmitLookup" => Self::Lookup(Lookup {
+            "EmitLookup" => Self::Lookup(PropertyLookup {
                 arguments: field("arguments")?
                     .try_iter()?
                     .map(|item| from_procedure(&item?))

@@ -11,14 +11,14 @@ const NODE_ARGUMENT: usize = 1;
 const LOOKUPS_MAX: usize = 64;
 
 /// `samyama._engine.gds.requests.EmitLookup`.
-pub struct Lookup {
+pub struct PropertyLookup {
     pub arguments: Vec<Value>,
     pub ids: Operand,
     pub members: Vec<Operand>,
     pub values: Operand,
 }
 
-impl Lookup {
+impl PropertyLookup {
     fn rows(&self, node: &Value, context: &dyn ProcedureContext) -> Result<Box<dyn RowCursor>, ExecError> {
         let failed = |reason: &str| ExecError::call_failed("procedure", &context.declaration().name, reason);
         let Value::Integer(id) = node else { return Err(failed("`nodeId` must be a node or its id")) };
@@ -55,7 +55,7 @@ impl Lookup {
 #[derive(Default)]
 struct Lookups {
     procedure: String,
-    lookups: Vec<Lookup>,
+    lookups: Vec<PropertyLookup>,
 }
 
 /// Returns the row of a call, if an earlier one has emitted its lookup.
