@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use samyama_replica::writer::WriterLimits;
-use samyama_sim::run::run_setup;
+use samyama_sim::run::{Options, run_seed, run_setup};
 use samyama_sim::setup::{Fault, Setup};
 
 fn assert_no_violations(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
@@ -83,4 +83,12 @@ fn a_kill_before_sync_followed_by_power_loss() {
         ..busy(3)
     };
     assert_no_violations(&setup, 1..=8);
+}
+
+/// After a single read error, the leader skipped a history file and sent the snapshot. The error must hit one
+/// particular read, so this test keeps the seed that found it.
+#[test]
+fn a_read_error_during_a_history_transfer() {
+    let report = run_seed(5_800_751, Options::default());
+    assert!(report.violations.is_empty(), "{:#?}", report.violations);
 }

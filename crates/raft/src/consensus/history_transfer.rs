@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use openraft::AsyncRuntime;
 
 use super::network::{Peer, broken};
 use crate::HistoryFiles;
@@ -14,8 +15,12 @@ use crate::messages::{Request, Response, SnapshotChunk};
 use crate::network::{CallError, Channel};
 use crate::runtime::{Runtime, offloaded};
 
+const READ_ATTEMPTS: u32 = 5;
+const READ_RETRY_DELAY: Duration = Duration::from_millis(50);
+
 impl<T: Runtime> Peer<T> {
-    /// Skips a file that cannot be read: a shorter history is better than a member that never catches up.
+    /// Skips a file that stays unreadable, so that the member still catches up. It requests the file from its other
+    /// peers afterwards.
     pub(crate) async fn send_history(
         &self,
         files: &Arc<dyn HistoryFiles>,
@@ -24,10 +29,16 @@ impl<T: Runtime> Peer<T> {
         ttl: Duration,
     ) -> Result<(), CallError> {
         for name in names {
-            match self.send_history_file(files, &name, vote, ttl).await {
-                Ok(sent) => sent?,
-                Err(error) if is_no_space(&error) => return Err(broken(error)),
-                Err(error) => tracing::error!("could not read the history file {name}: {error}"),
+            for attempt in 1..=READ_ATTEMPTS {
+                match self.send_history_file(files, &name, vote, ttl).await {
+                    Ok(sent) => {
+                        sent?;
+                        break;
+                    }
+                    Err(error) if is_no_space(&error) => return Err(broken(error)),
+                    Err(_) if attempt < READ_ATTEMPTS => T::Rt::sleep(READ_RETRY_DELAY).await,
+                    Err(error) => tracing::error!("could not read the history file {name}: {error}"),
+                }
             }
         }
         Ok(())
