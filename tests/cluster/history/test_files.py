@@ -78,10 +78,8 @@ def test_a_backlog_that_cannot_be_fetched_is_neither_confirmed_nor_complete(
         query(cluster, "CREATE ()")
         monkeypatch.setattr(follower, "fetch_log", fetch_others)
         archiver = Archiver(client, store := open_store(str(archive)), Policy(), 60)
-        following = archiver._follower(database)
-        snapshot = take_snapshot(
-            store, archiver._members, 60, database, None, None, archiver._latest_us
-        )
+        following = archiver._followers[database]
+        snapshot = take_snapshot(store, archiver._members, 60, database, None, None, now_us)
         following.add_snapshot(snapshot, 0)
         archiver._written[database] = 1
         assert (

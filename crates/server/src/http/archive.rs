@@ -146,12 +146,19 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
         );
     };
     accept_report(&handlers.node_context, report).await;
-    let describe = |ArchiveSource { name, history, complete_us, .. }| {
+    let describe = |ArchiveSource { name, history, complete_us, is_closed, .. }| {
         let (base, last) = (history.base().number, history.last());
         let (check, diverged) = (last.fingerprint as u32, history.anomalies().last_diverged);
         (
             name.to_string(),
-            json!({ "base": base, "last": last.number, "check": check, "diverged": diverged, "complete_us": complete_us }),
+            json!({
+                "base": base,
+                "last": last.number,
+                "check": check,
+                "diverged": diverged,
+                "complete_us": complete_us,
+                "is_closed": is_closed,
+            }),
         )
     };
     let (now_us, cluster) = (microseconds(now_ns()), &handlers.node_context.system().uuid);

@@ -24,6 +24,8 @@ pub struct ArchiveSource {
     pub history: Arc<History>,
     /// The history has every transaction with an earlier commit time. Only a leader can provide it.
     pub complete_us: Option<u64>,
+    /// Whether the replica was closed, so that `complete_us` is the end of its history.
+    pub is_closed: bool,
 }
 
 impl ArchiveSource {
@@ -39,6 +41,7 @@ impl ArchiveSource {
             group: database.group,
             history: Arc::clone(&database.replica.history),
             complete_us: database.has_applied_all_as_leader().then_some(complete_us),
+            is_closed: false,
         }
     }
 }
@@ -49,7 +52,9 @@ pub struct ClosedHistories(Mutex<Vec<(ArchiveSource, Instant)>>);
 
 impl ClosedHistories {
     pub(super) fn insert(&self, database: &Database) {
-        self.0.lock().push((ArchiveSource::new(database), Instant::now()));
+        self.0
+            .lock()
+            .push((ArchiveSource { is_closed: true, ..ArchiveSource::new(database) }, Instant::now()));
     }
 
     /// Returns the histories in the order in which they were closed.

@@ -8,7 +8,6 @@ archiver has no state but the archive: it can be killed at any time, and two can
 from __future__ import annotations
 
 import logging
-import math
 import threading
 import time
 from collections import Counter, defaultdict
@@ -23,10 +22,11 @@ from samyama._base import codes
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._client.retry import RetryPolicy
-from samyama._transfer.archive import clock, layout, retention
+from samyama._transfer.archive import clock, layout
 from samyama._transfer.archive.background import in_background
 from samyama._transfer.archive.follower import Diverged, Follower, Policy
-from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.followers import Followers
+from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile
 from samyama._transfer.archive.snapshots import take_snapshot
 from samyama._transfer.archive.sources import Archived, Report, Source, request_report
 from samyama._transfer.archive.store import Store
@@ -40,8 +40,6 @@ __all__ = ["Archiver"]
 
 T = TypeVar("T")
 
-#: How often the store is listed again, and expired objects are deleted.
-LIST_EVERY_S = 300
 #: How often the members are looked up.
 MEMBERS_EVERY_S = 10
 #: How often ``STATUS`` is written while nothing changes, and how often a problem is logged again.
@@ -51,11 +49,6 @@ SNAPSHOT_PAUSE_ROUNDS = 2
 #: The pause after a failed check of the store or a failed expiry, in rounds.
 RETRY_PAUSE_ROUNDS = 10
 
-#: After a pause of this length, another archiver may have stored what this one has missed.
-PAUSE_S_MAX = 10
-
-#: A dropped database closes within this time, until which it can report that it is complete.
-CLOSING_US_MAX = 60_000_000
 #: A database without a leader is reported after this long.
 LEADERLESS_S_MAX = 10
 
@@ -67,16 +60,6 @@ log = logging.getLogger("samyama.archive")
 def _milestones(progress: Progress) -> tuple[int | None, ...]:
     """Return the fields whose changes are written at once."""
     return progress.first, progress.lost, progress.dropped_us, progress.from_beginning
-
-
-def _stop_times_us(catalog: Catalog) -> dict[Database, int | None]:
-    """Return when each database was stopped, or None if it is running."""
-    return {SYSTEM: None} | {
-        Database(database.name, database.group or 0): database.changed_millis * 1_000
-        if database.stopped
-        else None
-        for database in catalog.standard.values()
-    }
 
 
 class Archiver:
@@ -102,11 +85,8 @@ class Archiver:
             lambda: download_catalog(self._members, timeout_s).last_group,
             required_id,
         )
-        self._retention = retention.Setting(store, policy.keep_s)
-        self._keep_s = self._retention.refresh()
-        self._followers: dict[Database, Follower] = {}
-        status = self._read_status()
-        self._list(status)
+        self._followers = Followers(store, self._marker, policy)
+        status = self._followers.reload()
         # An archive with data was registered, so a cluster without one is a successor with the same id.
         if first.archive != self._marker.id and (first.archive or not self._followers):
             RetryPolicy(timeout_s).call(partial(self._register, first.archive))
@@ -114,9 +94,6 @@ class Archiver:
         #: How far the cluster's time is from the local clock, or 0 if they agree.
         self._skew_us = 0
         self._leader_seen_at: dict[Database, float] = {}
-        #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
-        self._listed: dict[Database, int | None] = {}
-        self._listed_at = self._last_group = -1
         self._catalog: tuple[int, Future[Catalog]] | None = None
         self._lookup: Future[list[Member]] | None = None
         self._snapshot: tuple[Database, int, Future[SnapshotFile]] | None = None
@@ -125,10 +102,8 @@ class Archiver:
         self._written: dict[Database, int] = {}
         #: The last report of each member.
         self._reports: dict[int, Report] = {}
-        #: The dropped databases whose archive was deleted. Members may still offer their history.
-        self._expired: set[Database] = set()
-        self._system_last = 0
-        self._active_at = time.monotonic()
+        #: The last transaction of ``system``, and the one as of which the databases are known.
+        self._system_last, self._listed_at = 0, -1
         #: Whether the last round failed to fetch the history of a dropped database, which members retain briefly.
         self._lacks_dropped = False
         #: When each periodic task last ran, and when each current problem was last logged.
@@ -197,7 +172,7 @@ class Archiver:
         return {
             database: progress
             for database, progress in self._stored_status.items()
-            if database in self._listed
+            if database in self._followers.listed
         }
 
     @property
@@ -227,15 +202,15 @@ class Archiver:
             and all(
                 database in status
                 and status[database].complete_us >= self._began_us
-                and not self._follower(database).needs_base
-                for database in self._listed
+                and not self._followers[database].needs_base
+                for database in self._followers.listed
             )
         )
 
     def _is_verified(self) -> bool:
         """Return whether all due verifications are done, and recorded in ``STATUS``."""
         return self._verifier.is_idle and all(
-            progress.verified_us == self._follower(database).verified_us
+            progress.verified_us == self._followers[database].verified_us
             for database, progress in self.status.items()
         )
 
@@ -275,8 +250,8 @@ class Archiver:
         }
         if any(
             f"the snapshot of {database.name}" in self.problems
-            or self._follower(database).gap_before_stop
-            for database, stopped_us in self._listed.items()
+            or self._followers[database].gap_before_stop
+            for database, stopped_us in self._followers.listed.items()
             if stopped_us is not None
         ):
             archived[SYSTEM] = 0
@@ -287,7 +262,9 @@ class Archiver:
         }
         failures: Counter[Database] = Counter()
         for database, follower in self._followers.items():
-            is_open = database in self._listed and self._listed[database] is None
+            is_open = (
+                database in self._followers.listed and self._followers.listed[database] is None
+            )
             for alerted in {database, database if is_open else SYSTEM}:
                 failures[alerted] += follower.unreported_failures
         return {
@@ -341,17 +318,13 @@ class Archiver:
             self._clock = clock.add_corrections(self._clock, report.corrections)
         report = min(reports, key=lambda report: report.skew_us)
         self._now_us = min(report.now_us, _core.now_us())
-        self._clock = clock.observe(self._clock, report.now_us, int(self._keep_s * 1e6))
+        self._clock = clock.observe(self._clock, report.now_us, int(self._followers.keep_s * 1e6))
         self._skew_us = report.skew_us if report.skew_us > clock.SKEW_US_MAX else 0
         if self._skew_us and self._is_due("skew", REPEAT_EVERY_S):
-            self._follower(SYSTEM).report_failure(
+            self._followers[SYSTEM].report_failure(
                 f"the clocks of the cluster and the archiver differ by {self._skew_us / 1e6:,.0f} s."
                 " Until that is fixed, new transactions can only be restored by number"
             )
-
-    def _latest_us(self) -> int:
-        """If the clocks disagree, the later one errs toward keeping an object."""
-        return max(self._clock.observed_us, _core.now_us())
 
     def _check_leaders(self, sources: dict[Database, list[Source]]) -> None:
         """Only a leader can confirm that the archive is complete."""
@@ -360,7 +333,7 @@ class Archiver:
             database: now
             if any(source.complete_us is not None for source in sources[database])
             else seen_at.get(database, now)
-            for database, stopped_us in self._listed.items()
+            for database, stopped_us in self._followers.listed.items()
             if stopped_us is None
         }
         if names := [
@@ -376,12 +349,12 @@ class Archiver:
         self._collect()
         valid = self._exchange(pool)
         if valid:
-            self._attempt("the listing", self._list_after_pause)
+            self._attempt("the listing", self._followers.reload_after_pause)
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
-            if database not in self._expired:
+            if database not in self._followers.expired:
                 sources[database].append(source)
-        stepped = pool.map(self._step, [*map(self._follower, sources)], sources.values())
+        stepped = pool.map(self._step, [self._followers[key] for key in sources], sources.values())
         failed = [database for database, is_ok in zip(sources, stepped, strict=True) if not is_ok]
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
         self._refresh()
@@ -389,15 +362,15 @@ class Archiver:
             self._record_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        self._lacks_dropped = any(map(self._is_dropped, failed))
-        for follower in self._dropped():
+        self._lacks_dropped = any(map(self._followers.is_dropped, failed))
+        for follower in self._followers.dropped():
             follower.mark_dropped()
         self._check_leaders(sources)
         self._began_us = min(self._began_us, self._now_us)
         self._start_snapshot(self._now_us)
         self._maintain()
-        listed = [self._follower(database) for database in self._listed]
-        self._verifier.step(listed, self._dropped(), self._now_us)
+        listed = [self._followers[database] for database in self._followers.listed]
+        self._verifier.step(listed, self._followers.dropped(), self._now_us)
 
     def _step(self, follower: Follower, sources: list[Source]) -> bool:
         def step() -> bool:
@@ -405,22 +378,6 @@ class Archiver:
             return True
 
         return bool(self._attempt(follower.timeline.database.name, step))
-
-    def _is_dropped(self, database: Database) -> bool:
-        """The listing may be stale, and another archiver may have stored a newer database."""
-        return database.group <= self._last_group and database not in self._listed
-
-    def _dropped(self) -> list[Follower]:
-        return [self._followers[database] for database in filter(self._is_dropped, self._followers)]
-
-    def _follower(self, database: Database) -> Follower:
-        return self._followers.setdefault(database, self._new_follower(Timeline(database), None))
-
-    def _new_follower(self, timeline: Timeline, progress: Progress | None) -> Follower:
-        base, expired_us = timeline.oldest_base(), _core.now_us() - self._keep_s * 1e6
-        has_expired = base is not None and base.taken_us <= expired_us
-        is_later = timeline.database.group > self._marker.last_group and not has_expired
-        return Follower(self._store, timeline, progress, is_later=is_later)
 
     def _refresh(self) -> None:
         """Begin to fetch the lists of members and of databases, if they may have changed."""
@@ -445,11 +402,11 @@ class Archiver:
                 del self.problems[task]
         if self._catalog is not None and self._catalog[1].done():
             if catalog := self._attempt("the databases", self._catalog[1].result):
-                if not self._listed:
+                if not self._followers.listed:
                     # Only now is it known which databases were dropped.
                     self._done_at.pop("expiry", None)
-                self._listed_at, self._last_group = self._catalog[0], catalog.last_group
-                self._listed = _stop_times_us(catalog)
+                self._listed_at = self._catalog[0]
+                self._followers.set_catalog(catalog)
             self._catalog = None
         if self._snapshot is not None and self._snapshot[2].done():
             (database, began_us, future), self._snapshot = self._snapshot, None
@@ -457,9 +414,9 @@ class Archiver:
             is_unstored = isinstance(future.exception(), OSError)
             self._unstored_snapshots = self._unstored_snapshots + 1 if is_unstored else 0
             if isinstance(future.exception(), Diverged):
-                self._follower(database).has_diverged = True
+                self._followers[database].has_diverged = True
             if file := self._attempt(f"the snapshot of {database.name}", future.result):
-                self._follower(database).add_snapshot(file, began_us)
+                self._followers[database].add_snapshot(file, began_us)
                 log.info(
                     "%s: snapshot at transaction %d, %s bytes",
                     database.name,
@@ -468,12 +425,12 @@ class Archiver:
                 )
 
     def _start_snapshot(self, now_us: int) -> None:
-        system = self._follower(SYSTEM).progress
+        system = self._followers[SYSTEM].progress
         # A database is known to be still stopped as long as `system` is known to be unchanged.
         known_us = system.complete_us if system and self._listed_at >= self._system_last else None
         candidates = []
-        for database, stopped_us in self._listed.items():
-            follower = self._follower(database)
+        for database, stopped_us in self._followers.listed.items():
+            follower = self._followers[database]
             if stopped_us is None:
                 candidates += [database] * follower.needs_snapshot(self._policy, now_us)
             elif known_us is not None and not follower.mark_stopped(stopped_us, known_us):
@@ -485,17 +442,17 @@ class Archiver:
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
             pause_s *= 2 ** min(self._unstored_snapshots, 5)
             # Replicas that keep diverging must not fill the store.
-            pause_s *= 2 ** min(self._follower(database).recent_failures, 10)
+            pause_s *= 2 ** min(self._followers[database].recent_failures, 10)
             # A diverged database needs an operator, and each attempt downloads all of it.
             if self._is_due(
-                database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s
+                database, REPEAT_EVERY_S if self._followers[database].has_diverged else pause_s
             ):
                 self._snapshot = (database, now_us, self._snapshot_in_background(database))
                 return
 
     def _snapshot_in_background(self, database: Database) -> Future[SnapshotFile]:
         """The follower is read here, because the next round changes it."""
-        follower, stopped_us = self._followers[database], self._listed[database]
+        follower, stopped_us = self._followers[database], self._followers.listed[database]
         stored = list(follower.timeline.snapshots)
         try:
             end = follower.committed_end()
@@ -511,49 +468,21 @@ class Archiver:
                 database,
                 stopped_us,
                 end,
-                self._latest_us,
+                lambda: clock.latest_us(self._clock),
                 stored,
             )
         )
 
-    def _read_status(self) -> layout.Status:
-        try:
-            return layout.read_status(self._store)
-        except FileNotFoundError:
-            return layout.Status({})
-        except CorruptBackup as error:
-            self._follower(SYSTEM).report_failure(f"{error}. It is rebuilt from the other objects")
-            return layout.Status({})
-
-    def _list(self, status: layout.Status) -> None:
-        """Reload the store's listing, which another archiver or an operator may have changed."""
-        timelines = layout.list_timelines(self._store)
-        for database in self._followers.keys() | timelines.keys() | status.databases.keys():
-            timeline = timelines.get(database, Timeline(database))
-            new = self._new_follower(timeline, status.databases.get(database))
-            self._followers.setdefault(database, new).timeline = timeline
-
-    def _list_after_pause(self) -> None:
-        if time.monotonic() > self._active_at + self._policy.interval_s + PAUSE_S_MAX:
-            self._list(status := self._read_status())
-            for database, progress in status.databases.items():
-                self._followers[database].adopt(progress)
-        self._active_at = time.monotonic()
-
-    @property
-    def _list_every_s(self) -> float:
-        return min(LIST_EVERY_S, self._keep_s / 4)
-
     def _maintain(self) -> None:
         """Periodically check the store and delete expired objects. A failed expiry does not delay ``STATUS``."""
-        retry_s = min(self._list_every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s)
+        retry_s = min(self._followers.list_every_s, RETRY_PAUSE_ROUNDS * self._policy.interval_s)
         for task, work in (("the marker", self._check_marker), ("expiry", self._expire)):
             is_retry = task in self.problems
-            if self._is_due(task, retry_s if is_retry else self._list_every_s):
+            if self._is_due(task, retry_s if is_retry else self._followers.list_every_s):
                 self._attempt(task, work)
                 # One failure of a remote store is no reason for an alert.
                 if is_retry and task in self.problems and self._is_due("alert", REPEAT_EVERY_S):
-                    self._follower(SYSTEM).report_failure(
+                    self._followers[SYSTEM].report_failure(
                         f"{self._store}: {self.problems[task][0]}"
                     )
             if "the marker" in self.problems:
@@ -589,40 +518,16 @@ class Archiver:
             marker = layout.read_marker(self._store)
         except CorruptBackup as error:
             layout.repair_marker(self._store, self._marker)
-            self._follower(SYSTEM).report_failure(str(error))
+            self._followers[SYSTEM].report_failure(str(error))
             return
         if marker != self._marker:
             raise Rejected(f"{self._store} has become another archive")
 
     def _expire(self) -> None:
-        self._list(self._read_status())
-        self._keep_s = self._retention.refresh()
-        keep_us = int(self._keep_s * 1e6)
-        before_us = min(clock.expiry_us(self._clock, keep_us), self._now_us - keep_us)
-        self._store.remove_unfinished()
-        # The archive may be the only copy of what a rolled-back cluster has lost.
-        if self._follower(SYSTEM).has_diverged:
-            return
-        for follower in self._dropped():
-            follower.record_drop_time(self._latest_us())
-        for database, follower in list(self._followers.items()):
-            # Another archiver may have seen the drop a little earlier, and deleted the objects.
-            margin_us = 0 if follower.timeline.snapshots else int(2e6 * self._list_every_s)
-            if self._is_dropped(database) and follower.was_dropped_before(before_us + margin_us):
-                follower.delete_all()
-                del self._followers[database]
-                self._expired.add(database)
-            elif self._listed_at >= 0:
-                follower.check_start(self._clock.observed_us - keep_us)
-                if database != SYSTEM:
-                    self._verifier.request_expiry(follower, before_us)
-        # A dropped database can only be restored with a state of `system` that lists it.
-        if self._listed_at >= self._system_last:
-            needed_us = [
-                other.progress.complete_us - CLOSING_US_MAX
-                for other in self._dropped()
-                if other.progress
-            ]
-            self._verifier.request_expiry(
-                self._follower(SYSTEM), before_us, min(needed_us, default=math.inf)
-            )
+        self._followers.reload()
+        self._followers.expire(
+            self._verifier,
+            self._clock,
+            self._now_us,
+            is_catalog_current=self._listed_at >= self._system_last,
+        )

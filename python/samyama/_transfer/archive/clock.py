@@ -4,9 +4,10 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
+from samyama import _core
 from samyama._transfer.archive.layout import ClockCorrection, ClockRecord
 
-__all__ = ["SKEW_US_MAX", "add_corrections", "expiry_us", "observe"]
+__all__ = ["SKEW_US_MAX", "add_corrections", "expiry_us", "latest_us", "observe"]
 
 #: Members and archivers may differ by this much.
 SKEW_US_MAX = 2_000_000
@@ -58,3 +59,8 @@ def expiry_us(clock: ClockRecord, keep_us: int) -> int:
 def _discount_us(gap_us: tuple[int, int], now_us: int, keep_us: int) -> int:
     start_us, end_us = gap_us
     return max(0, min(end_us, now_us) - start_us) if now_us < end_us + keep_us else 0
+
+
+def latest_us(record: ClockRecord) -> int:
+    """Return the later of the cluster's and the local time, which errs toward keeping an object."""
+    return max(record.observed_us, _core.now_us())

@@ -118,7 +118,6 @@ class Follower:
         #: Describes the missing transactions of a stopped database.
         self.gap_before_stop: str | None = None
         self.verified_us = progress.verified_us if progress else 0
-        self._first = progress.first if progress else None
 
     def step(self, sources: list[Source], doubted_until_us: int, skew_us: int) -> None:
         """Archive all transactions that these members have reported. Raises: OSError, Unavailable, Rejected.
@@ -176,11 +175,12 @@ class Follower:
                 self._delete(corrupt)
             self.corrupt_logs.pop()
         self.gaps = self._gaps(end)
-        for first, last in self.gaps:
-            # A member may still have the end of a gap.
-            if (base := min((source.base for source in sources), default=last)) < last:
-                self._fetch_again(max(first, base + 1), last, sources)
-        self.gaps = self._gaps(end)
+        # A member may still have the end of a gap.
+        base = min(source.base for source in sources)
+        if fillable := [(max(first, base + 1), last) for first, last in self.gaps if base < last]:
+            for first, last in fillable:
+                self._fetch_again(first, last, sources)
+            self.gaps = self._gaps(end)
         self._report_gaps()
 
     def _gaps(self, last: int) -> list[tuple[int, int]]:
@@ -207,12 +207,15 @@ class Follower:
 
     def check_start(self, expired_us: int) -> None:
         """Report once if something other than expiry has deleted the oldest snapshot."""
-        if reason := self.timeline.describe_lost_start(self._first, expired_us):
-            self.report_failure(reason)
-        self._first = None
         if (base := self.timeline.oldest_base()) and base.taken_us <= expired_us:
             self._from_beginning = False
-            self.progress = self.progress and replace(self.progress, from_beginning=False)
+        if self.progress is None:
+            return
+        if reason := self.timeline.describe_lost_start(self.progress.first, expired_us):
+            self.report_failure(reason)
+        self.progress = replace(
+            self.progress, first=base and base.number, from_beginning=self._from_beginning
+        )
 
     def _fetch_again(
         self, first: int, last: int, sources: list[Source], step: ClockStep | None = None
@@ -264,7 +267,7 @@ class Follower:
         """Continue from another archiver's progress, if it is ahead."""
         own = self.progress or Progress(0, 0)
         if other.last >= own.last and other.complete_us > own.complete_us:
-            self.progress, self._first = other, other.first
+            self.progress = other
 
     def mark_verified(self, time_us: int) -> None:
         self.verified_us, self.recent_failures = time_us, 0
@@ -351,7 +354,7 @@ class Follower:
         (base, _, before), (last, _, fingerprint) = wal.base, wal.last
         if self._trusted(self._end) not in ((base, None), (base, short_fingerprint(before))):
             raise _mismatch(base)
-        self._store_initial_graph(wal.base[0], short_fingerprint(wal.base[2]))
+        self._store_initial_graph(base, short_fingerprint(before))
         file = LogFile.of(wal, len(content)).with_clock_steps(*self._clock_steps(wal))
         self._add_log(file, content)
         self._end = (last, short_fingerprint(fingerprint))
@@ -414,21 +417,21 @@ class Follower:
         elif last < before.last:
             # `complete_us` holds for the stopped snapshot, and only a leader can show that it was ahead.
             return
-        self._set_progress(last, complete_us)
+        is_closed = leader.is_closed and (leader.last, leader.complete_us) == (last, complete_us)
+        self._set_progress(last, complete_us, is_closed=is_closed)
 
-    def _set_progress(self, last: int, complete_us: int) -> None:
-        if self._first is None and (base := self.timeline.oldest_base()):
-            self._first = base.number
-        before = self.progress or Progress(0, 0)
-        lost = before.lost if before.lost > last else 0
+    def _set_progress(self, last: int, complete_us: int, *, is_closed: bool = False) -> None:
+        before, base = self.progress or Progress(0, 0), self.timeline.oldest_base()
+        is_unchanged = (last, complete_us) == (before.last, before.complete_us)
         self.progress = Progress(
             last,
             complete_us,
             self.verified_us,
-            self._first,
-            lost,
-            before.dropped_us,
-            self._from_beginning,
+            first=base.number if base and before.first is None else before.first,
+            lost=before.lost if before.lost > last else 0,
+            dropped_us=before.dropped_us,
+            from_beginning=self._from_beginning,
+            is_closed=is_closed or (is_unchanged and before.is_closed),
         )
 
     def mark_dropped(self) -> None:
@@ -514,7 +517,6 @@ class Follower:
         """Delete the objects before a snapshot, which must have just been verified."""
         for file in self.timeline.superseded_by(base):
             self._delete(file)
-        self._first = base.number
         self.progress = self.progress and replace(self.progress, first=base.number)
 
     def delete_all(self) -> None:

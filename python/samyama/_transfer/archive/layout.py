@@ -335,6 +335,8 @@ class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     dropped_us: int = 0
     #: Whether the database is newer than the archive, and none of its restore points has expired.
     from_beginning: bool = False
+    #: Whether its leader closed it at ``complete_us``, so that it cannot change until it is started again.
+    is_closed: bool = False
 
 
 class ClockCorrection(NamedTuple):

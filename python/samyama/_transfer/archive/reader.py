@@ -123,14 +123,9 @@ class Archive:
             state = replay.state_at(until)
         except (Rejected, CorruptBackup):
             # The log files cannot show that a database did not change while it was stopped. `system` can.
-            snapshots = [
-                snapshot
-                for snapshot in replay.timeline.snapshots
-                if snapshot.is_stopped and snapshot.time_us == stopped_us
-            ]
-            if (loaded := next(filter(None, map(replay.load, snapshots)), None)) is None:
+            if stopped_us is None or (stopped := replay.stopped_state(stopped_us, until)) is None:
                 raise
-            state = loaded
+            state = stopped
         self.notes += [f"Corrupt, but not needed: {problem}" for problem in replay.corrupt.values()]
         create_private(path := graph_path(directory, database.name), may_exist=True).close()
         state.graph.write(path)

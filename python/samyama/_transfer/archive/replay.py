@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime, timedelta
 
@@ -138,6 +139,23 @@ class Replay:
             ]
             raise kind("\n".join([*lines, f"The last recoverable point is {self.point(state)}."]))
         return state
+
+    def stopped_state(self, stopped_us: int, until: Target) -> State | None:
+        """Return the state at a target at which the database had been stopped since ``stopped_us``, if it is known."""
+        snapshots = [
+            snapshot
+            for snapshot in self.timeline.snapshots
+            if snapshot.is_stopped and snapshot.time_us == stopped_us
+        ]
+        if (loaded := next(filter(None, map(self.load, snapshots)), None)) is not None:
+            return loaded
+        # It was dropped before that snapshot was taken, but its leader has reported where the log ends.
+        progress = self._progress
+        if progress and progress.is_closed and progress.complete_us >= stopped_us:
+            with suppress(Rejected, CorruptBackup):
+                state = self.state_at(Target())
+                return state if until.includes(state.number, state.time_us) else None
+        return None
 
     def _from_later_snapshot(self, until: Target) -> State | None:
         """Return the state that is closest to a target which follows a gap, or precedes the first snapshot."""

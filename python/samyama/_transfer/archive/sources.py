@@ -28,6 +28,7 @@ class _Range(msgspec.Struct):
     check: int
     diverged: int
     complete_us: int | None
+    is_closed: bool
 
 
 class Source(NamedTuple):
@@ -42,6 +43,8 @@ class Source(NamedTuple):
     complete_us: int | None
     #: The last transaction after which this member's graph differed from its leader's.
     diverged: int
+    #: Whether the member has closed the database, so that ``complete_us`` is the end of its history.
+    is_closed: bool = False
 
 
 class Archived(NamedTuple):
@@ -113,6 +116,7 @@ def request_report(
             span.check,
             span.complete_us and min(span.complete_us, sent_us),
             span.diverged,
+            span.is_closed,
         )
         for name, span in response.databases.items()
     }

@@ -126,7 +126,7 @@ class Verifier:
         self._retry_at: dict[Follower, float] = {}
         #: The last turn for which the objects of each dropped database were read.
         self._dropped_turns: dict[Follower, int] = {}
-        #: Checks that become due later are not run, so that a single run of the archiver ends.
+        #: Ends a single run of the archiver: checks that become due later are not run, and failed ones not retried.
         self.due_until_us = math.inf
         #: The last failure that kept a check from running.
         self.error: OSError | None = None
@@ -145,6 +145,7 @@ class Verifier:
             base
             and timeline.superseded_by(base)
             and base.name(timeline.database) not in self._corrupt
+            and self._retry_at.get(follower, 0) < math.inf
         ):
             self._successors[follower] = base
 
@@ -152,7 +153,10 @@ class Verifier:
         previous = self._running
         if previous is not None and previous.outcome.done():
             self._running = None
-            self.error = previous.finish() or self.error
+            if error := previous.finish():
+                self.error = error
+                if self.due_until_us < math.inf:
+                    self._retry_at[previous.follower] = math.inf
         # Dropped and existing databases alternate, so that neither starves.
         if previous is None or previous.follower not in dropped:
             self._start_dropped(dropped, now_us)

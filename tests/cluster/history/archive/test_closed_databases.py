@@ -26,6 +26,7 @@ from samyama._transfer.archive.layout import (
     read_status,
     write_status,
 )
+from samyama.errors import Rejected
 from samyama.testing import wait_until
 
 pytestmark = pytest.mark.cluster
@@ -125,14 +126,40 @@ def test_the_last_writes_before_a_database_closes_are_archived(
     assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[numbers[1]]
 
 
-def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> None:
+@pytest.mark.parametrize("sees_it_stopped", [True, False])
+def test_a_stopped_database_can_be_restored_up_to_its_drop(
+    source: Source, sees_it_stopped: bool
+) -> None:
+    source.archive()
     number = source.write()
     administer(source.node, "STOP DATABASE films WAIT")
-    source.archive()
+    if sees_it_stopped:
+        source.archive()
     before_us = time.time_ns() // 1_000
     administer(source.node, "DROP DATABASE films WAIT")
     source.archive()
+    assert bool(source.files("stopped")) == sees_it_stopped
     assert source.fingerprint(Target(time_us=before_us)) == source.fingerprints[number]
+
+
+def test_an_earlier_stop_does_not_vouch_for_a_later_one(source: Source) -> None:
+    source.write()
+    source.archive()
+    administer(source.node, "STOP DATABASE films WAIT")
+    with patch("samyama._transfer.archive.archiver.take_snapshot", side_effect=OSError):
+        source.archiver().run(threading.Event(), 0)
+    assert any(progress.is_closed for progress in read_status(source.store).databases.values())
+    administer(source.node, "START DATABASE films WAIT")
+    source.write()
+    administer(source.node, "STOP DATABASE films WAIT")
+    before_us = time.time_ns() // 1_000
+    administer(source.node, "DROP DATABASE films WAIT")
+    # The last write is lost with the closed history.
+    source.node.kill()
+    source.node.restart()
+    source.archive()
+    with pytest.raises(Rejected, match="only known to be complete until"):
+        source.fingerprint(Target(time_us=before_us))
 
 
 @pytest.mark.parametrize("by_time", [False, True])
@@ -284,6 +311,18 @@ def test_a_dropped_database_that_another_archiver_has_expired_is_forgotten(
     assert "is missing" not in caplog.text
 
 
+def test_an_expired_database_is_not_archived_again_from_its_closed_history(source: Source) -> None:
+    source.archive()
+    administer(source.node, "CREATE OR REPLACE DATABASE films WAIT")
+    source.write()
+    administer(source.node, "DROP DATABASE films WAIT")
+    archiver = source.archiver(keep_s=0.001)
+    wait_until("expiry", lambda: archiver.run(threading.Event(), 60) and not source.files("*"), 60)
+    with patch.object(source.store, "write", wraps=source.store.write) as write:
+        assert archiver.run(threading.Event(), 60)
+    assert not [call for call in write.call_args_list if call.args[0].startswith("films")]
+
+
 def test_a_copy_that_is_stopped_without_a_write_has_no_gap(source: Source) -> None:
     number = [source.write() for _ in range(3)][-1]
     source.archive()
@@ -341,7 +380,7 @@ def test_an_archiver_that_was_paused_keeps_the_progress_of_another(
     administer(source.node, "DROP DATABASE films WAIT")
     source.node.kill()
     source.node.restart()
-    monkeypatch.setattr("samyama._transfer.archive.archiver.PAUSE_S_MAX", -1)
+    monkeypatch.setattr("samyama._transfer.archive.followers.PAUSE_S_MAX", -1)
     monkeypatch.setattr("samyama._transfer.archive.archiver.STATUS_EVERY_S", 0)
     paused.run(threading.Event(), 0)
     status = read_status(source.store).databases

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 from tests.cluster.history.archive.source import Source
@@ -22,7 +23,15 @@ from tests.cluster.security.tenants import (
 )
 
 import samyama
-from samyama._transfer.archive import Archive, Archiver, Policy, Target, follower, open_store
+from samyama._transfer.archive import (
+    Archive,
+    Archiver,
+    Policy,
+    Target,
+    follower,
+    open_store,
+    replay,
+)
 from samyama._transfer.archive.layout import (
     ClockRecord,
     Database,
@@ -316,6 +325,60 @@ def test_a_shorter_retention_makes_room_in_a_full_store(
     source.archive(keep_s=0.001)
     assert len(source.files("graph")) == 1
     assert source.fingerprint(Target()) == source.fingerprints[number]
+
+
+def test_snapshots_back_off_while_the_store_is_full(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source.archive()
+    source.write()
+    write, attempts_s, stop = source.store.write, [], threading.Event()
+
+    def reject_snapshots(name: str, content: bytes | Path) -> None:
+        if not name.endswith(".graph"):
+            return write(name, content)
+        attempts_s.append(time.monotonic())
+        if len(attempts_s) == 6:
+            stop.set()
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    monkeypatch.setattr(source.store, "write", reject_snapshots)
+    source.archiver(snapshot_every_s=0.001).run(stop)
+    # Two rounds of 20 ms, doubled five times.
+    assert attempts_s[5] - attempts_s[4] >= 1.28
+
+
+def test_expired_transactions_are_not_missed_after_the_status_is_lost(
+    source: Source, caplog: pytest.LogCaptureFixture
+) -> None:
+    source.archive()
+    administer(source.node, "CREATE OR REPLACE DATABASE films WAIT")
+    source.write()
+    # This evicts the first transactions, so that they cannot be fetched again.
+    for _ in range(3):
+        source.write(
+            "CREATE (:Film {text: reduce(s = '', i IN range(1, 4000) | s + randomUUID())})"
+        )
+        source.archive()
+    wait_until(
+        "expiry",
+        lambda: source.archive(keep_s=0.001, snapshot_every_s=0.001) or not source.files("run"),
+        60,
+    )
+    source.store.delete("STATUS")
+    source.archive()
+    assert "are missing" not in caplog.text
+
+
+def test_a_verification_that_cannot_run_is_a_failure(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    source.archive()
+    full = OSError(errno.ENOSPC, "No space left on device")
+    monkeypatch.setattr(replay, "scratch_directory", Mock(side_effect=full))
+    archiver = source.archiver(verify_every_s=0.001)
+    assert archiver.run(threading.Event(), 60)
+    assert archiver.verification_error is full
 
 
 def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
