@@ -144,3 +144,11 @@ def test_usual_columns_are_accepted(tmp_path: Path, table: Any, expected: object
     import_tables(tmp_path / "graph", {"" if isinstance(table, dict) else "Person": table})
     with samyama.open(tmp_path / "graph") as db:
         assert db.execute("MATCH (n:Person) RETURN n.x").value() == [expected]
+
+
+def test_the_text_of_a_float_does_not_depend_on_the_other_rows(tmp_path: Path) -> None:
+    column = [4915112345678.0, 0.5, 1e300, None]
+    import_tables(tmp_path / "graph", {"Person": {"x:string": column, "row": [0, 1, 2, 3]}})
+    with samyama.open(tmp_path / "graph") as db:
+        found = db.execute("MATCH (n:Person) RETURN n.x ORDER BY n.row").value()
+    assert found == ["4915112345678", "0.5", "1e+300", None]

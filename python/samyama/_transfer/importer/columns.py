@@ -178,13 +178,17 @@ def _as_text(array: Any, kind: str, field: Field) -> Any:
         raise BadInput(
             f"`{field.text}`: a duration has no unit as {kind}; convert the column first"
         )
-    if pa.types.is_floating(array.type) and kind in ("integer", "string"):
-        # In pandas, one missing value turns a column of integers into floats.
+    # In pandas, one missing value turns a column of integers into floats.
+    if pa.types.is_floating(array.type) and kind == "string":
+        wide = array.cast(pa.float64())
+        is_integer = pc.and_(pc.equal(pc.floor(wide), wide), pc.less(pc.abs(wide), 2.0**63))
+        integers = pc.if_else(is_integer, wide, 0.0).cast(pa.int64())
+        return pc.if_else(is_integer, integers.cast(pa.string()), array.cast(pa.string()))
+    if pa.types.is_floating(array.type) and kind == "integer":
         try:
             array = array.cast(pa.int64())
         except pa.ArrowInvalid as error:
-            if kind == "integer":
-                raise BadInput(f"`{field.text}`: {error}") from error
+            raise BadInput(f"`{field.text}`: {error}") from error
     if not pa.types.is_timestamp(array.type) or kind == "string":
         return array.cast(pa.string())
     if kind == "date" and pc.all(pc.equal(array, pc.floor_temporal(array, unit="day"))).as_py():
