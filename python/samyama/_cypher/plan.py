@@ -1254,6 +1254,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     reads_system: bool = False
     #: The statement reads only the state of the node that runs it, so it need not wait for replication.
     is_node_local: bool = False
+    #: The statement uses the graph projections of GDS, so it runs on the leader.
+    uses_projections: bool = False
     #: The plans that run before this one, for ``CALL { } IN TRANSACTIONS``.
     stages: list[Batched] = []
     #: The database that the statement names with USE.

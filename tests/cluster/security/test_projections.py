@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from typing import Any
@@ -30,7 +30,8 @@ PROJECT = "CALL gds.graph.project($name, '*', '*') YIELD nodeCount"
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-        with secure_cluster(3, tmp_path_factory.mktemp("projections")) as cluster:
+        directory = tmp_path_factory.mktemp("projections")
+        with secure_cluster(3, directory, limits={"message_bytes_max": 2 << 20}) as cluster:
             administer(
                 cluster.nodes[0],
                 "CREATE (a:A {k: 0})-[:R]->(:A {k: 1})-[:R]->(a)-[:R]->(:Secret {k: 2})",
@@ -39,10 +40,46 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 
 def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -> list[list[Any]]:
-    """Run a statement in a read transaction, which a follower does not forward."""
+    """Run a statement in a read transaction that has a snapshot, so that a follower relays each call."""
+    with connect(node, user) as connection:
+        connection.begin(mode="r", **extra)
+        connection.run("RETURN 1")
+        return connection.run(query, {"name": name}).rows
+
+
+def read_first(
+    node: Node, query: str, name: str, user: str = "neo4j", **extra: Any
+) -> list[list[Any]]:
+    """Run a statement first in its read transaction, which a follower sends to the leader."""
     with connect(node, user) as connection:
         connection.begin(mode="r", **extra)
         return connection.run(query, {"name": name}).rows
+
+
+both_routes = pytest.mark.parametrize("read", [read, read_first])
+Read = Callable[..., list[list[Any]]]
+
+
+def test_a_follower_sends_a_whole_read_to_the_leader(cluster: Cluster) -> None:
+    # Its rows exceed limits.message_bytes_max.
+    large = """
+        UNWIND range(1, 600000) AS i WITH gds.graph.project($name, i % 1000, i % 777) AS graph
+        RETURN graph.relationshipCount"""
+    follower, drop = cluster.followers()[0], "CALL gds.graph.drop($name) YIELD relationshipCount"
+    with pytest.raises(BoltFailure, match="first statement of its transaction"):
+        read(follower, large, "large")
+    with connect(follower) as connection:
+        for mode in ("w", "r"):
+            for query in (large, drop):
+                assert connection.run(query, {"name": "large"}, mode=mode).value == 600_000
+        connection.begin(mode="r")
+        assert connection.run(large, {"name": "large"}).value == 600_000
+        # The later statements read the same snapshot.
+        administer(follower, "CREATE (:Later)")
+        assert connection.run("MATCH (n) RETURN count(n)").value == 3
+        assert connection.run(drop, {"name": "large"}).value == 600_000
+        connection.commit()
+    administer(follower, "MATCH (n:Later) DELETE n")
 
 
 def test_a_forwarded_transaction_projects_writes_and_drops(cluster: Cluster) -> None:
@@ -60,7 +97,10 @@ def test_a_forwarded_transaction_projects_writes_and_drops(cluster: Cluster) -> 
     administer(cluster.nodes[0], "MATCH (n) REMOVE n.degree")
 
 
-def test_on_a_follower_a_row_never_reads_the_projection_of_a_later_row(cluster: Cluster) -> None:
+@both_routes
+def test_on_a_follower_a_row_never_reads_the_projection_of_a_later_row(
+    cluster: Cluster, read: Read
+) -> None:
     replace = """
         UNWIND [0, 1] AS k OPTIONAL CALL gds.graph.drop($name, false) YIELD graphName
         CALL (k) { MATCH (a {k: k})-->(b) RETURN gds.graph.project($name, a, b) AS graph }"""
@@ -72,7 +112,8 @@ def test_on_a_follower_a_row_never_reads_the_projection_of_a_later_row(cluster: 
     assert read(follower, "CALL gds.graph.drop($name) YIELD nodeCount", "each") == [[2]]
 
 
-def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
+@both_routes
+def test_every_member_reaches_a_projection(cluster: Cluster, read: Read) -> None:
     first, other = cluster.followers()
     assert read(
         first, "MATCH (a)-->(b) RETURN gds.graph.project($name, a, b).nodeCount", "shared"
@@ -140,14 +181,20 @@ def test_a_follower_projects_the_graph_that_its_transaction_reads(cluster: Clust
             "gds.degree.stream({nodeProjection: '*', relationshipProjection: '*'}) YIELD nodeId RETURN count(*)",
         ):
             assert reader.run(f"CALL {call}").value == 3
-    assert read(follower, PROJECT, "as_of", tx_metadata={"samyama.as_of": number}) == [[3]]
-    drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "as_of"))
+    for name, run in (("relayed", read), ("whole", read_first)):
+        assert run(follower, PROJECT, name, tx_metadata={"samyama.as_of": number}) == [[3]]
+    drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "relayed", "whole"))
     administer(follower, "MATCH (n:Later) DELETE n", *drops)
 
 
-def test_a_projection_contains_only_visible_data(cluster: Cluster) -> None:
+@both_routes
+def test_a_projection_contains_only_visible_data(cluster: Cluster, read: Read) -> None:
     follower = cluster.followers()[0]
-    administer(follower, "CREATE ROLE limited", "DENY TRAVERSE ON GRAPH * NODES Secret TO limited")
+    administer(
+        follower,
+        "CREATE OR REPLACE ROLE limited",
+        "DENY TRAVERSE ON GRAPH * NODES Secret TO limited",
+    )
     create_user(follower, "ada", "reader")
     create_user(follower, "bob", "reader", "limited")
     assert read(follower, PROJECT, "g", "ada") == [[3]]
@@ -171,7 +218,10 @@ def test_a_projection_contains_only_visible_data(cluster: Cluster) -> None:
         ) == [["g"]]
 
 
-def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(cluster: Cluster) -> None:
+@both_routes
+def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(
+    cluster: Cluster, read: Read
+) -> None:
     follower, jobs = cluster.followers()[0], "CALL gds.listProgress() YIELD jobId"
     endless = "CALL gds.hits.stats({}, {hitsIterations: 2000000000, jobId: $name})"
     with ThreadPoolExecutor(1) as pool:
@@ -186,10 +236,20 @@ def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(cluster: 
     wait_until("the end of the job", lambda: not administer(follower, jobs).rows)
 
 
-def test_a_reelected_leader_has_no_stale_projection(cluster: Cluster) -> None:
+@both_routes
+def test_a_reelected_leader_has_no_stale_projection(cluster: Cluster, read: Read) -> None:
     first, second = cluster.leader(), cluster.followers()[0]
     read(first, PROJECT, "old")
     for node in (second, first):
         Admin(cluster.leader().http).transfer_leadership(node.id)
         wait_until("the leadership transfer", lambda node=node: cluster.leader() is node)
         assert read(second, "RETURN gds.graph.exists($name)", "old") == [[False]]
+
+
+def test_a_projection_waits_for_the_election_after_the_leader_is_killed(cluster: Cluster) -> None:
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    leader.kill()
+    assert administer(follower, "CALL gds.graph.project('new', '*', '*') YIELD nodeCount").rows == [
+        [3]
+    ]
+    leader.restart()

@@ -169,12 +169,38 @@ def test_a_row_never_reads_the_projection_of_a_later_row(db: samyama.Database, r
     db.execute(f"{REPLACE.replace('range(1, 3)', '[1]')} {rest}")
 
 
-def test_a_single_row_may_replace_its_projection(db: samyama.Database) -> None:
-    result = db.execute("""
-        CALL gds.graph.project('g', '*', '*') YIELD nodeCount CALL gds.graph.drop('g') YIELD graphName
-        CALL gds.graph.project('g', {Hub: {properties: 't'}}, '*') YIELD projectMillis
-        MATCH (hub:Hub) WITH hub ORDER BY hub.t DESC LIMIT 2 RETURN gds.util.nodeProperty('g', hub, 't')""")
-    assert result.value() == [3, 2]
+@pytest.mark.parametrize("write", ["", WRITE])
+def test_a_single_row_may_replace_its_projection(db: samyama.Database, write: str) -> None:
+    replace = f"""
+        CALL gds.graph.project('g', '*', '*') YIELD nodeCount {write} CALL gds.graph.drop('g') YIELD graphName
+        CALL gds.graph.project('g', {{Hub: {{properties: 't'}}}}, '*') YIELD projectMillis
+        MATCH (hub:Hub) WITH hub ORDER BY hub.t DESC LIMIT 2 RETURN gds.util.nodeProperty('g', hub, 't')"""
+    assert db.execute(replace).value() == [3, 2]
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(f"UNWIND [1, 2] AS row CALL gds.graph.drop('g') YIELD schema {replace}")
+
+
+def test_a_stream_after_a_write_is_not_buffered() -> None:
+    with samyama.open(settings={"limits.query_memory_bytes_max": 8 << 20}) as db:
+        db.execute("UNWIND range(1, 10000) AS i CREATE (n)-[:R]->(n)")
+        db.execute("CALL gds.graph.project('g', '*', '*')")
+        stream = "CALL gds.fastRP.stream('g', {embeddingDimension: 512}) YIELD embedding"
+        assert db.execute(f"{WRITE} {stream} RETURN count(embedding)").value() == [10_000]
+
+
+@pytest.mark.parametrize(
+    "endless",
+    [
+        f"{REPLACE.replace('range(1, 3) AS t', 'range(1, 100000) AS i WITH 1 AS t')} {WRITE} RETURN t",
+        "CALL apoc.periodic.iterate('UNWIND range(1, 100000000) AS i RETURN i', 'CREATE ()', {batchSize: 1})",
+    ],
+    ids=["pipeline", "iterate"],
+)
+def test_the_timeout_of_a_client_covers_all_calls_of_a_statement(
+    db: samyama.Database, endless: str
+) -> None:
+    with pytest.raises(SamyamaError, match="timeout"):
+        db.execute(samyama.Query(endless, timeout=0.5))
 
 
 def test_a_batch_reads_its_own_projection_but_a_later_clause_does_not(db: samyama.Database) -> None:

@@ -99,7 +99,8 @@ impl<'a> Execution<'a> {
         };
         let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel, caller);
         context.statement.plan = Some(plan);
-        context.statement.writes = plan.kind() != PlanKind::Read;
+        // The stages of a batched plan do all its writes.
+        context.statement.writes = plan.kind() != PlanKind::Read && !plan.is_batched();
         if let Some(Concurrency { isolation, read_set_entries_max, ids }) = concurrency {
             context.statement.ids = Some(ids);
             context.statement.reads =

@@ -70,6 +70,7 @@ impl Plan {
             uses_graph: false,
             reads_system: false,
             is_node_local: false,
+            uses_projections: false,
             document_bytes: 0,
             stages: Vec::new(),
             database: None,

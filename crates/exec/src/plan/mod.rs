@@ -182,6 +182,8 @@ struct Document {
     #[serde(default)]
     is_node_local: bool,
     #[serde(default)]
+    uses_projections: bool,
+    #[serde(default)]
     stages: Vec<BatchedDocument>,
     database: Option<Arc<str>>,
     #[serde(default)]
@@ -316,6 +318,7 @@ pub struct Plan {
     uses_graph: bool,
     reads_system: bool,
     is_node_local: bool,
+    uses_projections: bool,
     /// The size of the document that contained this plan.
     pub(crate) document_bytes: usize,
     stages: Vec<Batched>,
@@ -383,6 +386,7 @@ impl Plan {
             uses_graph: document.uses_graph,
             reads_system: document.reads_system,
             is_node_local: document.is_node_local,
+            uses_projections: document.uses_projections,
             stages: document
                 .stages
                 .into_iter()
@@ -437,6 +441,11 @@ impl Plan {
     /// Returns whether the statement reads only the state of the node that runs it.
     pub fn is_node_local(&self) -> bool {
         self.is_node_local
+    }
+
+    /// Returns whether the statement uses the graph projections of GDS, which only the leader has.
+    pub fn uses_projections(&self) -> bool {
+        self.uses_projections
     }
 
     /// Returns None if the plan runs row by row.

@@ -6,8 +6,9 @@ use samyama_api::{Failure, PullReply, RecordSink, codes};
 use samyama_graph::Value;
 use samyama_replica::submit::AttemptError;
 
+use super::ClientSession;
+use super::pull::PullAttempt;
 use super::statement::{Pending, ResultState};
-use super::{ClientSession, PullAttempt};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, RecordDigest};

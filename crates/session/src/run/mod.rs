@@ -5,19 +5,20 @@
 //! 1. `backend.rs` creates a [`ClientSession`] per connection. `contained.rs` wraps it so that a panic fails
 //!    only the statement.
 //! 2. RUN admits the statement (`crate::admit`), leaving it *pending* (`statement.rs`). Nothing has run yet.
-//! 3. The first PULL or DISCARD starts the statement:
+//! 3. The first PULL or DISCARD starts the statement (`start.rs`):
 //!    - An auto-commit read gets a view that is fresh enough, and runs on it (`read.rs`). Its metadata can ask for
 //!      another view (`time_travel.rs`).
 //!    - An auto-commit write goes to the writer if this node leads, and is forwarded to the leader if not
 //!      (`write.rs`, `forwarded.rs`). Writes that have already arrived after it go to the writer together with
 //!      it (`pipeline.rs`).
-//!    - `CALL { } IN TRANSACTIONS` becomes many writes (`batches.rs`).
+//!    - `CALL { } IN TRANSACTIONS` becomes many writes (`batches`).
 //!    - In an explicit transaction (`transaction.rs`), statements run on one view if the access mode is READ.
 //!      Otherwise they run on the leader, which may be another member (`remote.rs`).
 //!    - On a composite database, each subquery that runs on a graph gets a separate session
 //!      (`composite`).
-//!    - After USE of a database that this node does not serve, another member runs it (`proxy.rs`).
-//! 4. Each PULL sends rows (`result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
+//!    - After USE of a database that this node does not serve, another member runs it (`proxy.rs`). So does
+//!      the leader, for a read of graph projections.
+//! 4. Each PULL sends rows (`pull.rs`, `result.rs`). A long read is streamed from a pool thread (`stream.rs`). The final
 //!    response contains the summary (`summary.rs`, `timeline.rs`, `summary_keys.rs`).
 //!
 //! If a transaction already committed under the same key, its stored results are replayed (`duplicate.rs`).
@@ -49,10 +50,12 @@ mod idle;
 mod leader;
 mod pipeline;
 mod proxy;
+mod pull;
 mod read;
 mod remote;
 mod result;
 mod results;
+mod start;
 mod statement;
 mod stream;
 mod summary;
@@ -71,15 +74,14 @@ use samyama_api::{
     RunReply, Session, TransactionOptions, codes,
 };
 use samyama_bolt::{Dialect, Version};
-use samyama_exec::{ExecError, PlanKind};
+use samyama_exec::PlanKind;
 use samyama_graph::{Map, Value};
 
 use self::pipeline::{Pipeline, Submitted};
-use self::result::Rows;
 use self::results::Results;
 use self::statement::{Pending, ResultState};
 use self::summary_keys::KEYS;
-use self::transaction::{ExplicitTransaction, Mode, Writing};
+use self::transaction::{ExplicitTransaction, Mode};
 use crate::admit::client::ClientContext;
 use crate::admit::databases::explain_if_closed;
 use crate::admit::{Admitted, Execution, TransactionScope};
@@ -109,12 +111,6 @@ pub struct ClientSession {
     is_committed: bool,
     /// Whether the auto-commit statement forwarded an administration command.
     has_forwarded_command: bool,
-}
-
-/// The result of one attempt to send rows.
-enum PullAttempt {
-    Replied(PullReply),
-    Retry,
 }
 
 impl Session for ClientSession {
@@ -212,11 +208,10 @@ impl Session for ClientSession {
     ) -> Result<PullReply, Failure> {
         self.check_open()?;
         let qid = qid.filter(|qid| *qid >= 0).unwrap_or(self.next_qid - 1);
-        let pulled = self.pull_with_retries(qid, n, discard, records).await;
-        if let (Err(failure), false) = (&pulled, self.is_committed) {
-            Box::pin(self.client.registration.transaction_handle().undo_before_retry(failure)).await;
+        match self.pull_with_retries(qid, n, discard, records).await {
+            Err(failure) => Err(self.undo_before_retry(failure).await),
+            pulled => pulled,
         }
-        pulled
     }
 
     fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
@@ -285,12 +280,13 @@ impl Session for ClientSession {
         let wait_for = if forwarding.is_none() { std::mem::take(&mut open.wait_for) } else { Vec::new() };
         let (announces, changes_databases) =
             (forwarding.is_none() && open.changes_system, open.changes_databases);
-        let index = Box::pin(self.commit_open(open, forwarding)).await;
-        let index = index
-            .map_err(|failure| explain_if_closed(&self.client.node_context, &settings.database, failure));
-        if let Err(failure) = &index {
-            Box::pin(self.client.registration.transaction_handle().undo_before_retry(failure)).await;
-        }
+        let index = match Box::pin(self.commit_open(open, forwarding)).await {
+            Err(failure) => {
+                let failure = explain_if_closed(&self.client.node_context, &settings.database, failure);
+                Err(self.undo_before_retry(failure).await)
+            }
+            index => index,
+        };
         self.client.audit_changes(&index);
         self.client.last_write_at = Instant::now();
         self.client.registration.end(true);
@@ -413,200 +409,17 @@ impl ClientSession {
         RunReply { fields, qid: reported_qid, extra }
     }
 
-    /// Returns the number of rows of a result that the client has received from another member.
-    fn sent(&self, qid: i64) -> u64 {
-        match (self.results.get(&qid), &self.open) {
-            (Some(ResultState::Forwarded(forwarded)), _) => forwarded.sent(),
-            (Some(ResultState::Pending(pending)), _) => pending.seen.count,
-            (
-                Some(ResultState::Remote { statement }),
-                Some(ExplicitTransaction { mode: Mode::Writing(Writing::Remote(remote)), .. }),
-            ) => remote.sent(*statement),
-            (Some(ResultState::Running(running)), _) => running.rows.sent_before,
-            _ => 0,
+    /// Undoes the effects of procedures if the client may retry after this failure. Returns the failure.
+    async fn undo_before_retry(&self, failure: Failure) -> Failure {
+        if !self.is_committed {
+            Box::pin(self.client.registration.transaction_handle().undo_before_retry(&failure)).await;
         }
-    }
-
-    /// Sends rows of a result that has started. Returns `Retry` if the leader was lost and the call has to be
-    /// repeated.
-    async fn pull_once<R: RecordSink>(
-        &mut self,
-        qid: i64,
-        n: Option<u64>,
-        discard: bool,
-        records: &mut R,
-        retry_until: &mut Option<Instant>,
-    ) -> Result<PullAttempt, Failure> {
-        let interrupt = Arc::clone(&self.client.interrupt);
-        let auto_commit = self.open.is_none();
-        match self.results.get_mut(&qid) {
-            None => Err(failures::invalid(format!("There is no open result {qid}."))),
-            Some(ResultState::Pending(_)) => {
-                Err(failures::invalid("The result has not been started; this is a bug."))
-            }
-            Some(ResultState::Running(running)) => {
-                if running.rows.is_unavailable && !discard {
-                    return Err(failures::rows_not_retained(running.index));
-                }
-                // An auto-commit write is committed before its rows are sent. A timeout would wrongly imply
-                // failure.
-                let deadline = running.settings.deadline.filter(|_| running.read || !auto_commit);
-                let emitting = with_deadline(deadline, running.rows.emit(n, discard, records));
-                let Ok(has_more) = interrupt.guard(emitting).await else { return Err(self.interrupted()) };
-                if has_more.map_err(|error| running.failure(&error))? {
-                    return Ok(PullAttempt::Replied(PullReply::HasMore));
-                }
-                if let Some(transaction) = running.composite.take() {
-                    running.bookmark = interrupt.guard(Box::pin(transaction.commit())).await??;
-                }
-                Ok(PullAttempt::Replied(PullReply::Done(running.summary(auto_commit))))
-            }
-            Some(ResultState::Remote { statement }) => {
-                let statement = *statement;
-                Box::pin(self.pull_remote(statement, n, discard, records, retry_until)).await
-            }
-            Some(ResultState::Proxied { .. }) => {
-                Box::pin(self.pull_proxied(qid, n, discard, records)).await.map(PullAttempt::Replied)
-            }
-            Some(ResultState::Forwarded(_)) => {
-                let Some(ResultState::Forwarded(forwarded)) = self.results.remove(&qid) else {
-                    return Ok(PullAttempt::Retry);
-                };
-                Box::pin(self.pull_forwarded(qid, forwarded, n, discard, records)).await
-            }
-        }
-    }
-
-    /// Starts all statements that are still pending, oldest first.
-    async fn start_pending(&mut self) -> Result<(), Failure> {
-        let pending: Vec<i64> = self
-            .results
-            .iter()
-            .filter(|(_, r)| matches!(r, ResultState::Pending(_)))
-            .map(|(qid, _)| *qid)
-            .collect();
-        for qid in pending {
-            self.start(qid).await?;
-        }
-        Ok(())
-    }
-
-    async fn pull_with_retries<R: RecordSink>(
-        &mut self,
-        qid: i64,
-        n: Option<u64>,
-        discard: bool,
-        records: &mut R,
-    ) -> Result<PullReply, Failure> {
-        let before = self.sent(qid);
-        let mut retry_until = None;
-        loop {
-            self.start(qid).await?;
-            // If a leader was lost during this call, the client has received some of the `n` rows already.
-            let remaining = n.map(|n| n.saturating_sub(self.sent(qid).saturating_sub(before)));
-            if let PullAttempt::Replied(reply) =
-                self.pull_once(qid, remaining, discard, records, &mut retry_until).await?
-            {
-                if matches!(reply, PullReply::Done(_)) {
-                    self.finish_result(qid);
-                    if self.open.is_none() {
-                        self.await_forwarded_command().await;
-                    }
-                }
-                return Ok(reply);
-            }
-        }
-    }
-
-    /// Starts a statement, unless it already started.
-    async fn start(&mut self, qid: i64) -> Result<(), Failure> {
-        if !matches!(self.results.get(&qid), Some(ResultState::Pending(_))) {
-            return Ok(());
-        }
-        let Some(ResultState::Pending(pending)) = self.results.remove(&qid) else { return Ok(()) };
-        let is_command = crate::admit::changes_system(&pending.admitted.prepared.plan)
-            && pending.admitted.execution() != Execution::Explain;
-        let command =
-            if is_command { Some(Box::pin(self.begin_command(&pending.admitted)).await?) } else { None };
-        if let Some(open) = &mut self.open {
-            let has_open_results = self.results.iter().any(|(earlier, _)| *earlier < qid);
-            open.check_independent_commits(&pending.admitted, has_open_results)?;
-            if pending.admitted.execution() == Execution::InBatches {
-                // It has only read, and its later statements must see what the procedure commits.
-                Box::pin(open.rollback(&self.forwarder)).await;
-            }
-        }
-        let mut state = match pending.admitted.execution() {
-            Execution::Explain => {
-                let database = &pending.admitted.settings.database;
-                let published = database.published();
-                let rows = Rows::buffered(Vec::new(), published.view.clone(), Arc::clone(&database.uuid));
-                ResultState::Running(pending.into_running(rows, published.position()))
-            }
-            Execution::OnComposite => {
-                // After a failure the transaction is dropped, with all its subtransactions.
-                Box::pin(self.start_on_composite(pending)).await.inspect_err(|_| self.open = None)?
-            }
-            Execution::Proxied => Box::pin(self.start_proxied(&pending)).await?,
-            Execution::InBatches => Box::pin(self.write_in_batches(*pending)).await?,
-            _ if self.open.is_some() => Box::pin(self.start_in_transaction(pending)).await?,
-            Execution::Read => ResultState::Running(self.read(pending).await?),
-            Execution::Write | Execution::Command => {
-                let written = Box::pin(self.write(*pending)).await;
-                if is_command {
-                    self.client.audit_changes(&written);
-                }
-                written?
-            }
-        };
-        if let Some(command) = command {
-            Box::pin(self.finish_command(command, &mut state)).await?;
-        }
-        if let ResultState::Running(running) = &mut state {
-            let is_auto_commit = (self.open.is_none() || running.prepared.plan.is_batched()) && !running.read;
-            // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
-            self.is_committed =
-                is_auto_commit && (!running.prepared.plan.is_batched() || running.follows_batches());
-            running.charge_rows(is_auto_commit)?;
-        }
-        self.results.insert(qid, state);
-        Ok(())
+        failure
     }
 
     /// Returns the value encoding for this client.
     fn dialect(&self) -> Dialect {
         let (major, minor) = self.client.info.version;
         Dialect::new(Version::new(major, minor), self.client.info.utc_datetimes)
-    }
-
-    fn finish_result(&mut self, qid: i64) {
-        let finished = self.results.remove(&qid);
-        if !matches!(&finished, Some(ResultState::Running(running)) if running.read) {
-            self.client.last_write_at = Instant::now();
-        }
-        match finished {
-            Some(ResultState::Forwarded(forwarded)) => self.forwarder.release(forwarded.into_forward()),
-            Some(ResultState::Proxied { auto_commit: Some(remote), .. }) => remote.release(),
-            _ => {}
-        }
-        if self.open.is_none() {
-            self.client.registration.end(false);
-            self.next_qid = 0;
-        }
-    }
-}
-
-/// Waits until `deadline` for rows to be produced or sent, so that the timeout also applies to a stalled
-/// client.
-async fn with_deadline<T>(
-    deadline: Option<Instant>,
-    emitting: impl Future<Output = Result<T, ExecError>>,
-) -> Result<T, ExecError> {
-    match deadline {
-        None => emitting.await,
-        Some(deadline) => {
-            let done = tokio::time::timeout_at(deadline.into(), emitting).await;
-            done.unwrap_or_else(|_| Err(ExecError::timed_out()))
-        }
     }
 }

@@ -1,23 +1,25 @@
-//! Relays a transaction whose USE names a database that only other members serve. Drivers route by the session's
-//! database, so they cannot send it there themselves.
+//! Relays a transaction that another member must run, and that drivers cannot route there themselves:
+//!
+//! - Its USE names a database that only other members serve.
+//! - It begins with a read of graph projections, which only the leader has (decision 0810).
 
 use std::sync::Arc;
 
-use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
+use samyama_api::{Failure, PullReply, RecordSink};
 use samyama_exec::PlanKind;
-use samyama_replica::catalog::DatabaseRecord;
 
 use super::ClientSession;
 use super::composite::location::Remote;
 use super::statement::{Pending, ResultState};
 use super::transaction::{ExplicitTransaction, Mode};
-use crate::admit::Admitted;
-use crate::failures;
+use crate::admit::databases::explain_if_closed;
+use crate::admit::{Admitted, Execution};
+use crate::failures::{self, from_read_error};
 
 impl ExplicitTransaction {
     /// Fails if a statement is for another database than the earlier ones, and either of them is remote.
     pub(super) fn check_remote(&self, admitted: &Admitted) -> Result<(), Failure> {
-        let current = if let Mode::Proxied(record, _) = &self.mode { Some(record) } else { None };
+        let current = if let Mode::Proxied(record, _) = &self.mode { record.as_ref() } else { None };
         if self.is_unused()
             || current.map(|record| record.group) == admitted.remote.as_ref().map(|record| record.group)
         {
@@ -30,41 +32,58 @@ impl ExplicitTransaction {
 }
 
 impl ClientSession {
-    pub(super) async fn start_proxied(&mut self, pending: &Pending) -> Result<ResultState, Failure> {
-        let admitted @ Admitted { query, parameters, remote: Some(record), .. } = &pending.admitted else {
-            return Err(failures::invalid("The statement has no remote database; this is a bug."));
-        };
+    /// Starts a statement on another member. Returns None if this node runs it.
+    pub(super) async fn start_proxied(&mut self, pending: &Pending) -> Result<Option<ResultState>, Failure> {
+        let admitted @ Admitted { query, parameters, prepared, .. } = &pending.admitted;
+        if let Some(Mode::Proxied(_, remote)) = self.open.as_mut().map(|open| &mut open.mode) {
+            let qid = remote.run(query, parameters).inspect_err(|_| self.open = None)?;
+            return Ok(Some(ResultState::Proxied { qid, auto_commit: None }));
+        }
+        let Some(mut remote) = self.choose_remote(admitted).await? else { return Ok(None) };
         let Some(mut open) = self.open.take() else {
-            let (mut options, plan) = (pending.options.clone().unwrap_or_default(), &admitted.prepared.plan);
-            options.read_only |= plan.kind() == PlanKind::Read && !plan.is_batched();
-            let mut remote = self.connect_remote(record, admitted, &options, true).await?;
-            return Ok(ResultState::Proxied {
+            let mut options = pending.options.clone().unwrap_or_default();
+            options.read_only |= prepared.plan.kind() == PlanKind::Read && !prepared.plan.is_batched();
+            self.client.interrupt.guard(remote.connect(&options, true)).await??;
+            return Ok(Some(ResultState::Proxied {
                 qid: remote.run(query, parameters)?,
                 auto_commit: Some(remote),
-            });
+            }));
         };
-        let mut remote = match open.mode {
-            Mode::Proxied(_, remote) => remote,
-            _ => self.connect_remote(record, admitted, &open.options, false).await?,
-        };
+        self.client.interrupt.guard(remote.connect(&open.options, false)).await??;
         let qid = remote.run(query, parameters)?;
-        open.mode = Mode::Proxied(Arc::clone(record), remote);
+        open.mode = Mode::Proxied(admitted.remote.clone(), remote);
         self.open = Some(open);
-        Ok(ResultState::Proxied { qid, auto_commit: None })
+        Ok(Some(ResultState::Proxied { qid, auto_commit: None }))
     }
 
-    async fn connect_remote(
-        &self,
-        record: &DatabaseRecord,
-        admitted: &Admitted,
-        options: &TransactionOptions,
-        is_auto_commit: bool,
-    ) -> Result<Box<Remote>, Failure> {
-        let (client, memory) = (&self.client, Arc::clone(&admitted.settings.database.memory));
-        let mut remote =
-            Box::new(Remote::new(&client.node_context, record, client.databases.client.clone(), memory));
-        client.interrupt.guard(Box::pin(remote.connect(options, is_auto_commit))).await??;
-        Ok(remote)
+    /// Returns whether [`Self::start_proxied`] may start a statement. It does not wait.
+    pub(super) fn may_proxy(&self, admitted: &Admitted) -> bool {
+        match (admitted.execution(), self.open.as_ref().map(|open| &open.mode)) {
+            (Execution::Proxied, _) | (Execution::Read, Some(Mode::Proxied(..))) => true,
+            (Execution::Read, None | Some(Mode::Reading(None))) => {
+                admitted.prepared.plan.uses_projections()
+                    && !admitted.settings.is_subquery
+                    // The forwarding member finds the leader itself, which prevents forwarding loops.
+                    && self.client.info.forwarded_by.is_none()
+            }
+            _ => false,
+        }
+    }
+
+    async fn choose_remote(&self, admitted: &Admitted) -> Result<Option<Box<Remote>>, Failure> {
+        let (node_context, database) = (&self.client.node_context, &admitted.settings.database);
+        let (client, memory) = (self.client.databases.client.clone(), Arc::clone(&database.memory));
+        if let Some(record) = &admitted.remote {
+            return Ok(Some(Box::new(Remote::new(node_context, record, client, memory))));
+        }
+        let local_id = node_context.settings.node;
+        if database.raft.current_leader() != Some(local_id) {
+            // If the known leader has failed, this waits for the election.
+            let confirmed = self.client.interrupt.guard(database.read_index()).await?;
+            confirmed.map_err(|error| explain_if_closed(node_context, database, from_read_error(&error)))?;
+        }
+        let leader = database.raft.current_leader().filter(|leader| *leader != local_id);
+        Ok(leader.map(|leader| Box::new(Remote::on_leader(database, leader, client, memory))))
     }
 
     pub(super) async fn pull_proxied<R: RecordSink>(

@@ -17,12 +17,13 @@ use samyama_raft::MemberId;
 use samyama_replica::submit::{self, AttemptError, Completion, interpret};
 use samyama_replica::writer::{HeldTransaction, JobKind};
 
+use super::ClientSession;
 use super::leader::WriteTarget;
+use super::pull::PullAttempt;
 use super::statement::{Pending, ResultState, Running};
 use super::summary::stats;
 use super::summary_keys::KEYS;
 use super::transaction::{ExplicitTransaction, Mode, OpenTransaction, Writing, failover_failure};
-use super::{ClientSession, PullAttempt};
 use crate::admit::Admitted;
 use crate::failures;
 use crate::forward::{ForwardConnection, ForwardError, RecordDigest};

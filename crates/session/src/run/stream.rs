@@ -51,7 +51,8 @@ impl Stream {
         let shares = &node_context.shares;
         // A statement on a composite database waits for others, which need read threads themselves.
         let pool = if database.is_composite() { &shares.composites } else { &shares.read_threads };
-        let slot = super::with_deadline(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
+        let slot =
+            super::pull::with_deadline(statement.deadline, pool.acquire(&database.tenant).map(Ok)).await?;
         let (sender, batches) = mpsc::unbounded_channel();
         let capacity = Arc::new(Semaphore::new(STREAM_BYTES_MAX));
         let cancel = statement.cancel.clone();

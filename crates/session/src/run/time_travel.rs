@@ -12,7 +12,8 @@ use samyama_replica::engine::contained::panic_error;
 use samyama_replica::history::Io;
 use samyama_replica::state::{Published, ReadPosition};
 
-use super::{ClientSession, with_deadline};
+use super::ClientSession;
+use super::pull::with_deadline;
 use crate::admit::options::TransactionSettings;
 use crate::database::historical_graphs::HistoricalGraph;
 use crate::failures::from_exec_error;

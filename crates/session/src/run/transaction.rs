@@ -68,8 +68,8 @@ pub(super) enum Mode {
     Reading(Option<Arc<Published>>),
     Writing(Writing),
     Composite(Arc<CompositeTransaction>),
-    /// Its statements USE a database that only other members serve.
-    Proxied(Arc<DatabaseRecord>, Box<Remote>),
+    /// Another member runs it. The record is that of the database after USE, if only other members serve it.
+    Proxied(Option<Arc<DatabaseRecord>>, Box<Remote>),
 }
 
 /// The location of a write transaction.
@@ -298,14 +298,7 @@ impl ClientSession {
             }
         };
         // After a failure the transaction is dropped, which releases everything that it holds.
-        match &state {
-            Ok(_) => self.open = Some(open),
-            Err(failure) => {
-                drop(open);
-                self.client.registration.transaction_handle().undo_before_retry(failure).await;
-            }
-        }
-        state
+        state.inspect(|_| self.open = Some(open))
     }
 
     async fn read_in_transaction(

@@ -16,10 +16,18 @@ from samyama._cypher.planner.graphs import writes
 from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.tree import walk
 
-__all__ = ["commits", "pipelined_clauses", "starts_stage"]
+__all__ = ["commits", "pipelined_clauses", "starts_stage", "uses_projections"]
 
 _DROP = re.compile(r"gds\.graph\.(\w+\.)?drop", re.IGNORECASE)
 _FUNCTIONS = ("gds.graph.", "gds.util.nodeproperty")
+
+
+def uses_projections(context: Context) -> bool:
+    """Returns whether the statement that was planned calls anything that uses the catalog of GDS."""
+    return any(
+        _uses_catalog(name, is_function=action == "execute_function")
+        for action, name in context.requires
+    )
 
 
 def commits(context: Context, clause: ast.Clause) -> bool:
@@ -60,12 +68,15 @@ def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
 
 
 def _calls_gds(clause: ast.Clause) -> bool:
-    """Returns whether a clause calls a procedure of GDS, or a function that reads the catalog."""
     return any(
-        node.name.lower().startswith(_FUNCTIONS if isinstance(node, ast.Call) else "gds.")
+        _uses_catalog(node.name, is_function=isinstance(node, ast.Call))
         for node in walk(clause)
         if isinstance(node, ast.ProcedureCall | ast.Call)
     )
+
+
+def _uses_catalog(name: str, *, is_function: bool) -> bool:
+    return name.lower().startswith(_FUNCTIONS if is_function else "gds.")
 
 
 def _is_row_wise(context: Context, clause: ast.Clause) -> bool:

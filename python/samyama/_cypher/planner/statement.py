@@ -20,6 +20,7 @@ from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.footprint import names_read
 from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.pipelines import uses_projections
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner, plan_query
 from samyama._cypher.planner.rules import optimize
@@ -91,6 +92,7 @@ def plan_statement(
         uses_graph=analysis.has_pattern or ("load", "") in context.requires,
         reads_system=context.reads_system,
         is_node_local=context.shows_transactions and not (analysis.has_pattern or context.requires),
+        uses_projections=uses_projections(context),
         fits_other_literals=not statement.stripped.is_value_used,
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],

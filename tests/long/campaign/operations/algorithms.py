@@ -35,10 +35,19 @@ def _project(run: Run, database: Database, number: int) -> str:
 def _call(run: Run, query: str, name: str, **extra: Any) -> Any:
     """Return the rows of a statement about a projection. Raises: Skip: an allowed failure."""
     statement = run.statement(query, {"name": name}, **extra)
+    # A follower sends a read transaction to the leader, unless it already has a snapshot. It then relays each call.
+    earlier = run.pick([None, (), ("RETURN 1",)]) if extra.get("mode") == "r" else None
+    run.trace(f"earlier statements of its transaction: {earlier}")
+
+    def in_transaction(connection: BoltConnection) -> Any:
+        connection.begin(**extra)
+        results = [connection.run(text, {"name": name}) for text in (*(earlier or ()), query)]
+        connection.commit()
+        return results[-1].rows
 
     def action(connection: BoltConnection) -> Any:
         try:
-            return statement(connection)
+            return (statement if earlier is None else in_transaction)(connection)
         except BoltFailure as failure:
             if any(message in str(failure) for message in ALLOWED_FAILURES):
                 run.trace(str(failure)[:200])

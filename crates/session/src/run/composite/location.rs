@@ -10,7 +10,7 @@ use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
 use samyama_replica::catalog::DatabaseRecord;
 
-use crate::database::bookmark_prefix;
+use crate::database::{Database, bookmark_prefix};
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest};
 use crate::node::NodeContext;
@@ -100,20 +100,22 @@ impl SubtxLocation {
 
 /// A transaction on another member.
 pub(in crate::run) struct Remote {
-    pub forwarder: Arc<Forwarder>,
-    pub info: Arc<ConnectionInfo>,
-    pub principal: Principal,
-    pub memory: Arc<TenantMemory>,
+    forwarder: Arc<Forwarder>,
+    info: Arc<ConnectionInfo>,
+    principal: Principal,
+    memory: Arc<TenantMemory>,
     /// The candidate members, in the order to try them.
-    pub members: Vec<MemberId>,
-    pub bookmark_prefix: Arc<str>,
-    pub open: Option<OpenForward>,
+    members: Vec<MemberId>,
+    /// Tracks the leader, if the transaction is useless on any other member.
+    leader: Option<watch::Receiver<Option<MemberId>>>,
+    bookmark_prefix: Arc<str>,
+    open: Option<OpenForward>,
 }
 
-pub(in crate::run) struct OpenForward {
+struct OpenForward {
     forward: ForwardConnection,
-    /// A forwarding connection aborts when the leader changes. A subtransaction stays on its member, so this channel's
-    /// value is constant.
+    /// A forwarding connection aborts when the leader changes. This constant channel keeps a transaction that any
+    /// member can serve on its member.
     _location: watch::Sender<Option<MemberId>>,
     statements: usize,
     is_read_only: bool,
@@ -132,7 +134,20 @@ impl Remote {
         let mut members: Vec<_> = status.members.iter().map(|member| member.id).collect();
         members.sort_by_key(|id| Some(*id) != status.leader);
         let bookmark_prefix = bookmark_prefix(&record.desired.name, record.group);
-        Self { forwarder, info, principal, memory, members, bookmark_prefix, open: None }
+        Self { forwarder, info, principal, memory, members, leader: None, bookmark_prefix, open: None }
+    }
+
+    /// Creates a transaction on the current leader of a database that this node also serves.
+    pub fn on_leader(
+        database: &Database,
+        leader: MemberId,
+        client: SessionClient,
+        memory: Arc<TenantMemory>,
+    ) -> Self {
+        let SessionClient { forwarder, info, principal } = client;
+        let (members, leader) = (vec![leader], Some(database.raft.leader()));
+        let bookmark_prefix = Arc::clone(&database.bookmark_prefix);
+        Self { forwarder, info, principal, memory, members, leader, bookmark_prefix, open: None }
     }
 
     /// Finds a member that would accept a transaction with these options. Unless `is_auto_commit`, also begins it.
@@ -203,10 +218,11 @@ impl Remote {
         records: &mut R,
     ) -> Result<OpenForward, ForwardError> {
         let location = watch::Sender::new(Some(node));
+        let leader = self.leader.clone().unwrap_or_else(|| location.subscribe());
         let bookmark_prefix = Arc::clone(&self.bookmark_prefix);
         let mut forward = self
             .forwarder
-            .open(node, &self.principal, &self.info, bookmark_prefix, location.subscribe(), &self.memory)
+            .open(node, &self.principal, &self.info, bookmark_prefix, leader, &self.memory)
             .await?;
         forward.begin(options)?;
         // The member only checks the database and its leadership on the first statement.

@@ -1,7 +1,8 @@
 //! Runs calls of a procedure on the leader of its database, wherever their statement runs (decision 0810).
 //!
-//! The graph catalog of `gds.*` is in the memory of the leader. A follower relays each call as a separate
-//! read for the same user, like a composite query on a remote constituent.
+//! The graph catalog of `gds.*` is in the memory of the leader. A transaction that begins with such a call
+//! runs there (`run/proxy.rs`). In any other, a follower relays each call as a separate read for the same user, like
+//! a composite query on a remote constituent.
 
 use std::any::Any;
 use std::sync::{Arc, LazyLock};
@@ -23,7 +24,7 @@ use super::subtransaction::{Subtx, SubtxQuery};
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
 use crate::node::procedures::SessionProcedure;
-use crate::node::resources::SessionState;
+use crate::node::resources::{SessionClient, SessionState};
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -194,19 +195,12 @@ fn relay(
     if declaration.projects_graph
         && arguments.iter().map(value_bytes).sum::<usize>() > session.node_context.settings.message_bytes_max
     {
-        let reason = "the rows are too large to send to the leader (limits.message_bytes_max). Run the statement \
-                      on the leader, for example with execute_query or execute_write";
+        let reason = "the rows are too large to send to the leader (limits.message_bytes_max). Make this the \
+                      first statement of its transaction, which then runs on the leader";
         return Err(ExecError::call_failed("procedure", &declaration.name, reason));
     }
-    let remote = Remote {
-        forwarder: Arc::clone(&client.forwarder),
-        info: lossless_connection_info(&client.info),
-        principal: client.principal.clone(),
-        memory: Arc::clone(memory),
-        members: vec![leader],
-        bookmark_prefix: Arc::clone(&session.database.bookmark_prefix),
-        open: None,
-    };
+    let lossless = SessionClient { info: lossless_connection_info(&client.info), ..client.clone() };
+    let remote = Remote::on_leader(&session.database, leader, lossless, Arc::clone(memory));
     let remaining_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,

@@ -12,53 +12,40 @@
 //! Only the leader does this. Other members forward the text of the query to it. The rows that the batches
 //! return are kept until the end, and count towards the memory limit of the query.
 
+mod committing_call;
+mod output;
+
 use std::mem::{replace, take};
 use std::sync::Arc;
 use std::time::Instant;
 
-use futures_util::future::{BoxFuture, Either};
+use futures_util::future::BoxFuture;
 use samyama_api::{Failure, codes};
 use samyama_base::clock::now_ns;
-use samyama_exec::expression::value_bytes;
 use samyama_exec::plan::ROWS;
-use samyama_exec::{
-    Batch, Batched, CancelFlag, CompiledText, Counters, ExecError, InnerOutcome, InnerTransactions, OnError,
-    Parameters, Plan, PlanKind, Resources, RunState,
-};
-use samyama_graph::{Map, Value, View};
+use samyama_exec::{Batch, Batched, CancelFlag, Counters, OnError, Parameters, Plan, PlanKind, RunState};
+use samyama_graph::{Value, View};
 use samyama_raft::{Leadership, LogIndex, Member, MemberId};
 use samyama_replica::engine::{Program, Statement, WriteResult};
 use samyama_replica::submit::{AttemptError, Completion, interpret};
 use samyama_replica::writer::{JobKind, JobResponse};
-use tokio::sync::{mpsc, oneshot};
 
+use self::output::{StageOutput, added_bytes, status};
 use super::ClientSession;
 use super::forwarded::Forwarded;
 use super::leader::WriteTarget;
+use super::pull::with_deadline;
 use super::statement::{Pending, ResultState, Running};
 use super::stream::{Stream, StreamItem};
 use crate::admit::Admitted;
-use crate::admit::client::ClientContext;
 use crate::admit::databases::explain_if_closed;
 use crate::admit::options::from_now;
 use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
 use crate::limits::BATCH_RETRY_BACKOFF;
 use crate::node::sessions::transaction_id;
-use crate::shares::memory::Charge;
 
 type BatchRows = Vec<Vec<Value>>;
-
-/// The rows that a stage returns.
-#[derive(Default)]
-struct StageOutput {
-    rows: BatchRows,
-    /// Whether neither a later stage nor the client needs them.
-    is_discarded: bool,
-    /// The size of `rows`.
-    bytes: usize,
-    charge: Option<Charge>,
-}
 
 /// The accumulated result of the batches.
 struct BatchProgress {
@@ -67,6 +54,8 @@ struct BatchProgress {
     first_view: Option<View>,
     /// See [`samyama_exec::RunPosition::pipeline`].
     pipeline: u64,
+    /// See [`samyama_exec::RunPosition::row`].
+    row: u64,
     counters: Counters,
     /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
@@ -83,23 +72,6 @@ enum BatchOutcome {
     Failed(Failure),
 }
 
-struct CommitRequest {
-    query: CompiledText,
-    reply: oneshot::Sender<InnerOutcome>,
-}
-
-/// Passes a procedure's queries from its thread to its session.
-struct CommitRequests(mpsc::UnboundedSender<CommitRequest>);
-
-impl InnerTransactions for CommitRequests {
-    fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError> {
-        let (reply, outcome) = oneshot::channel();
-        // A session that aborts the statement drops the request, and reports its own reason to the client.
-        drop(self.0.send(CommitRequest { query, reply }));
-        outcome.blocking_recv().map_err(|_| ExecError::cancelled())
-    }
-}
-
 /// Rewrites a failure that follows committed batches. It must not be retryable, or those batches would run
 /// twice, and must not be `Terminated`, which implies that nothing was committed.
 pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
@@ -113,15 +85,15 @@ pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
     failure.reporting_commit()
 }
 
-/// The rows of a failed batch can become much wider when the subquery's columns are added.
-const PADDED_ROWS_PER_CHARGE: usize = 64;
-
-fn first_column_sum(result: &WriteResult) -> Option<i64> {
-    let mut rows = result.rows.iter().flat_map(|batch| (0..batch.rows).map(|row| batch.row(row)));
-    rows.try_fold(0_i64, |sum, row| match row.first() {
-        Some(Value::Integer(number)) => sum.checked_add(*number),
-        _ => None,
-    })
+/// Returns the deadline of a part that starts now. Each part gets the full timeout, so that a long job can finish.
+/// The exception is a timeout that the client has set for a statement without `IN TRANSACTIONS`.
+fn part_deadline(pending: &Pending) -> Option<Instant> {
+    let Admitted { settings, prepared, .. } = &pending.admitted;
+    if settings.client_timeout && prepared.plan.stages().iter().all(|stage| stage.inner.is_none()) {
+        settings.deadline
+    } else {
+        from_now(settings.timeout)
+    }
 }
 
 fn as_value(rows: BatchRows) -> Value {
@@ -136,6 +108,7 @@ impl ClientSession {
         let mut progress = BatchProgress {
             output: StageOutput::default(),
             pipeline: 0,
+            row: 0,
             first_view: Some(published.view.clone()),
             counters: Counters::default(),
             index: published.index,
@@ -166,7 +139,7 @@ impl ClientSession {
             plan.stages().chunk_by(|first, second| first.per_row && second.per_row).collect();
         for (at, stages) in pipelines.iter().enumerate() {
             let is_discarded = at + 1 == pipelines.len() && !plan.root().input.uses_batch_rows();
-            let input = replace(&mut progress.output, StageOutput { is_discarded, ..StageOutput::default() });
+            let input = replace(&mut progress.output, StageOutput::new(is_discarded));
             self.run_pipeline(pending, stages, (at > 0).then_some(input), progress).await?;
             progress.pipeline += 1;
         }
@@ -185,11 +158,12 @@ impl ClientSession {
             let Some((stage, later)) = stages.split_first() else { return Ok(()) };
             // The input stays in memory while the stage produces its own rows.
             let (rows, _charge) = input.map(|input| (input.rows, input.charge)).unzip();
-            let inputs = match rows {
+            let inputs: Vec<_> = match rows {
                 Some(rows) if stage.per_row => rows.into_iter().map(|row| Some(vec![row])).collect(),
                 rows => vec![rows],
             };
-            for rows in inputs {
+            for (at, rows) in inputs.into_iter().enumerate() {
+                progress.row += u64::from(at > 0);
                 if later.is_empty() {
                     self.run_stage(pending, stage, rows, progress).await?;
                 } else {
@@ -255,7 +229,7 @@ impl ClientSession {
         let (mut buffered, mut is_aborted, mut is_done) = (BatchRows::new(), false, false);
         let (mut buffered_bytes, mut charge) = (0, None);
         while !is_done {
-            let next = super::with_deadline(from_now(pending.admitted.settings.timeout), outer.next());
+            let next = with_deadline(part_deadline(pending), outer.next());
             match self
                 .client
                 .interrupt
@@ -301,12 +275,11 @@ impl ClientSession {
         progress: &BatchProgress,
     ) -> Statement {
         let mut statement = self.statement(pending, now_ns());
-        statement.waits.run = RunState::in_pipeline(progress.pipeline);
+        statement.waits.run = RunState::in_pipeline(progress.pipeline, progress.row);
         // All parts share one flag, so that an interrupt cancels whichever is running.
         *self.client.interrupt.cancel.lock() = progress.cancel.clone();
         statement.cancel = progress.cancel.clone();
-        // Each part gets the full transaction timeout.
-        statement.deadline = from_now(pending.admitted.settings.timeout);
+        statement.deadline = part_deadline(pending);
         statement.program = Program::Plan(plan);
         if let Some(rows) = rows {
             let mut named = (*statement.parameters.named).clone();
@@ -408,61 +381,6 @@ impl ClientSession {
         Ok(outcome)
     }
 
-    /// Runs a plan that calls a procedure as a read on the pool, and commits the queries that the procedure
-    /// submits.
-    async fn run_committing_call(
-        &self,
-        pending: &Pending,
-        call: Statement,
-        view: View,
-        progress: &mut BatchProgress,
-    ) -> Result<(), AttemptError<Failure>> {
-        let (settings, ClientContext { node_context, interrupt, .. }) =
-            (&pending.admitted.settings, &self.client);
-        let failed = |error| from_exec_error(&error, settings.client_timeout);
-        let (sender, mut requests) = mpsc::unbounded_channel();
-        let mut resources = Resources::clone(&settings.database.resources);
-        resources.transactions = Some(Arc::new(CommitRequests(sender)));
-        let call = Arc::new(Statement { deadline: None, resources: Arc::new(resources), ..call });
-        let mut stream = interrupt
-            .guard(Stream::start(node_context, &settings.database, call, view))
-            .await?
-            .map_err(failed)?;
-        loop {
-            let next = super::with_deadline(from_now(settings.timeout), async {
-                tokio::select! {
-                    Some(request) = requests.recv() => Ok(Either::Left(request)),
-                    next = stream.next() => next.map(Either::Right),
-                }
-            });
-            match interrupt.guard(next).await?.map_err(failed)? {
-                Either::Left(CommitRequest { query, reply }) => {
-                    let statement = Statement {
-                        parameters: query.parameters,
-                        ..self.part(pending, query.plan, None, progress)
-                    };
-                    let outcome = match self.commit_batch(pending, Arc::new(statement), progress).await? {
-                        _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
-                        BatchOutcome::Committed(result, ..) => InnerOutcome::Committed {
-                            first_column_sum: first_column_sum(&result),
-                            counters: result.counters,
-                        },
-                        BatchOutcome::Failed(failure) => {
-                            self.client.record_rejection(&failure);
-                            InnerOutcome::RolledBack(failure.message)
-                        }
-                    };
-                    // If the procedure has already stopped, its stream reports why.
-                    drop(reply.send(outcome));
-                }
-                Either::Right(StreamItem::Rows(batch, _permit)) => {
-                    self.append_rows(pending, batch.to_rows().collect(), progress)?
-                }
-                Either::Right(StreamItem::End(_)) => return Ok(()),
-            }
-        }
-    }
-
     /// Returns a batch's outcome, or None if it changed nothing and this node may have been deposed when it
     /// ran.
     async fn outcome(
@@ -485,52 +403,6 @@ impl ClientSession {
                 BatchOutcome::Failed(from_exec_error(&error, pending.admitted.settings.client_timeout))
             }
         }))
-    }
-
-    /// Appends the rows of a failed batch, or a skipped one if there is no reason, with null subquery
-    /// columns.
-    fn append_failed_rows(
-        &self,
-        pending: &Pending,
-        batched: &Batched,
-        rows: BatchRows,
-        reason: Option<&str>,
-        progress: &mut BatchProgress,
-    ) -> Result<(), Failure> {
-        let width = batched.inner.as_ref().map_or(0, |inner| inner.columns().len());
-        let status = batched.status.then(|| status(reason.is_some(), false, None, reason));
-        let padded = |row: &Vec<Value>| {
-            let columns = row.iter().cloned().chain(std::iter::repeat(Value::Null)).take(width);
-            columns.chain(status.clone()).collect()
-        };
-        rows.chunks(PADDED_ROWS_PER_CHARGE)
-            .try_for_each(|rows| self.append_rows(pending, rows.iter().map(padded).collect(), progress))
-    }
-
-    fn append_rows(
-        &self,
-        pending: &Pending,
-        rows: BatchRows,
-        progress: &mut BatchProgress,
-    ) -> Result<(), Failure> {
-        let output = &mut progress.output;
-        if output.is_discarded {
-            return Ok(());
-        }
-        let first = output.rows.len();
-        output.rows.extend(rows);
-        output.bytes += added_bytes(&output.rows, first);
-        let max = self.client.node_context.settings.query_memory_bytes_max;
-        if output.bytes > max {
-            let message = format!(
-                "The rows that this query keeps between its transactions need more than limits.query_memory_bytes_max \
-                 ({max} bytes). Committed batches are not rolled back. Return less data."
-            );
-            return Err(from_exec_error(&ExecError::memory_limit(message), false));
-        }
-        output.charge = None;
-        output.charge = Some(pending.admitted.settings.database.charge(output.bytes)?);
-        Ok(())
     }
 
     /// Runs the clauses after the CALL on all rows that the batches have returned.
@@ -599,35 +471,4 @@ impl ClientSession {
         sent.map_err(|error| error.into_failure(node))?;
         Ok(forward)
     }
-}
-
-/// Returns the map that REPORT STATUS adds to each row: `{started, committed, transactionId, errorMessage}`.
-fn status(started: bool, committed: bool, id: Option<&str>, error: Option<&str>) -> Value {
-    let text = |text: Option<&str>| text.map_or(Value::Null, Value::from);
-    let pairs = [
-        ("started", Value::Boolean(started)),
-        ("committed", Value::Boolean(committed)),
-        ("transactionId", text(id)),
-        ("errorMessage", text(error)),
-    ];
-    Map::from(pairs).into()
-}
-
-/// Estimates the memory of the rows from `first` on, with the copy that a batch gets. A value shared with the
-/// previous row is not counted again.
-fn added_bytes(rows: &[Vec<Value>], first: usize) -> usize {
-    let bytes = |(value, before): (&Value, Option<&Value>)| match (value, before) {
-        (Value::List(this), Some(Value::List(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
-        (Value::Map(this), Some(Value::Map(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
-        (Value::String(this), Some(Value::String(other))) if Arc::ptr_eq(this, other) => size_of::<Value>(),
-        _ => value_bytes(value),
-    };
-    let row_bytes = |at: usize| {
-        let pairs = rows[at]
-            .iter()
-            .enumerate()
-            .map(|(column, value)| (value, rows[..at].last().and_then(|row| row.get(column))));
-        (3 + rows[at].len()) * size_of::<Value>() + pairs.map(bytes).sum::<usize>()
-    };
-    (first..rows.len()).map(row_bytes).sum()
 }
