@@ -14,7 +14,6 @@ static NEXT_STATEMENT: AtomicU64 = AtomicU64::new(0);
 pub struct RunState {
     statement: OnceLock<u64>,
     pipeline: u64,
-    row: u64,
     /// If the statement is one call of a statement on another member, the position of that call.
     relayed: Option<Box<RunPosition>>,
     write_runs: AtomicU64,
@@ -30,8 +29,6 @@ pub struct RunPosition {
     pub process: u64,
     /// Numbers the pipelines and batches of a query that runs in several transactions.
     pub pipeline: u64,
-    /// Changes whenever a stage of the pipeline continues with its next input row.
-    pub row: u64,
     /// Unique in that process.
     pub statement: u64,
     /// How often the writer has started the statement. It is 0 for a read, which never conflicts.
@@ -47,8 +44,8 @@ impl RunPosition {
     pub const PARAMETER: &str = "\0position";
 
     pub fn to_value(self) -> Value {
-        let Self { process, pipeline, row, statement, write_runs, call, held_calls } = self;
-        let numbers = [process, pipeline, row, statement, write_runs, call, held_calls];
+        let Self { process, pipeline, statement, write_runs, call, held_calls } = self;
+        let numbers = [process, pipeline, statement, write_runs, call, held_calls];
         numbers.map(|number| Value::Integer(number.cast_signed())).to_vec().into()
     }
 
@@ -58,12 +55,12 @@ impl RunPosition {
             Value::Integer(number) => Some(number.cast_unsigned()),
             _ => None,
         });
-        let [process, pipeline, row, statement, write_runs, call, held_calls] =
+        let [process, pipeline, statement, write_runs, call, held_calls] =
             numbers.collect::<Option<Vec<_>>>()?[..]
         else {
             return None;
         };
-        Some(Self { process, pipeline, row, statement, write_runs, call, held_calls })
+        Some(Self { process, pipeline, statement, write_runs, call, held_calls })
     }
 }
 
@@ -86,8 +83,8 @@ impl Barrier {
 }
 
 impl RunState {
-    pub fn in_pipeline(pipeline: u64, row: u64) -> Self {
-        Self { pipeline, row, ..Self::default() }
+    pub fn in_pipeline(pipeline: u64) -> Self {
+        Self { pipeline, ..Self::default() }
     }
 
     /// Creates the state of a statement that another member has sent.
@@ -103,7 +100,6 @@ impl RunState {
         RunPosition {
             process: 0,
             pipeline: self.pipeline,
-            row: self.row,
             statement: *self.statement.get_or_init(|| NEXT_STATEMENT.fetch_add(1, Ordering::Relaxed)),
             write_runs: self.write_runs.load(Ordering::Relaxed),
             call: self.calls.fetch_add(1, Ordering::Relaxed),

@@ -66,9 +66,14 @@ impl ConsistentHistory {
         } else {
             COMPARE_INTERVAL
         }));
-        // Reads can hit injected disk errors.
-        let Ok(segments) = history.segments_after(from, usize::MAX) else { return Ok(()) };
-        let segments = segments.ok_or("its history has a gap")?;
+        let (mut segments, mut read) = (Vec::new(), from);
+        // A call returns what it has read before an injected disk error, or before a gap.
+        while read < last {
+            let Ok(more) = history.segments_after(read, usize::MAX) else { return Ok(()) };
+            segments.extend(more.unwrap_or_default());
+            let end = segments.last().map(|segment: &HistorySegment| segment.last.number);
+            read = end.filter(|end| *end > read).ok_or("its history has a gap")?;
+        }
         segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
         let segment_with = |number| {
             segments

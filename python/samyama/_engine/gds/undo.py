@@ -27,7 +27,6 @@ class _Position(NamedTuple):
     query: int = -1
     process: int = 0
     pipeline: int = -1
-    row: int = 0
     statement: int = -1
     write_runs: int = 0
     call: int = 0
@@ -136,7 +135,12 @@ class UndoLog:
             return False
         self._record(_Change(table, key, value, (), is_added=True))
         insertions, position = self._log.insertions.setdefault(id(table), {}), self._position
-        insertions[key] = _Insertion(position, _shared_scopes(insertions.get(key), position))
+        earlier = insertions[key].position if key in insertions else _Position()
+        shared = position.scopes & earlier.scopes
+        if position.write_runs and earlier.write_runs:
+            # Each batch of IN TRANSACTIONS is a pipeline of its own, yet all batches run before the next clause.
+            shared |= {("pipeline", position.pipeline)}
+        insertions[key] = _Insertion(position, shared)
         if position.process:
             self._relayed.keep(position, self._log.insertions)
         return True
@@ -175,21 +179,6 @@ class UndoLog:
                 " exists. They were all created before this call, because of a write, IN TRANSACTIONS, an aggregation,"
                 " DISTINCT, ORDER BY, SKIP, LIMIT or RETURN. Use a different name for each row"
             )
-
-
-def _shared_scopes(previous: _Insertion | None, position: _Position) -> frozenset[tuple[str, int]]:
-    """Returns the scopes in which several rows have inserted a key, once it is inserted again at ``position``."""
-    if previous is None:
-        return frozenset()
-    earlier = previous.position
-    shared = position.scopes & earlier.scopes
-    if position.write_runs and earlier.write_runs:
-        # Each batch of IN TRANSACTIONS is a pipeline of its own, yet all batches run before the next clause.
-        return shared | {("pipeline", position.pipeline)}
-    if position.row == earlier.row and position.statement != earlier.statement:
-        # A later stage replaces what its own row has inserted.
-        return shared & previous.shared
-    return shared
 
 
 def _append(changes: list[_Change], new: _Change) -> None:
