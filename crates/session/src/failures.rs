@@ -195,6 +195,17 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message).reporting_commit()
 }
 
+/// Rewrites a failure that follows commits, which `note` describes. It must not be retryable, or they would be repeated,
+/// and must not be `Terminated`, which implies that nothing was committed.
+pub fn after_partial_commit(mut failure: Failure, note: &str) -> Failure {
+    let is_retryable = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
+    if is_retryable || failure.is_terminated() {
+        failure.code = codes::EXECUTION_FAILED.into();
+    }
+    failure.message += &format!(" ({note})");
+    failure.reporting_commit()
+}
+
 /// The write committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message =

@@ -952,6 +952,8 @@ class RunOnGraph(Operator_, tag="RunOnGraph", frozen=True):
     slots: list[int]
     #: The statement changes its graph.
     writes: bool = False
+    #: The statement uses the projections of GDS, which the previous row may have changed.
+    uses_projections: bool = False
     #: The result is the same for every input row.
     once: bool = False
 

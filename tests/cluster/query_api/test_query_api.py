@@ -83,6 +83,17 @@ def test_a_user_has_the_same_privileges_as_over_bolt(cluster: Cluster) -> None:
     ).values == [[1]]
 
 
+def test_a_forwarded_statement_has_its_notifications(cluster: Cluster) -> None:
+    statement = "MATCH (n:Missing) SET n.seen = true"
+    on_leader, forwarded = (
+        json.loads(send_query(node, statement).body)["notifications"]
+        for node in (cluster.leader(), cluster.followers()[0])
+    )
+    assert forwarded == on_leader
+    assert on_leader[0]["code"].endswith("UnknownLabelWarning")
+    assert on_leader[0]["position"] == {"offset": 9, "line": 1, "column": 10}
+
+
 def test_a_transaction_belongs_to_its_user_and_its_database(cluster: Cluster) -> None:
     node, other = cluster.followers()
     path = begin(node, "CREATE (:Owned)")

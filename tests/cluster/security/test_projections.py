@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -31,7 +32,9 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("SAMYAMA_PASSWORD", PASSWORD)
         directory = tmp_path_factory.mktemp("projections")
-        with secure_cluster(3, directory, limits={"message_bytes_max": 2 << 20}) as cluster:
+        with secure_cluster(
+            3, directory, links=True, limits={"message_bytes_max": 2 << 20}
+        ) as cluster:
             administer(
                 cluster.nodes[0],
                 "CREATE (a:A {k: 0})-[:R]->(:A {k: 1})-[:R]->(a)-[:R]->(:Secret {k: 2})",
@@ -39,21 +42,20 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
             yield cluster
 
 
-def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -> list[list[Any]]:
-    """Run a statement in a read transaction that has a snapshot, so that a follower relays each call."""
-    with connect(node, user) as connection:
-        connection.begin(mode="r", **extra)
-        connection.run("RETURN 1")
-        return connection.run(query, {"name": name}).rows
-
-
 def read_first(
-    node: Node, query: str, name: str, user: str = "neo4j", **extra: Any
+    node: Node, query: str, name: str, user: str = "neo4j", *earlier: str, **extra: Any
 ) -> list[list[Any]]:
-    """Run a statement first in its read transaction, which a follower sends to the leader."""
+    """Run a statement in a read transaction. If it comes first, a follower sends that to the leader."""
     with connect(node, user) as connection:
         connection.begin(mode="r", **extra)
-        return connection.run(query, {"name": name}).rows
+        results = [connection.run(text, {"name": name}) for text in (*earlier, query)]
+        connection.commit()
+    return results[-1].rows
+
+
+def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -> list[list[Any]]:
+    """Run it after the transaction has taken a snapshot, so that a follower relays each call."""
+    return read_first(node, query, name, user, "RETURN 1", **extra)
 
 
 both_routes = pytest.mark.parametrize("read", [read, read_first])
@@ -109,7 +111,7 @@ def test_on_a_follower_a_row_never_reads_the_projection_of_a_later_row(
     assert read(follower, f"{replace} {count}", "each") == [[3], [2]]
     with pytest.raises(BoltFailure, match="Use a different name for each row"):
         read(follower, f"{replace} WITH k ORDER BY k {count}", "each")
-    assert read(follower, "CALL gds.graph.drop($name) YIELD nodeCount", "each") == [[2]]
+    read(follower, "CALL gds.graph.drop($name, false)", "each")
 
 
 @both_routes
@@ -181,6 +183,7 @@ def test_a_follower_projects_the_graph_that_its_transaction_reads(cluster: Clust
             "gds.degree.stream({nodeProjection: '*', relationshipProjection: '*'}) YIELD nodeId RETURN count(*)",
         ):
             assert reader.run(f"CALL {call}").value == 3
+        reader.commit()
     for name, run in (("relayed", read), ("whole", read_first)):
         assert run(follower, PROJECT, name, tx_metadata={"samyama.as_of": number}) == [[3]]
     drops = (f"CALL gds.graph.drop('{name}')" for name in ("older", "relayed", "whole"))
@@ -234,6 +237,59 @@ def test_a_relayed_call_shows_its_progress_and_ends_with_its_statement(
         with pytest.raises(BoltFailure, match="Terminated"):
             running.result()
     wait_until("the end of the job", lambda: not administer(follower, jobs).rows)
+
+
+@pytest.mark.parametrize("mode", ["r", "w"])
+def test_a_lost_connection_undoes_a_projection_and_a_rollback_does_not(
+    cluster: Cluster, mode: str
+) -> None:
+    leader, follower = cluster.leader(), cluster.followers()[0]
+
+    def exists() -> bool:
+        return bool(administer(leader, "RETURN gds.graph.exists('lost')").value)
+
+    for node, loses_link in ((leader, False), (follower, False), (follower, True)):
+        with connect(node) as connection:
+            connection.begin(mode=mode)
+            connection.run(PROJECT, {"name": "lost"})
+            assert exists()
+            if loses_link:
+                cluster.links.reset(leader.id, follower.id)
+            else:
+                connection.close()
+            wait_until("the undo", lambda: not exists())
+    with connect(follower) as connection:
+        connection.begin(mode=mode)
+        connection.run(PROJECT, {"name": "lost"})
+        connection.rollback()
+    # A relayed call is dropped once it has returned enough rows.
+    read(follower, f"{PROJECT} RETURN nodeCount LIMIT 1", "limited")
+    administer(follower, "CALL gds.graph.drop('lost')", "CALL gds.graph.drop('limited')")
+
+
+def test_the_timeout_of_a_forwarded_read_counts_from_its_begin(cluster: Cluster) -> None:
+    with connect(cluster.followers()[0]) as connection:
+        connection.begin(mode="r", tx_timeout=1_000)
+        time.sleep(0.6)
+        with pytest.raises(BoltFailure, match="timed out"):
+            connection.run("CALL apoc.util.sleep(600) RETURN gds.graph.exists('g')")
+
+
+@pytest.mark.parametrize("is_on_leader", [True, False])
+def test_a_transaction_is_not_retryable_after_a_procedure_has_committed(
+    cluster: Cluster, is_on_leader: bool
+) -> None:
+    leader, (follower, successor) = cluster.leader(), cluster.followers()
+    with connect(leader if is_on_leader else follower) as connection:
+        connection.begin()
+        connection.run("CALL apoc.periodic.iterate('RETURN 1', 'CREATE (:Batch)', {})")
+        # A replay on the next leader would return another value.
+        connection.run("RETURN randomUUID()")
+        Admin(leader.http).transfer_leadership(successor.id)
+        wait_until("the leadership transfer", lambda: cluster.leader() is successor)
+        with pytest.raises(BoltFailure, match=r"ExecutionFailed.*not rolled back"):
+            connection.run("RETURN 1")
+    assert administer(follower, "MATCH (n:Batch) DELETE n RETURN count(*)").rows == [[1]]
 
 
 @both_routes

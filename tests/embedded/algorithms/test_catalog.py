@@ -180,6 +180,60 @@ def test_a_single_row_may_replace_its_projection(db: samyama.Database, write: st
         db.execute(f"UNWIND [1, 2] AS row CALL gds.graph.drop('g') YIELD schema {replace}")
 
 
+@pytest.mark.parametrize(
+    "statement",
+    [
+        f"MERGE (:Hub {{t: 1}}) WITH count(*) AS one {REPLACE} WITH t LIMIT 5",
+        f"""CALL gds.graph.project('g', '*', '*') YIELD nodeCount {WRITE} UNWIND [2, 3] AS row
+            CALL (row) {{ WITH row WHERE row = 3 {REPLACE.replace("range(1, 3)", "[1]")} RETURN count(*) AS one }}
+            WITH row ORDER BY row""",
+    ],
+    ids=["limit in a write", "only the last row"],
+)
+def test_a_waiting_row_is_noticed_in_any_position(db: samyama.Database, statement: str) -> None:
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(f"{statement} CALL gds.graph.list('g') YIELD relationshipCount RETURN 1")
+
+
+def test_a_python_function_does_not_read_ahead_of_a_replaced_projection(
+    db: samyama.Database,
+) -> None:
+    @samyama.function("test.same")
+    def same(number: int) -> int:
+        return number
+
+    db.register(same)
+    rest = "WITH test.same(t) AS t CALL gds.graph.list('g') YIELD relationshipCount"
+    assert db.execute(f"{REPLACE} {rest} RETURN relationshipCount").value() == [1, 2, 3]
+
+
+def test_a_composite_subquery_reads_the_projection_of_its_row(db: samyama.Database) -> None:
+    db.execute("CREATE COMPOSITE DATABASE all WAIT")
+    db.execute("CREATE ALIAS all.one FOR DATABASE neo4j")
+    replace = REPLACE.replace("UNWIND range(1, 3) AS t", "")
+    query = f"""
+        UNWIND range(1, 3) AS t CALL (t) {{ USE all.one {replace} RETURN 1 AS one }}
+        CALL (t) {{ USE all.one CALL gds.graph.list('g') YIELD relationshipCount RETURN relationshipCount AS count }}
+        RETURN count"""
+    with db.session(database="all") as session:
+        assert session.run(query).value() == [1, 2, 3]
+
+
+def test_a_failure_undoes_a_projection_and_a_rollback_does_not(db: samyama.Database) -> None:
+    project, exists = "CALL gds.graph.project('g', '*', '*')", "RETURN gds.graph.exists('g')"
+    for failing in ("RETURN 1 / 0", "RETURN unknown"):
+        with db.begin() as transaction:
+            transaction.run(project).consume()
+            with pytest.raises(SamyamaError):
+                transaction.run(failing).consume()
+            transaction.close()
+        assert db.execute(exists).value() == [False]
+    with db.begin() as transaction:
+        transaction.run(project).consume()
+        transaction.rollback()
+    assert db.execute(exists).value() == [True]
+
+
 def test_a_stream_after_a_write_is_not_buffered() -> None:
     with samyama.open(settings={"limits.query_memory_bytes_max": 8 << 20}) as db:
         db.execute("UNWIND range(1, 10000) AS i CREATE (n)-[:R]->(n)")
@@ -199,7 +253,7 @@ def test_a_stream_after_a_write_is_not_buffered() -> None:
 def test_the_timeout_of_a_client_covers_all_calls_of_a_statement(
     db: samyama.Database, endless: str
 ) -> None:
-    with pytest.raises(SamyamaError, match="timeout"):
+    with pytest.raises(SamyamaError, match=r"timed out\. .*Batches before this one are committed"):
         db.execute(samyama.Query(endless, timeout=0.5))
 
 

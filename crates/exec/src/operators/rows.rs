@@ -167,13 +167,16 @@ impl Limit {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<(), ExecError> {
+        let mut barrier = Barrier::default();
         while self.input.next(row, context)? {
             context.step()?;
             if (self.buffered.len() as u64) < count {
+                barrier.hold_row(&context.caller.waits.run);
                 context.memory.track()?;
                 self.buffered.push_back(row.to_vec());
             }
         }
+        barrier.release(&context.caller.waits.run);
         Ok(())
     }
 }

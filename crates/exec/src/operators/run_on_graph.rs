@@ -24,6 +24,8 @@ pub(super) struct GraphQueryTemplate {
     pub(super) imports: Vec<Arc<str>>,
     pub(super) values: Vec<Expression>,
     pub(super) writes: bool,
+    /// Whether each query must see the effects of the previous ones, and none of the later ones.
+    pub(super) is_sequential: bool,
 }
 
 impl GraphQueryTemplate {
@@ -148,8 +150,7 @@ impl RunOnGraph {
 
     /// Sends the queries for the next input rows.
     fn send_query(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        // Writes run one at a time, because each must see the previous ones.
-        let limit = if self.template.writes { 1 } else { IN_FLIGHT_MAX };
+        let limit = if self.template.is_sequential { 1 } else { IN_FLIGHT_MAX };
         while self.requested.len() < limit && !self.is_exhausted {
             context.step()?;
             self.is_exhausted = !self.input.next(row, context)?;

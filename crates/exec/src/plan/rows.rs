@@ -270,6 +270,9 @@ pub struct RunOnGraph {
     pub slots: Vec<u32>,
     /// Whether the statement changes its graph.
     pub writes: bool,
+    /// Whether it uses the projections of GDS, which the previous row may have changed.
+    #[serde(default)]
+    pub uses_projections: bool,
     /// Whether the result is the same for every input row.
     pub once: bool,
 }

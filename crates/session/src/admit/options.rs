@@ -187,6 +187,11 @@ pub fn from_now(timeout: Option<Duration>) -> Option<Instant> {
     timeout.and_then(|timeout| Instant::now().checked_add(timeout))
 }
 
+/// Returns the timeout that passes a deadline to another member. It is never 0, which means no limit.
+pub fn remaining_ms(deadline: Instant) -> u64 {
+    (deadline.saturating_duration_since(Instant::now()).as_millis() as u64).max(1)
+}
+
 /// Returns the consistency level that the client asks for, or `default_level` if it asks for none. An unknown key
 /// that begins with `samyama.` is an error, so that a typo never weakens a guarantee.
 pub fn read_level(metadata: &Map, default_level: ReadLevel) -> Result<ReadLevel, Failure> {

@@ -65,6 +65,13 @@ fn unreachable(node: MemberId, reason: &str) -> Failure {
     )
 }
 
+/// Why a transaction ends without a commit. Only a failure undoes the effects of its procedures outside the graph.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    Rollback,
+    Failure,
+}
+
 /// An earlier request whose response precedes the current one.
 enum PendingResponse {
     Begin,
@@ -287,15 +294,15 @@ impl ForwardConnection {
     }
 
     /// Rolls back. Returns true if the connection can be reused.
-    pub async fn rollback(&mut self) -> bool {
-        // Closing the connection rolls back as well.
-        match self.state {
-            ExchangeState::Ready => {
+    pub async fn end(&mut self, ending: Ending) -> bool {
+        match (self.state, ending) {
+            // Closing the connection rolls back as well.
+            (ExchangeState::AwaitingResponse, _) => false,
+            (ExchangeState::Ready, Ending::Rollback) => {
                 self.client.send_rollback();
                 matches!(timeout(ROLLBACK_TIMEOUT, self.summary()).await, Ok(Ok(_)))
             }
-            ExchangeState::AwaitingResponse => false,
-            ExchangeState::Failed => matches!(timeout(ROLLBACK_TIMEOUT, self.reset()).await, Ok(Ok(true))),
+            _ => matches!(timeout(ROLLBACK_TIMEOUT, self.reset()).await, Ok(Ok(true))),
         }
     }
 

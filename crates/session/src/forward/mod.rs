@@ -33,7 +33,7 @@ use crate::security::FORWARDED;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
 
-pub use self::connection::{ForwardConnection, ForwardError};
+pub use self::connection::{Ending, ForwardConnection, ForwardError};
 pub use self::digest::RecordDigest;
 
 /// Returns the credentials that assert the client's identity to the leader, which trusts them.

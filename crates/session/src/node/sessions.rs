@@ -168,13 +168,9 @@ impl CurrentTransaction {
         }
     }
 
-    /// Undoes the effects of procedures if the client may retry the transaction, which would repeat them.
-    pub async fn undo_before_retry(&self, failure: &Failure) {
-        let log = self
-            .current
-            .lock()
-            .as_mut()
-            .and_then(|current| current.undo_log.take_if(|_| failure.is_transient()));
+    /// Undoes the effects of procedures outside the graph, which a retry of the transaction would repeat.
+    pub async fn undo(&self) {
+        let log = self.current.lock().as_mut().and_then(|current| current.undo_log.take());
         if let Some(log) = log {
             drop(tokio::task::spawn_blocking(move || log.undo()).await);
         }

@@ -52,6 +52,7 @@ impl SessionFactory {
             next_qid: 0,
             pipeline: Pipeline::default(),
             is_committed: false,
+            has_procedure_commits: false,
             has_forwarded_command: false,
         }
     }

@@ -11,7 +11,7 @@ use super::pull::PullAttempt;
 use super::statement::{Pending, ResultState};
 use crate::database::bookmark::parse_bookmark;
 use crate::failures::{self};
-use crate::forward::{ForwardConnection, ForwardError, RecordDigest};
+use crate::forward::{Ending, ForwardConnection, ForwardError, RecordDigest};
 
 /// A forwarded statement, retained so that it can be retried on the next leader.
 pub(super) struct Forwarded {
@@ -57,12 +57,12 @@ impl ClientSession {
         if !pending.is_batched() && received.count > pending.seen.count {
             pending.seen = *received;
         }
-        self.is_committed = match &outcome {
+        self.set_committed(match &outcome {
             // Only the leader knows whether any batch made changes, and its failure reports that.
             Err(ForwardError::Remote(failure)) if pending.is_batched() && !failure.is_terminated() => false,
             // The leader sends nothing before the commit.
             outcome => self.is_committed || outcome.is_ok() || received.count > 0,
-        };
+        });
         let error = match outcome {
             Ok(mut reply) => {
                 if let (Some(open), PullReply::Done(summary)) = (&mut self.open, &mut reply)
@@ -85,7 +85,9 @@ impl ClientSession {
             ForwardError::ReplayMismatch => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),
         };
-        if matches!(attempt_error, AttemptError::Failed(_)) && Box::pin(forwarded.forward.rollback()).await {
+        if matches!(attempt_error, AttemptError::Failed(_))
+            && Box::pin(forwarded.forward.end(Ending::Failure)).await
+        {
             self.forwarder.release(forwarded.forward);
         }
         let is_lost = matches!(attempt_error, AttemptError::Unknown);

@@ -11,7 +11,6 @@ use samyama_api::Failure;
 
 use super::ClientSession;
 use super::statement::ResultState;
-use super::transaction::ExplicitTransaction;
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
 
@@ -29,7 +28,7 @@ impl ClientSession {
             };
             let reason = tokio::select! {
                 () = self.client.interrupt.raised() => self.interrupted(),
-                () = time => self.open.as_ref().map_or_else(|| timed_out(by_client), ExplicitTransaction::timeout_failure),
+                () = time => timed_out(by_client),
             };
             // Save the reason first, because the next request may cancel this future while it waits for the
             // leader.
@@ -43,12 +42,12 @@ impl ClientSession {
     /// committed, which is not true of an auto-commit write whose rows are being sent.
     pub(super) fn interrupted(&self) -> Failure {
         let failure = self.results.iter().find_map(|(_, result)| match result {
+            ResultState::Forwarded(_) => Some(failures::terminated_in_flight()),
             _ if self.open.is_some() => None,
             ResultState::Running(running) if !running.read => Some(failures::terminated_after_commit()),
             ResultState::Proxied { auto_commit: Some(remote), .. } if remote.commits_on_pull() => {
                 Some(failures::terminated_in_flight())
             }
-            ResultState::Forwarded(_) => Some(failures::terminated_in_flight()),
             ResultState::Pending(pending) if pending.submitted.is_some() => {
                 Some(failures::terminated_in_flight())
             }
@@ -65,6 +64,11 @@ impl ClientSession {
             // timeout would wrongly imply failure.
             None => self.results.iter().find_map(|(_, result)| match result {
                 ResultState::Running(running) if running.read => Some(&*running.settings),
+                ResultState::Proxied { auto_commit: Some(remote), settings, .. }
+                    if !remote.commits_on_pull() =>
+                {
+                    Some(&**settings)
+                }
                 _ => None,
             }),
         };
@@ -89,7 +93,7 @@ impl ClientSession {
             return Err(Failure::terminated());
         }
         match open.settings.deadline {
-            Some(deadline) if Instant::now() >= deadline => Err(open.timeout_failure()),
+            Some(deadline) if Instant::now() >= deadline => Err(timed_out(open.settings.client_timeout)),
             _ => Ok(()),
         }
     }

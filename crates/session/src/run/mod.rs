@@ -86,7 +86,7 @@ use crate::admit::client::ClientContext;
 use crate::admit::databases::explain_if_closed;
 use crate::admit::{Admitted, Execution, TransactionScope};
 use crate::failures;
-use crate::forward::Forwarder;
+use crate::forward::{Ending, Forwarder};
 use crate::limits::RESULTS_OPEN_MAX;
 use crate::security::principal::Principal;
 
@@ -109,6 +109,8 @@ pub struct ClientSession {
     pipeline: Pipeline,
     /// Whether the last statement is an auto-commit write that is known to be committed.
     is_committed: bool,
+    /// Whether a procedure has committed independently of the explicit transaction. It outlives a failed one.
+    has_procedure_commits: bool,
     /// Whether the auto-commit statement forwarded an administration command.
     has_forwarded_command: bool,
 }
@@ -126,6 +128,7 @@ impl Session for ClientSession {
         if self.open.is_some() {
             return Err(failures::invalid("A transaction is already open on this connection."));
         }
+        self.has_procedure_commits = false;
         self.client.set_impersonated(options.impersonated_user.as_deref());
         self.client.check_available()?;
         let may_write = !options.read_only;
@@ -160,6 +163,7 @@ impl Session for ClientSession {
         let started = Instant::now();
         self.is_committed = false;
         if let Some(options) = &options {
+            self.has_procedure_commits &= self.open.is_some();
             self.client.set_impersonated(options.impersonated_user.as_deref());
         }
         self.check_open()?;
@@ -209,7 +213,7 @@ impl Session for ClientSession {
         self.check_open()?;
         let qid = qid.filter(|qid| *qid >= 0).unwrap_or(self.next_qid - 1);
         match self.pull_with_retries(qid, n, discard, records).await {
-            Err(failure) => Err(self.undo_before_retry(failure).await),
+            Err(failure) => Err(self.undo_after(failure).await),
             pulled => pulled,
         }
     }
@@ -283,7 +287,7 @@ impl Session for ClientSession {
         let index = match Box::pin(self.commit_open(open, forwarding)).await {
             Err(failure) => {
                 let failure = explain_if_closed(&self.client.node_context, &settings.database, failure);
-                Err(self.undo_before_retry(failure).await)
+                Err(self.undo_after(failure).await)
             }
             index => index,
         };
@@ -302,6 +306,9 @@ impl Session for ClientSession {
     }
 
     async fn rollback(&mut self) -> Result<(), Failure> {
+        if let Some(mut open) = self.open.take() {
+            Box::pin(open.end(&self.forwarder, Ending::Rollback)).await;
+        }
         self.reset().await;
         Ok(())
     }
@@ -309,7 +316,7 @@ impl Session for ClientSession {
     async fn reset(&mut self) {
         self.reset_all().await;
         self.ended = None;
-        self.is_committed = false;
+        (self.is_committed, self.has_procedure_commits) = (false, false);
         self.client.interrupt.clear();
     }
 
@@ -352,7 +359,12 @@ impl ClientSession {
         self.results.clear();
         self.pipeline.clear();
         if let Some(mut open) = self.open.take() {
-            Box::pin(open.rollback(&self.forwarder)).await;
+            // The transaction has failed or lost its connection, and the client may retry it.
+            let ending = if self.has_procedure_commits { Ending::Rollback } else { Ending::Failure };
+            if ending == Ending::Failure {
+                Box::pin(self.client.registration.transaction_handle().undo()).await;
+            }
+            Box::pin(open.end(&self.forwarder, ending)).await;
         }
         self.client.registration.abort();
     }
@@ -409,12 +421,29 @@ impl ClientSession {
         RunReply { fields, qid: reported_qid, extra }
     }
 
-    /// Undoes the effects of procedures if the client may retry after this failure. Returns the failure.
-    async fn undo_before_retry(&self, failure: Failure) -> Failure {
-        if !self.is_committed {
-            Box::pin(self.client.registration.transaction_handle().undo_before_retry(&failure)).await;
+    /// Undoes the effects of procedures outside the graph, unless something was committed. Returns the failure.
+    async fn undo_after(&self, failure: Failure) -> Failure {
+        if !self.is_committed && !self.has_procedure_commits && !failure.reports_commit() {
+            Box::pin(self.client.registration.transaction_handle().undo()).await;
         }
         failure
+    }
+
+    /// Records whether the last statement is known to be committed.
+    fn set_committed(&mut self, is_committed: bool) {
+        self.is_committed = is_committed;
+        self.has_procedure_commits |= is_committed && self.open.is_some();
+    }
+
+    /// Keeps a driver from retrying a transaction whose procedures have committed.
+    fn after_procedure_commits(&self, failure: Failure) -> Failure {
+        if !self.has_procedure_commits || failure.reports_commit() {
+            return failure;
+        }
+        failures::after_partial_commit(
+            failure,
+            "What procedures of this transaction have committed is not rolled back.",
+        )
     }
 
     /// Returns the value encoding for this client.

@@ -5,16 +5,18 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use samyama_api::{Failure, PullReply, RecordSink};
 use samyama_exec::PlanKind;
 
 use super::ClientSession;
 use super::composite::location::Remote;
+use super::pull::with_deadline;
 use super::statement::{Pending, ResultState};
 use super::transaction::{ExplicitTransaction, Mode};
 use crate::admit::databases::explain_if_closed;
 use crate::admit::{Admitted, Execution};
-use crate::failures::{self, from_read_error};
+use crate::failures;
 
 impl ExplicitTransaction {
     /// Fails if a statement is for another database than the earlier ones, and either of them is remote.
@@ -35,25 +37,27 @@ impl ClientSession {
     /// Starts a statement on another member. Returns None if this node runs it.
     pub(super) async fn start_proxied(&mut self, pending: &Pending) -> Result<Option<ResultState>, Failure> {
         let admitted @ Admitted { query, parameters, prepared, .. } = &pending.admitted;
+        let proxied = |qid, auto_commit| ResultState::Proxied {
+            qid,
+            auto_commit,
+            settings: Arc::clone(&admitted.settings),
+        };
         if let Some(Mode::Proxied(_, remote)) = self.open.as_mut().map(|open| &mut open.mode) {
             let qid = remote.run(query, parameters).inspect_err(|_| self.open = None)?;
-            return Ok(Some(ResultState::Proxied { qid, auto_commit: None }));
+            return Ok(Some(proxied(qid, None)));
         }
         let Some(mut remote) = self.choose_remote(admitted).await? else { return Ok(None) };
         let Some(mut open) = self.open.take() else {
             let mut options = pending.options.clone().unwrap_or_default();
             options.read_only |= prepared.plan.kind() == PlanKind::Read && !prepared.plan.is_batched();
             self.client.interrupt.guard(remote.connect(&options, true)).await??;
-            return Ok(Some(ResultState::Proxied {
-                qid: remote.run(query, parameters)?,
-                auto_commit: Some(remote),
-            }));
+            return Ok(Some(proxied(remote.run(query, parameters)?, Some(remote))));
         };
         self.client.interrupt.guard(remote.connect(&open.options, false)).await??;
         let qid = remote.run(query, parameters)?;
         open.mode = Mode::Proxied(admitted.remote.clone(), remote);
         self.open = Some(open);
-        Ok(Some(ResultState::Proxied { qid, auto_commit: None }))
+        Ok(Some(proxied(qid, None)))
     }
 
     /// Returns whether [`Self::start_proxied`] may start a statement. It does not wait.
@@ -80,7 +84,7 @@ impl ClientSession {
         if database.raft.current_leader() != Some(local_id) {
             // If the known leader has failed, this waits for the election.
             let confirmed = self.client.interrupt.guard(database.read_index()).await?;
-            confirmed.map_err(|error| explain_if_closed(node_context, database, from_read_error(&error)))?;
+            confirmed.map_err(|_| explain_if_closed(node_context, database, failures::no_leader()))?;
         }
         let leader = database.raft.current_leader().filter(|leader| *leader != local_id);
         Ok(leader.map(|leader| Box::new(Remote::on_leader(database, leader, client, memory))))
@@ -93,13 +97,20 @@ impl ClientSession {
         discard: bool,
         records: &mut R,
     ) -> Result<PullReply, Failure> {
-        let (qid, remote) =
+        let (qid, settings, remote) =
             match (self.results.get_mut(&result), self.open.as_mut().map(|open| &mut open.mode)) {
-                (Some(ResultState::Proxied { qid, auto_commit: Some(remote) }), _)
-                | (Some(ResultState::Proxied { qid, .. }), Some(Mode::Proxied(_, remote))) => (*qid, remote),
+                (Some(ResultState::Proxied { qid, settings, auto_commit: Some(remote) }), _)
+                | (Some(ResultState::Proxied { qid, settings, .. }), Some(Mode::Proxied(_, remote))) => {
+                    (*qid, settings, remote)
+                }
                 _ => return Err(failures::invalid("The transaction has ended.")),
             };
-        let pulled = self.client.interrupt.guard(Box::pin(remote.pull(qid, n, discard, records))).await;
+        // The other member began later. A timeout here must not hide the outcome of a write.
+        let deadline = settings.deadline.filter(|_| !remote.commits_on_pull());
+        let pulling = with_deadline(deadline, remote.pull(qid, n, discard, records).map(Ok));
+        let pulled = self.client.interrupt.guard(Box::pin(pulling)).await;
+        let pulled =
+            pulled.map(|pulled| pulled.unwrap_or_else(|_| Err(failures::timed_out(settings.client_timeout))));
         self.is_committed |= remote.commits_on_pull() && matches!(pulled, Ok(Ok(_)));
         pulled.map_err(|_| self.interrupted())?
     }

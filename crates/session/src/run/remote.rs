@@ -142,10 +142,6 @@ impl RemoteTransaction {
     pub fn sent(&self, statement: usize) -> u64 {
         self.transcript.statements.get(&statement).map_or(0, |recorded| recorded.seen.count)
     }
-
-    pub async fn rollback(mut self: Box<Self>) -> Option<ForwardConnection> {
-        self.forward.rollback().await.then_some(self.forward)
-    }
 }
 
 impl Transcript {

@@ -9,6 +9,7 @@ use super::result::Rows;
 use super::statement::{Pending, ResultState};
 use crate::admit::Execution;
 use crate::failures;
+use crate::forward::Ending;
 
 impl ClientSession {
     /// Starts all statements that are still pending, oldest first.
@@ -21,7 +22,7 @@ impl ClientSession {
             .collect();
         for qid in pending {
             if let Err(failure) = self.start(qid).await {
-                return Err(self.undo_before_retry(failure).await);
+                return Err(self.undo_after(failure).await);
             }
         }
         Ok(())
@@ -42,7 +43,7 @@ impl ClientSession {
             open.check_independent_commits(&pending.admitted, has_open_results)?;
             if pending.admitted.execution() == Execution::InBatches {
                 // It has only read, and its later statements must see what the procedure commits.
-                Box::pin(open.rollback(&self.forwarder)).await;
+                Box::pin(open.end(&self.forwarder, Ending::Rollback)).await;
             }
         }
         let proxied = if self.may_proxy(&pending.admitted) {
@@ -60,8 +61,9 @@ impl ClientSession {
         if let ResultState::Running(running) = &mut state {
             let is_auto_commit = (self.open.is_none() || running.prepared.plan.is_batched()) && !running.read;
             // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
-            self.is_committed =
-                is_auto_commit && (!running.prepared.plan.is_batched() || running.follows_batches());
+            self.set_committed(
+                is_auto_commit && (!running.prepared.plan.is_batched() || running.follows_batches()),
+            );
             running.charge_rows(is_auto_commit)?;
         }
         self.results.insert(qid, state);

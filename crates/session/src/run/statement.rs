@@ -92,10 +92,11 @@ pub(super) enum ResultState {
     Remote {
         statement: usize,
     },
-    /// A statement on a remote database, with its connection unless an explicit transaction has that.
+    /// A statement that `proxy.rs` has sent to another member, with its connection unless an explicit transaction has that.
     Proxied {
         qid: i64,
         auto_commit: Option<Box<Remote>>,
+        settings: Arc<TransactionSettings>,
     },
 }
 

@@ -29,7 +29,7 @@ use crate::admit::databases::{SessionDatabase, explain_if_closed};
 use crate::admit::options::{TransactionSettings, memory_bytes};
 use crate::admit::{Admitted, Execution};
 use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
-use crate::forward::Forwarder;
+use crate::forward::{Ending, Forwarder};
 use crate::node::databases::waiting::WaitTarget;
 use crate::shares::memory::Charge;
 use crate::shares::quota::{Permit, Quota};
@@ -172,19 +172,18 @@ impl ExplicitTransaction {
         ))
     }
 
-    pub fn timeout_failure(&self) -> Failure {
-        let mut failure = failures::timed_out(self.settings.client_timeout);
-        if self.has_independent_commits {
-            failure.message.push_str(" (What its procedures have committed is not rolled back.)");
-        }
-        failure
-    }
-
     /// Undoes the statements so far. A later one starts on the newest graph.
-    pub async fn rollback(&mut self, forwarder: &Forwarder) {
-        if let Mode::Writing(writing) = &mut self.mode
-            && let Writing::Remote(remote) = std::mem::replace(writing, Writing::NotStarted)
-            && let Some(forward) = remote.rollback().await
+    pub async fn end(&mut self, forwarder: &Forwarder, ending: Ending) {
+        let forward = match &mut self.mode {
+            Mode::Writing(writing) => match std::mem::replace(writing, Writing::NotStarted) {
+                Writing::Remote(remote) => Some(remote.forward),
+                _ => None,
+            },
+            Mode::Proxied(_, remote) => remote.take_connection(),
+            Mode::Reading(_) | Mode::Composite(_) => None,
+        };
+        if let Some(mut forward) = forward
+            && forward.end(ending).await
         {
             forwarder.release(forward);
         }

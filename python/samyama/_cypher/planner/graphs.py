@@ -14,6 +14,7 @@ from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering
+from samyama._cypher.planner.gds import calls_gds
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
@@ -68,6 +69,7 @@ def plan_on_graph(
         values=[p.Slot(names[name]) for name in part.imports],
         slots=[slot for _, slot, _ in columns],
         writes=is_write,
+        uses_projections=calls_gds(part),
         # With a single input row there is no need to cache the result.
         once=may_prefetch
         and not isinstance(source, p.Argument)

@@ -7,27 +7,16 @@ name, it must pass through all of those clauses before the next row starts. Wher
 
 from __future__ import annotations
 
-import re
 from itertools import count, groupby, takewhile
 
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.gds import calls_gds, is_drop
 from samyama._cypher.planner.graphs import writes
 from samyama._cypher.semantic.aggregation import find_aggregate
 from samyama._cypher.tree import walk
 
-__all__ = ["commits", "pipelined_clauses", "starts_stage", "uses_projections"]
-
-_DROP = re.compile(r"gds\.graph\.(\w+\.)?drop", re.IGNORECASE)
-_FUNCTIONS = ("gds.graph.", "gds.util.nodeproperty")
-
-
-def uses_projections(context: Context) -> bool:
-    """Returns whether the statement that was planned calls anything that uses the catalog of GDS."""
-    return any(
-        _uses_catalog(name, is_function=action == "execute_function")
-        for action, name in context.requires
-    )
+__all__ = ["commits", "pipelined_clauses", "starts_stage"]
 
 
 def commits(context: Context, clause: ast.Clause) -> bool:
@@ -43,15 +32,14 @@ def starts_stage(context: Context, clauses: list[ast.Clause], pipelined: set[int
     if at in pipelined and at - 1 in pipelined:
         # Within one stage, rows already stream one by one.
         later = takewhile(pipelined.__contains__, count(at))
-        return _calls_gds(clauses[at]) and any(commits(context, clauses[index]) for index in later)
+        return calls_gds(clauses[at]) and any(commits(context, clauses[index]) for index in later)
     return at in pipelined or at - 1 in pipelined
 
 
 def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
     """Returns their positions."""
-    # Without a drop, rows cannot share a name.
     if not any(
-        isinstance(node, ast.ProcedureCall) and _DROP.fullmatch(node.name)
+        isinstance(node, ast.ProcedureCall) and is_drop(node.name)
         for clause in clauses
         for node in walk(clause)
     ):
@@ -61,22 +49,10 @@ def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
     for is_row_wise, group in groupby(
         range(len(clauses)), lambda at: at in committing or _is_row_wise(context, clauses[at])
     ):
-        calls = [at for at in group if at in committing or _calls_gds(clauses[at])]
+        calls = [at for at in group if at in committing or calls_gds(clauses[at])]
         if is_row_wise and committing.intersection(calls):
             found.update(range(calls[0], calls[-1] + 1))
     return found
-
-
-def _calls_gds(clause: ast.Clause) -> bool:
-    return any(
-        _uses_catalog(node.name, is_function=isinstance(node, ast.Call))
-        for node in walk(clause)
-        if isinstance(node, ast.ProcedureCall | ast.Call)
-    )
-
-
-def _uses_catalog(name: str, *, is_function: bool) -> bool:
-    return name.lower().startswith(_FUNCTIONS if is_function else "gds.")
 
 
 def _is_row_wise(context: Context, clause: ast.Clause) -> bool:

@@ -19,8 +19,8 @@ from samyama._cypher.planner.batches import is_batched, plan_batches
 from samyama._cypher.planner.context import Context
 from samyama._cypher.planner.expressions import Lowering
 from samyama._cypher.planner.footprint import names_read
+from samyama._cypher.planner.gds import uses_projections
 from samyama._cypher.planner.patterns import Patterns
-from samyama._cypher.planner.pipelines import uses_projections
 from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner, plan_query
 from samyama._cypher.planner.rules import optimize

@@ -1,7 +1,7 @@
 """Tracks a transaction's changes to the catalog and to its projections, which are not transactional.
 
-They are undone before a statement or a transaction is retried. The log also notices when a row would read a projection
-that a later row has replaced.
+They are undone when a statement runs again, or its transaction fails. The log also notices when a row would read a
+projection that a later row has replaced.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ class _TransactionLog:
         self.insertions = {}
 
     def undo(self) -> None:
-        """The engine calls this when the transaction fails with a retryable error."""
+        """The engine calls this when the transaction fails, or its connection is lost."""
         _undo(self.current)
         _undo(self._earlier)
 
@@ -154,6 +154,9 @@ class UndoLog:
             self._log.insertions.pop(id(inner), None)
 
     def _record(self, change: _Change) -> None:
+        # A relayed call ends with its transaction, which is dropped as soon as the statement needs no more rows.
+        if self._position.process:
+            return
         if change.is_added or self._position.write_runs:
             _append(self._log.current, change)
         else:

@@ -185,7 +185,7 @@ impl ResponseDocument {
         let Some(ResultInProgress { contents, first_ms, .. }) = self.open.take() else { return };
         if self.is_transactional() {
             let keys = summary.map(|summary| summary::for_transactional_api(summary, contents.counters));
-            self.notifications.extend_from_slice(summary.map_or(&[], summary::notifications));
+            self.notifications.extend(summary.into_iter().flat_map(summary::notifications));
             if self.notifications.len() > NOTIFICATIONS_MAX {
                 self.notifications.truncate(NOTIFICATIONS_MAX);
                 self.notifications.push(summary::truncation_notice(NOTIFICATIONS_MAX));

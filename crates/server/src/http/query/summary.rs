@@ -42,15 +42,28 @@ fn counters(summary: &Map, column: usize) -> Value {
     Map::from_pairs(COUNTERS.iter().map(counter)).into()
 }
 
-pub fn notifications(summary: &Map) -> &[Value] {
-    items(summary.get("notifications"))
+/// Converts the statuses after the outcome. A summary from another member has only these.
+pub fn notifications(summary: &Map) -> Vec<Value> {
+    let convert = |status: &Value| {
+        let own = |key| entry(Some(status), key).unwrap_or_default();
+        let diagnostic = |key| entry(Some(&own("diagnostic_record")), key).unwrap_or_default();
+        object([
+            ("code", own("neo4j_code")),
+            ("title", own("title")),
+            ("description", own("status_description")),
+            ("severity", diagnostic("_severity")),
+            ("category", diagnostic("_classification")),
+            ("position", diagnostic("_position")),
+        ])
+    };
+    items(summary.get("statuses")).iter().skip(1).map(convert).collect()
 }
 
 /// Returns the Query API's summary fields. `first_ms` is the duration of RUN.
 pub fn for_query_api(summary: &Map, first_ms: Option<Value>, with_counters: bool) -> Map {
     let entries = [
         ("counters", with_counters.then(|| counters(summary, 1))),
-        ("notifications", summary.get("notifications").cloned()),
+        ("notifications", Some(notifications(summary)).filter(|all| !all.is_empty()).map(Value::from)),
         ("queryPlan", summary.get("plan").map(query_plan)),
         ("profiledQueryPlan", summary.get("profile").map(query_plan)),
         ("queryType", summary.get("type").cloned()),

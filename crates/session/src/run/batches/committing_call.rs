@@ -1,7 +1,6 @@
 //! Runs a procedure that commits its own transactions, such as `apoc.periodic.iterate`.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use futures_util::future::Either;
 use samyama_api::Failure;
@@ -76,7 +75,6 @@ impl ClientSession {
                             first_column_sum: first_column_sum(&result),
                             counters: result.counters,
                         },
-                        BatchOutcome::Failed(failure) if has_timed_out(pending) => return Err(failure.into()),
                         BatchOutcome::Failed(failure) => {
                             self.client.record_rejection(&failure);
                             InnerOutcome::RolledBack(failure.message)
@@ -92,10 +90,6 @@ impl ClientSession {
             }
         }
     }
-}
-
-fn has_timed_out(pending: &Pending) -> bool {
-    part_deadline(pending).is_some_and(|deadline| deadline <= Instant::now())
 }
 
 fn first_column_sum(result: &WriteResult) -> Option<i64> {

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::future::BoxFuture;
-use samyama_api::{Failure, codes};
+use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_exec::plan::ROWS;
 use samyama_exec::{Batch, Batched, CancelFlag, Counters, OnError, Parameters, Plan, PlanKind, RunState};
@@ -39,7 +39,7 @@ use super::statement::{Pending, ResultState, Running};
 use super::stream::{Stream, StreamItem};
 use crate::admit::Admitted;
 use crate::admit::databases::explain_if_closed;
-use crate::admit::options::from_now;
+use crate::admit::options::{from_now, remaining_ms};
 use crate::failures::{self, from_exec_error, from_read_error};
 use crate::forward::ForwardConnection;
 use crate::limits::BATCH_RETRY_BACKOFF;
@@ -54,8 +54,8 @@ struct BatchProgress {
     first_view: Option<View>,
     /// See [`samyama_exec::RunPosition::pipeline`].
     pipeline: u64,
-    /// See [`samyama_exec::RunPosition::row`].
-    row: u64,
+    /// Whether a stage of the current pipeline has had several input rows.
+    has_several_rows: bool,
     counters: Counters,
     /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
@@ -72,17 +72,11 @@ enum BatchOutcome {
     Failed(Failure),
 }
 
-/// Rewrites a failure that follows committed batches. It must not be retryable, or those batches would run
-/// twice, and must not be `Terminated`, which implies that nothing was committed.
-pub(super) fn after_committed_batches(mut failure: Failure) -> Failure {
-    let is_retryable = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
-    if is_retryable || failure.is_terminated() {
-        failure.code = codes::EXECUTION_FAILED.into();
-    }
-    failure
-        .message
-        .push_str(" (This concerns only the current batch. Batches before this one are committed.)");
-    failure.reporting_commit()
+pub(super) fn after_committed_batches(failure: Failure) -> Failure {
+    failures::after_partial_commit(
+        failure,
+        "This concerns only the current batch. Batches before this one are committed.",
+    )
 }
 
 /// Returns the deadline of a part that starts now. Each part gets the full timeout, so that a long job can finish.
@@ -108,7 +102,7 @@ impl ClientSession {
         let mut progress = BatchProgress {
             output: StageOutput::default(),
             pipeline: 0,
-            row: 0,
+            has_several_rows: false,
             first_view: Some(published.view.clone()),
             counters: Counters::default(),
             index: published.index,
@@ -141,7 +135,11 @@ impl ClientSession {
             let is_discarded = at + 1 == pipelines.len() && !plan.root().input.uses_batch_rows();
             let input = replace(&mut progress.output, StageOutput::new(is_discarded));
             self.run_pipeline(pending, stages, (at > 0).then_some(input), progress).await?;
-            progress.pipeline += 1;
+            // A single row waits for no other, so the next clauses continue its pipeline.
+            let is_single_row = !take(&mut progress.has_several_rows)
+                && progress.output.rows.len() == 1
+                && stages.iter().all(|stage| stage.inner.is_none());
+            progress.pipeline += u64::from(!is_single_row);
         }
         Ok(self.finish_batches(pending, progress).await?)
     }
@@ -158,12 +156,12 @@ impl ClientSession {
             let Some((stage, later)) = stages.split_first() else { return Ok(()) };
             // The input stays in memory while the stage produces its own rows.
             let (rows, _charge) = input.map(|input| (input.rows, input.charge)).unzip();
-            let inputs: Vec<_> = match rows {
+            progress.has_several_rows |= rows.as_ref().is_some_and(|rows| rows.len() > 1);
+            let inputs = match rows {
                 Some(rows) if stage.per_row => rows.into_iter().map(|row| Some(vec![row])).collect(),
                 rows => vec![rows],
             };
-            for (at, rows) in inputs.into_iter().enumerate() {
-                progress.row += u64::from(at > 0);
+            for rows in inputs {
                 if later.is_empty() {
                     self.run_stage(pending, stage, rows, progress).await?;
                 } else {
@@ -275,7 +273,7 @@ impl ClientSession {
         progress: &BatchProgress,
     ) -> Statement {
         let mut statement = self.statement(pending, now_ns());
-        statement.waits.run = RunState::in_pipeline(progress.pipeline, progress.row);
+        statement.waits.run = RunState::in_pipeline(progress.pipeline);
         // All parts share one flag, so that an interrupt cancels whichever is running.
         *self.client.interrupt.cancel.lock() = progress.cancel.clone();
         statement.cancel = progress.cancel.clone();
@@ -377,6 +375,8 @@ impl ClientSession {
             progress.counters += result.counters;
             progress.index = progress.index.max(*index);
             progress.leader = Some(*leader);
+        } else if part_deadline(pending).is_some_and(|deadline| deadline <= Instant::now()) {
+            return Err(failures::timed_out(pending.admitted.settings.client_timeout).into());
         }
         Ok(outcome)
     }
@@ -429,7 +429,10 @@ impl ClientSession {
     /// Runs a query in several transactions, on this node or on the leader.
     pub(super) async fn write_in_batches(&self, mut pending: Pending) -> Result<ResultState, Failure> {
         if let Some(open) = &self.open {
-            pending.options = Some(open.options.clone());
+            // A timeout that the client has set counts from BEGIN.
+            let deadline = open.settings.deadline.filter(|_| open.settings.client_timeout);
+            let timeout_ms = deadline.map(remaining_ms).or(open.options.timeout_ms);
+            pending.options = Some(TransactionOptions { timeout_ms, ..open.options.clone() });
         }
         if pending.admitted.settings.client_key.is_some() {
             return Err(failures::key_on_batches());

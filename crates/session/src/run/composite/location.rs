@@ -171,8 +171,12 @@ impl Remote {
     }
 
     /// Returns the connection to the pool after an auto-commit statement.
-    pub fn release(self) {
-        self.open.into_iter().for_each(|open| self.forwarder.release(open.forward));
+    pub fn release(mut self) {
+        self.take_connection().into_iter().for_each(|forward| self.forwarder.release(forward));
+    }
+
+    pub fn take_connection(&mut self) -> Option<ForwardConnection> {
+        self.open.take().map(|open| open.forward)
     }
 
     /// Returns whether a statement may commit without a COMMIT.

@@ -21,6 +21,7 @@ use tokio::runtime::Handle;
 use super::location::{Remote, SubtxLocation};
 use super::lossless_connection_info;
 use super::subtransaction::{Subtx, SubtxQuery};
+use crate::admit::options::remaining_ms;
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
 use crate::node::procedures::SessionProcedure;
@@ -201,7 +202,6 @@ fn relay(
     }
     let lossless = SessionClient { info: lossless_connection_info(&client.info), ..client.clone() };
     let remote = Remote::on_leader(&session.database, leader, lossless, Arc::clone(memory));
-    let remaining_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,
         metadata: call_metadata(session, &arguments, context),
@@ -212,7 +212,7 @@ fn relay(
             .clone()
             .filter(|user| **user != *client.principal.name()),
         // 0 means no limit.
-        timeout_ms: Some(context.wait_limits().until.map_or(0, |until| remaining_ms(until).max(1))),
+        timeout_ms: Some(context.wait_limits().until.map_or(0, remaining_ms)),
         ..TransactionOptions::default()
     };
     let position = RunPosition { process: *PROCESS, ..context.caller().waits.run.begin_call() };

@@ -6,6 +6,8 @@ The rule does not apply where that could call the function for a row that the qu
 
 - in a part of an expression that is evaluated only for some rows, such as a branch of CASE,
 - below a LIMIT, and in subqueries, which may end before their input.
+
+Nor does it apply above a call that drops a GDS projection, which a later row would replace too early.
 """
 
 from __future__ import annotations
@@ -15,6 +17,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from samyama._cypher import plan as p
+from samyama._cypher.planner.gds import is_drop
+from samyama._cypher.planner.trees import walk_plan
 
 __all__ = ["apply"]
 
@@ -59,7 +63,7 @@ def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
         may_stop_early = bool(operator.presorted)
     may_stop_early |= isinstance(operator, p.Limit)
     operator = replace(operator, input=_rewrite(operator.input, may_stop_early=may_stop_early))
-    if may_stop_early:
+    if may_stop_early or _drops_projection(operator.input):
         return operator
     match operator:
         case p.Filter(input=source, predicate=p.And(operands=conditions)):
@@ -71,6 +75,12 @@ def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
             return source if has_call else operator
         case _:
             return _with_calls_below(operator)
+
+
+def _drops_projection(operator: p.Operator) -> bool:
+    return any(
+        isinstance(part, p.ProcedureCall) and is_drop(part.name) for part in walk_plan(operator)
+    )
 
 
 def _with_calls_below(operator: Any) -> Any:
