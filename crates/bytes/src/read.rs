@@ -4,6 +4,8 @@ use std::{fmt, io};
 
 use borsh::BorshDeserialize;
 
+const UINT_BYTES_MAX: usize = 10;
+
 /// The error for bytes that are corrupt or do not follow their format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormatError(pub String);
@@ -73,22 +75,7 @@ pub trait ReadBytes<'a> {
     }
 
     /// Reads a number written by [`put_uint`](crate::WriteBytes::put_uint).
-    #[inline]
-    fn take_uint(&mut self) -> Result<u64, FormatError> {
-        let mut value = 0_u64;
-        for shift in (0..64).step_by(7) {
-            let byte = self.take_u8()?;
-            let part = u64::from(byte & 0x7F);
-            if shift == 63 && part > 1 {
-                break;
-            }
-            value |= part << shift;
-            if byte & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        malformed("varint exceeds 64 bits")
-    }
+    fn take_uint(&mut self) -> Result<u64, FormatError>;
 
     /// Reads a number written by [`put_int`](crate::WriteBytes::put_int).
     #[inline]
@@ -130,6 +117,25 @@ pub trait ReadBytes<'a> {
     }
 }
 
+/// Returns the varint at the start of `bytes`, and its length.
+#[inline(always)]
+fn split_uint(bytes: &[u8]) -> Option<(u64, usize)> {
+    let mut value = 0;
+    for at in 0..UINT_BYTES_MAX {
+        let byte = *bytes.get(at)?;
+        value |= u64::from(byte & 0x7F) << (7 * at);
+        if byte < 0x80 {
+            return (at + 1 < UINT_BYTES_MAX || byte <= 1).then_some((value, at + 1));
+        }
+    }
+    None
+}
+
+#[cold]
+fn invalid_uint(bytes: &[u8]) -> FormatError {
+    FormatError(if bytes.len() < UINT_BYTES_MAX { "truncated" } else { "varint exceeds 64 bits" }.into())
+}
+
 impl<'a> ReadBytes<'a> for &'a [u8] {
     #[inline]
     fn take_slice(&mut self, length: usize) -> Result<&'a [u8], FormatError> {
@@ -145,6 +151,13 @@ impl<'a> ReadBytes<'a> for &'a [u8] {
     #[inline]
     fn remaining_len(&self) -> usize {
         self.len()
+    }
+
+    #[inline(always)]
+    fn take_uint(&mut self) -> Result<u64, FormatError> {
+        let Some((value, length)) = split_uint(self) else { return Err(invalid_uint(self)) };
+        *self = &self[length..];
+        Ok(value)
     }
 
     #[inline]

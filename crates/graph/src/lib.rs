@@ -19,6 +19,7 @@ mod graph;
 mod ids;
 mod index;
 pub mod limits;
+mod parallel;
 mod schema;
 mod security;
 mod store;

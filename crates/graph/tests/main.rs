@@ -4,3 +4,4 @@
 mod hidden;
 mod model;
 mod online_builds;
+mod snapshots;

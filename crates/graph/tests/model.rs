@@ -450,43 +450,6 @@ fn scales_to_thousands_of_indexes_and_constraints() {
     draft.verify().expect("indexes match a scan");
 }
 
-/// Returns a snapshot of several sections, which is loaded on two threads. The first relationship ends at `first_end`.
-fn large_snapshot(first_end: u64) -> (Vec<u8>, u128) {
-    const NODES: u64 = 12_000;
-    let mut builder = SnapshotBuilder::default();
-    let properties = |id: u64| [(KeyId(0), Value::from(format!("{id:0200}")))];
-    for id in 0..NODES {
-        builder.add_node(&[LabelId(0)][..id as usize % 2], &properties(id)[..(id % 3).min(1) as usize]);
-    }
-    for id in 0..3 * NODES {
-        let (start, end) = (NodeId(id * 7 % NODES), NodeId((first_end + id) % (NODES + first_end)));
-        builder.add_relationship(start, end, TypeId(0), &properties(id)[..id as usize % 2]);
-    }
-    let sections = builder.take_sections();
-    let (start, fingerprint) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
-    ([start, sections, SnapshotBuilder::end()].concat(), fingerprint)
-}
-
-#[test]
-fn a_large_snapshot_is_fully_loaded_or_rejected_by_either_thread() {
-    let (bytes, fingerprint) = large_snapshot(0);
-    let view = read_snapshot(&mut &bytes[..]).expect("the snapshot is intact");
-    assert_eq!((view.fingerprint(), view.verify()), (fingerprint, Ok(())));
-    let error_of =
-        |bytes: &[u8]| read_snapshot(&mut &bytes[..]).err().expect("the snapshot is corrupt").to_string();
-    for at in [bytes.len() / 100, bytes.len() / 2, bytes.len() - 20] {
-        let mut flipped = bytes.clone();
-        flipped[at] ^= 1;
-        assert!(error_of(&flipped).ends_with("has the wrong checksum"));
-        assert!(error_of(&bytes[..at]).ends_with("is truncated"));
-    }
-    // Within the magic number, and at the boundary of the first and the last section.
-    for at in [0, 5, 10, bytes.len() - 9] {
-        assert!(error_of(&bytes[..at]).ends_with("is truncated"));
-    }
-    assert!(error_of(&large_snapshot(1 << 20).0).ends_with("no node at position 1048576"));
-}
-
 #[test]
 fn the_maximum_index_id_is_rejected() {
     let mut draft = initial_draft();

@@ -4,15 +4,13 @@ use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::num::Wrapping;
 
-use super::id_codec::LoadedIds;
-use super::loader::LoadedRecord;
-use super::snapshot::{Header, read_header, read_records};
-use crate::fingerprint::Fact;
-use crate::graph::draft::{constraint_fact, index_fact, property_fact, relationship_fact, token_fact};
+use super::section::{Records, Section, read_sections};
+use super::snapshot::{Header, read_header};
+use crate::graph::draft::{constraint_fact, index_fact, token_fact};
 use crate::graph::index_size::value_bytes;
-use crate::graph::scrub::node_facts;
 use crate::graph::size::{ENTITY_BYTES, VALUE_BYTES, property_bytes};
-use crate::{Effect, EntityKind, FloatList, IndexDefinition, IndexKind, KeyId, LabelId, Value};
+use crate::store::record::Properties;
+use crate::{Effect, EntityKind, FloatList, IndexDefinition, IndexKind, KeyId, Value};
 
 /// The header and rounding of a heap-allocated value.
 const ALLOCATION_BYTES: u64 = 24;
@@ -28,40 +26,33 @@ const WASTE_DIVISOR: u64 = 5;
 /// # Errors
 /// If `input` fails, or the snapshot is corrupt.
 pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
-    let (mut fingerprint, mut tokens, mut nodes, mut relationships) = (Wrapping(0), BTreeMap::new(), 0, 0);
-    let mut next_ids = (0, 0);
-    let header = scan(input, |record, labels, properties| {
-        let with_properties = |own, fact, id| {
-            properties
-                .iter()
-                .map(|(key, value)| property_fact(fact, id, *key, value))
-                .fold(own, u128::wrapping_add)
-        };
-        fingerprint += match record {
-            LoadedRecord::Token(kind, name) => {
-                token_fact(*kind, *tokens.entry(*kind as u8).and_modify(|id| *id += 1).or_insert(0), name)
+    let (mut fingerprint, mut tokens) = (Wrapping(0), BTreeMap::new());
+    // The count and the next id.
+    let (mut nodes, mut relationships) = ((0, 0), (0, 0));
+    let add = |(count, next_id): &mut (u64, u64), records: &Records| {
+        *count += records.ids.len() as u64;
+        *next_id = records.ids.last().map_or(*next_id, |last| last.saturating_add(1));
+        records.fingerprint
+    };
+    let header = scan(input, |section| match section {
+        Section::Tokens(names) => {
+            for (kind, name) in names {
+                let id = *tokens.entry(kind as u8).and_modify(|id| *id += 1).or_insert(0);
+                fingerprint += token_fact(kind, id, &name);
             }
-            LoadedRecord::Node { id, .. } => {
-                nodes += 1;
-                next_ids.0 = id.0.saturating_add(1).max(next_ids.0);
-                with_properties(node_facts(*id, labels), Fact::NodeProperty, id.0)
+        }
+        Section::Nodes(records, _) => fingerprint += add(&mut nodes, &records),
+        Section::Relationships(records, _) => fingerprint += add(&mut relationships, &records),
+        Section::Schema(effects) => {
+            for effect in &effects {
+                if let Effect::CreateConstraint { constraint, .. } = effect {
+                    fingerprint += constraint_fact(constraint);
+                }
+                fingerprint += index_of(effect).map_or(0, index_fact);
             }
-            LoadedRecord::Relationship { id, ends, .. } => {
-                relationships += 1;
-                next_ids.1 = id.0.saturating_add(1).max(next_ids.1);
-                with_properties(relationship_fact(*id, *ends), Fact::RelationshipProperty, id.0)
-            }
-            LoadedRecord::Schema(effect) => {
-                let own = if let Effect::CreateConstraint { constraint, .. } = &**effect {
-                    constraint_fact(constraint)
-                } else {
-                    0
-                };
-                own.wrapping_add(index_of(effect).map_or(0, index_fact))
-            }
-        };
+        }
     })?;
-    header.check((nodes, relationships), next_ids, fingerprint.0)
+    header.check((nodes.0, relationships.0), (nodes.1, relationships.1), fingerprint.0)
 }
 
 /// The values of one property of one label or type.
@@ -87,32 +78,53 @@ impl ColumnSize {
 /// # Errors
 /// If `input` fails, or a checksum is wrong.
 pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
-    let (mut bytes, mut columns) = (0, BTreeMap::<(EntityKind, KeyId), ColumnSize>::new());
-    scan(input, |record, labels, properties| {
-        bytes += ENTITY_BYTES + properties.iter().map(|(_, value)| stored_bytes(value)).sum::<u64>();
-        bytes += LABEL_BYTES * labels.len().saturating_sub(1) as u64;
-        let type_id =
-            if let LoadedRecord::Relationship { ends, .. } = record { Some(ends.type_id) } else { None };
-        for entity in
-            labels.iter().copied().map(EntityKind::Node).chain(type_id.map(EntityKind::Relationship))
-        {
+    let mut estimate = Estimate::default();
+    scan(input, |section| match section {
+        Section::Tokens(tokens) => estimate.bytes += ENTITY_BYTES * tokens.len() as u64,
+        Section::Nodes(records, labels) => {
+            for record in 0..records.ids.len() {
+                let labels = labels.get(record);
+                estimate.bytes += LABEL_BYTES * labels.len().saturating_sub(1) as u64;
+                estimate.add_entity(labels.iter().copied().map(EntityKind::Node), records.properties(record));
+            }
+        }
+        Section::Relationships(records, ends) => {
+            for (record, ends) in ends.iter().enumerate() {
+                estimate.add_entity([EntityKind::Relationship(ends.type_id)], records.properties(record));
+            }
+        }
+        Section::Schema(effects) => {
+            effects.iter().filter_map(index_of).for_each(|index| estimate.add_index(index))
+        }
+    })?;
+    let bytes = estimate.bytes + COLUMN_BYTES * estimate.columns.len() as u64;
+    Ok(bytes + bytes / WASTE_DIVISOR)
+}
+
+#[derive(Default)]
+struct Estimate {
+    bytes: u64,
+    columns: BTreeMap<(EntityKind, KeyId), ColumnSize>,
+}
+
+impl Estimate {
+    fn add_entity(&mut self, kinds: impl IntoIterator<Item = EntityKind>, properties: &Properties) {
+        self.bytes += ENTITY_BYTES + properties.iter().map(|(_, value)| stored_bytes(value)).sum::<u64>();
+        for kind in kinds {
             for (key, value) in properties {
                 let new = || ColumnSize { count: 0, bytes: 0, first: value.clone() };
-                let column = columns.entry((entity, *key)).or_insert_with(new);
+                let column = self.columns.entry((kind, *key)).or_insert_with(new);
                 column.count += 1;
                 column.bytes += stored_bytes(value);
             }
         }
-        if let LoadedRecord::Schema(effect) = record
-            && let Some(index) = index_of(effect)
-        {
-            let indexed =
-                index.entities().flat_map(|entity| index.keys.iter().map(move |key| (entity, *key)));
-            bytes += indexed.filter_map(|key| Some(columns.get(&key)?.index_bytes(&index.kind))).sum::<u64>();
-        }
-    })?;
-    bytes += COLUMN_BYTES * columns.len() as u64;
-    Ok(bytes + bytes / WASTE_DIVISOR)
+    }
+
+    fn add_index(&mut self, index: &IndexDefinition) {
+        let indexed = index.entities().flat_map(|entity| index.keys.iter().map(move |key| (entity, *key)));
+        let sizes = indexed.filter_map(|key| Some(self.columns.get(&key)?.index_bytes(&index.kind)));
+        self.bytes += ENTITY_BYTES + sizes.sum::<u64>();
+    }
 }
 
 fn stored_bytes(value: &Value) -> u64 {
@@ -139,13 +151,11 @@ fn index_of(effect: &Effect) -> Option<&IndexDefinition> {
     }
 }
 
-fn scan(
-    input: &mut dyn Read,
-    mut visit: impl FnMut(&LoadedRecord, &[LabelId], &[(KeyId, Value)]),
-) -> io::Result<Header> {
-    let (header, mut ids) = (read_header(input)?, LoadedIds::default());
-    while let Some(section) = read_records(input, &mut ids)? {
-        section.iter().for_each(|(record, labels, properties)| visit(record, labels, properties));
-    }
+/// Uses only the calling thread, which may be paced.
+fn scan(input: &mut dyn Read, mut visit: impl FnMut(Section)) -> io::Result<Header> {
+    let header = read_header(input)?;
+    std::thread::scope(|scope| {
+        read_sections(scope, 1, input).try_for_each(|section| section.map(&mut visit))
+    })?;
     Ok(header)
 }

@@ -122,17 +122,13 @@ fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(KeyId, Value)>, FormatError
     Ok(properties)
 }
 
-/// Like `take_properties`, but appends to a list. Returns the number of properties.
+/// Like `take_properties`, but appends to a list.
 #[inline]
-pub(super) fn append_properties(
-    bytes: &mut &[u8],
-    out: &mut Vec<(KeyId, Value)>,
-) -> Result<usize, FormatError> {
-    let count = bytes.take_count()?;
-    for _ in 0..count {
+pub(super) fn append_properties(bytes: &mut &[u8], out: &mut Vec<(KeyId, Value)>) -> Result<(), FormatError> {
+    for _ in 0..bytes.take_count()? {
         out.push((take_key(bytes)?, decode_value(bytes)?));
     }
-    Ok(count)
+    Ok(())
 }
 
 fn take_node(bytes: &mut &[u8]) -> Result<NodeId, FormatError> {

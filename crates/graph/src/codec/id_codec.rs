@@ -1,7 +1,7 @@
 //! Compact id encoding for snapshots, independent of id magnitude. Each record starts with the gap since the
 //! previous id, and relationships refer to nodes by position.
 
-use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
 
 use crate::store::pages::Pages;
 use crate::store::slots::{locate, rank};
@@ -48,23 +48,48 @@ impl NodePositions {
     }
 }
 
-/// Decoder state carried between sections.
-#[derive(Default)]
-pub(super) struct LoadedIds {
-    nodes: Vec<NodeId>,
-    node_gaps: IdGaps,
-    pub(super) relationship_gaps: IdGaps,
+/// The id of the node at each position. Ids without gaps take almost no memory, so lookups stay in the cache.
+#[derive(Clone, Default)]
+pub(super) struct NodeIds {
+    /// One for each `GROUP_NODES` positions.
+    groups: Vec<IdGroup>,
+    listed: Vec<u64>,
+    count: u64,
 }
 
-impl LoadedIds {
-    pub(super) fn take_new_node(&mut self, bytes: &mut &[u8]) -> Result<NodeId, FormatError> {
-        self.node_gaps.take(bytes).map(NodeId).inspect(|id| self.nodes.push(*id))
+const GROUP_NODES: u64 = 256;
+
+#[derive(Clone, Copy)]
+enum IdGroup {
+    /// Consecutive ids from this one on.
+    From(u64),
+    /// The ids begin at this index of `listed`.
+    Listed(usize),
+}
+
+impl NodeIds {
+    pub(super) fn extend(&mut self, ids: &[u64]) {
+        for id in ids {
+            let offset = self.count % GROUP_NODES;
+            self.count += 1;
+            match self.groups.last_mut().filter(|_| offset > 0) {
+                None => self.groups.push(IdGroup::From(*id)),
+                Some(IdGroup::Listed(_)) => self.listed.push(*id),
+                Some(IdGroup::From(first)) if first.checked_add(offset) == Some(*id) => {}
+                Some(group @ &mut IdGroup::From(first)) => {
+                    *group = IdGroup::Listed(self.listed.len());
+                    self.listed.extend((0..offset).map(|offset| first + offset).chain([*id]));
+                }
+            }
+        }
     }
 
-    pub(super) fn take_known_node(&self, bytes: &mut &[u8]) -> Result<NodeId, FormatError> {
-        let position: usize = bytes.take_uint_as()?;
-        self.nodes
-            .get(position)
-            .map_or_else(|| malformed(format!("no node at position {position}")), |id| Ok(*id))
+    #[inline]
+    pub(super) fn get(&self, position: u64) -> Option<NodeId> {
+        let offset = position % GROUP_NODES;
+        (position < self.count).then(|| match self.groups[(position / GROUP_NODES) as usize] {
+            IdGroup::From(first) => NodeId(first + offset),
+            IdGroup::Listed(start) => NodeId(self.listed[start + offset as usize]),
+        })
     }
 }

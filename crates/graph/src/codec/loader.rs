@@ -1,100 +1,10 @@
-//! Builds a graph from the sections of a snapshot, in two steps that can run on two threads: [`LoadedRecords::decode`]
-//! reads the bytes of a section, and [`Loader::load`] adds its records to the graph.
+//! Builds a graph from the decoded sections of a snapshot.
 
-use samyama_bytes::{FormatError, ReadBytes, malformed};
+use std::ops::Range;
 
-use super::effect::*;
-use super::id_codec::LoadedIds;
-use super::snapshot::{NODES, RELATIONSHIPS, SCHEMA, TOKENS};
-use crate::{
-    ApplyError, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId,
-    Value,
-};
-
-/// A decoded section. Labels and properties are stored in two flat lists to avoid per-record allocations.
-#[derive(Default)]
-pub(super) struct LoadedRecords {
-    records: Vec<LoadedRecord>,
-    labels: Vec<LabelId>,
-    properties: Vec<(KeyId, Value)>,
-}
-
-/// `labels` and `properties` are the record's item counts in those lists.
-pub(super) enum LoadedRecord {
-    Token(TokenKind, Box<str>),
-    Node {
-        id: NodeId,
-        labels: usize,
-        properties: usize,
-    },
-    Relationship {
-        id: RelationshipId,
-        ends: RelationshipEnds,
-        properties: u32,
-    },
-    /// An effect that creates an index or a constraint.
-    Schema(Box<Effect>),
-}
-
-impl LoadedRecords {
-    pub(super) fn decode(kind: u8, mut bytes: &[u8], ids: &mut LoadedIds) -> Result<Self, FormatError> {
-        let (mut all, bytes) = (LoadedRecords::default(), &mut bytes);
-        while !bytes.is_empty() {
-            let record = match kind {
-                TOKENS => LoadedRecord::Token(bytes.take_borsh()?, bytes.take_str()?.into()),
-                NODES => all.take_node(bytes, ids)?,
-                RELATIONSHIPS => all.take_relationship(bytes, ids)?,
-                SCHEMA => LoadedRecord::Schema(Box::new(take_schema(bytes)?)),
-                _ => return malformed(format!("unknown section kind {kind}")),
-            };
-            all.records.push(record);
-        }
-        Ok(all)
-    }
-
-    /// Yields each record with its labels and properties.
-    pub(super) fn iter(&self) -> impl Iterator<Item = (&LoadedRecord, &[LabelId], &[(KeyId, Value)])> {
-        let (mut all_labels, mut all_properties) = (&self.labels[..], &self.properties[..]);
-        self.records.iter().map(move |record| {
-            let (labels, properties) = match *record {
-                LoadedRecord::Node { labels, properties, .. } => (labels, properties),
-                LoadedRecord::Relationship { properties, .. } => (0, properties as usize),
-                LoadedRecord::Token(..) | LoadedRecord::Schema(_) => (0, 0),
-            };
-            (record, next(&mut all_labels, labels), next(&mut all_properties, properties))
-        })
-    }
-
-    fn take_node(&mut self, bytes: &mut &[u8], ids: &mut LoadedIds) -> Result<LoadedRecord, FormatError> {
-        let id = ids.take_new_node(bytes)?;
-        let labels = bytes.take_count()?;
-        for _ in 0..labels {
-            self.labels.push(LabelId(bytes.take_uint_as()?));
-        }
-        Ok(LoadedRecord::Node { id, labels, properties: append_properties(bytes, &mut self.properties)? })
-    }
-
-    fn take_relationship(
-        &mut self,
-        bytes: &mut &[u8],
-        ids: &mut LoadedIds,
-    ) -> Result<LoadedRecord, FormatError> {
-        let id = RelationshipId(ids.relationship_gaps.take(bytes)?);
-        let (start, end) = (ids.take_known_node(bytes)?, ids.take_known_node(bytes)?);
-        let ends = RelationshipEnds { start, end, type_id: TypeId(bytes.take_uint_as()?) };
-        // A section has fewer than 2^32 bytes, and each property takes some of them.
-        let properties = append_properties(bytes, &mut self.properties)? as u32;
-        Ok(LoadedRecord::Relationship { id, ends, properties })
-    }
-}
-
-fn take_schema(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
-    match bytes.take_borsh()? {
-        (Some(constraint), index) => Ok(Effect::CreateConstraint { constraint, index }),
-        (None, Some(index)) => Ok(Effect::CreateIndex(index)),
-        (None, None) => malformed("neither an index nor a constraint"),
-    }
-}
+use super::section::{Records, Section};
+use crate::store::slots::locate;
+use crate::{ApplyError, Effect, Graph};
 
 /// A graph that is being loaded. It has no adjacency and no indexes yet.
 #[derive(Default)]
@@ -105,37 +15,53 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn load(&mut self, section: LoadedRecords) -> Result<(), ApplyError> {
+    pub(super) fn load(&mut self, section: Section) -> Result<(), ApplyError> {
         let graph = &mut self.graph;
-        for (record, labels, properties) in section.iter() {
-            match record {
-                LoadedRecord::Token(kind, name) => {
-                    let id = graph.tokens.names(*kind).len();
-                    graph.change(&Effect::CreateToken { kind: *kind, id, name: (**name).into() })?;
+        match section {
+            Section::Tokens(tokens) => {
+                for (kind, name) in tokens {
+                    graph.change(&Effect::CreateToken { kind, id: graph.tokens.names(kind).len(), name })?;
                 }
-                LoadedRecord::Node { id, .. } => {
-                    graph.create_node(*id, labels, properties)?;
+            }
+            Section::Nodes(records, labels) => {
+                for run in runs(&records.ids, |a, b| labels.get(a) == labels.get(b)) {
+                    graph.append_nodes(&records.ids[run.clone()], labels.get(run.start))?;
                 }
-                LoadedRecord::Relationship { id, ends, .. } => {
-                    graph.record_relationship(*id, *ends, properties)?;
+                self.load_properties(true, &records)?;
+            }
+            Section::Relationships(records, ends) => {
+                for run in runs(&records.ids, |_, _| true) {
+                    graph.append_relationships(&records.ids[run.clone()], &ends[run])?;
                 }
-                LoadedRecord::Schema(effect) => self.schema.push((**effect).clone()),
+                self.load_properties(false, &records)?;
+            }
+            Section::Schema(effects) => self.schema.extend(effects),
+        }
+        Ok(())
+    }
+
+    fn load_properties(&mut self, is_node: bool, records: &Records) -> Result<(), ApplyError> {
+        self.graph.track_fact(records.fingerprint, true);
+        if records.has_properties() {
+            for (record, id) in records.ids.iter().enumerate() {
+                self.graph.append_properties(is_node, *id, records.properties(record))?;
             }
         }
         Ok(())
     }
 
-    /// Builds the adjacency and indexes in parallel.
-    pub(super) fn finish(self) -> Result<Graph, ApplyError> {
-        let Loader { mut graph, schema } = self;
-        graph.build_adjacency(|graph| schema.iter().try_for_each(|effect| graph.change(effect)))?;
-        Ok(graph)
+    pub(super) fn finish(mut self, threads: usize) -> Result<Graph, ApplyError> {
+        self.graph.finish_loading(&self.schema, threads)?;
+        Ok(self.graph)
     }
 }
 
-/// Takes the first `count` items off a slice.
-fn next<'a, T>(items: &mut &'a [T], count: usize) -> &'a [T] {
-    let (first, rest) = items.split_at(count);
-    *items = rest;
-    first
+/// Splits records into runs that share a page of ids, and are alike.
+fn runs(ids: &[u64], is_alike: impl Fn(usize, usize) -> bool) -> impl Iterator<Item = Range<usize>> {
+    let mut start = 0;
+    std::iter::from_fn(move || {
+        let page = locate(*ids.get(start)?).0;
+        let end = (start + 1..ids.len()).find(|at| locate(ids[*at]).0 != page || !is_alike(start, *at));
+        Some(std::mem::replace(&mut start, end.unwrap_or(ids.len()))..start)
+    })
 }

@@ -6,6 +6,7 @@ mod check;
 mod effect;
 mod id_codec;
 mod loader;
+mod section;
 mod snapshot;
 mod value;
 

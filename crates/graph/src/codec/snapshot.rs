@@ -2,20 +2,20 @@
 //! `magic | version | header section | token, node, relationship, schema sections | end section`. Each
 //! section has a CRC32C checksum. A section is closed once it has passed 1 MiB.
 //!
-//! Loading uses the same code and validation as applying effects, then builds adjacency and indexes in
-//! parallel. Finally the fingerprint is compared with the header, which catches corruption that the checksums
-//! miss.
+//! Loading decodes the sections in parallel (`section.rs`), appends them to the graph (`loader.rs`), and builds
+//! the indexes and the adjacency. Finally the fingerprint is compared with the header, which catches corruption
+//! that the checksums miss.
 
 use std::io::{self, Read, Write};
-use std::sync::mpsc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, read_bytes, to_borsh};
 
 use super::effect::*;
-use super::id_codec::{IdGaps, LoadedIds, NodePositions};
-use super::loader::{LoadedRecords, Loader};
-use crate::graph::entities::PARALLEL_ENTITIES_MIN;
+use super::id_codec::{IdGaps, NodePositions};
+use super::loader::Loader;
+use super::section::read_sections;
+use crate::parallel::threads_for;
 use crate::{ApplyError, Graph, IndexDefinition, TokenKind, View};
 
 pub(super) const MAGIC: &[u8; 8] = b"SAMYGRPH";
@@ -26,6 +26,9 @@ pub(super) const SECTION_BYTES: usize = 1 << 20;
 const SECTION_BYTES_MAX: usize = 1 << 30;
 // A property is encoded in at most twice its counted size.
 const _: () = assert!(2 * crate::limits::ENTITY_BYTES_MAX as usize + 2 * SECTION_BYTES <= SECTION_BYTES_MAX);
+
+/// More threads would only wait for the one that fills the graph, each with a decoded section in memory.
+const SECTION_THREADS_MAX: usize = 4;
 
 /// A section begins with its kind, its length and its checksum.
 const SECTION_HEADER_BYTES: usize = 1 + 4 + 4;
@@ -159,12 +162,13 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// # Errors
 /// `InvalidData` with a description if the snapshot is corrupt, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
-    let header = read_header(input)?;
-    let mut ids = LoadedIds::default();
-    let sections = std::iter::from_fn(move || read_records(input, &mut ids).transpose());
-    let is_large = header.nodes.saturating_add(header.relationships) >= PARALLEL_ENTITIES_MIN;
-    let loader = if is_large { load_on_two_threads(sections) } else { load(sections) }?;
-    header.finish(loader.finish().map_err(from_apply_error)?)
+    let (header, mut loader) = (read_header(input)?, Loader::default());
+    let threads = threads_for(header.nodes.saturating_add(header.relationships));
+    std::thread::scope(|scope| {
+        read_sections(scope, threads.min(SECTION_THREADS_MAX), input)
+            .try_for_each(|section| loader.load(section?).map_err(from_apply_error))
+    })?;
+    header.finish(loader.finish(threads).map_err(from_apply_error)?)
 }
 
 pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
@@ -176,71 +180,46 @@ pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     if version != VERSION {
         return Err(corrupt(format!("format version {version}; this program reads {VERSION}")));
     }
-    let (kind, header) = read_section(input)?;
-    if kind != HEADER {
+    let section = RawSection::read(input)?;
+    let bytes = section.verified()?;
+    if section.kind != HEADER {
         return Err(corrupt("the header is missing"));
     }
-    borsh::from_slice(&header).map_err(|error| corrupt(format!("header: {error}")))
-}
-
-fn load(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
-    let mut loader = Loader::default();
-    for records in sections {
-        loader.load(records?).map_err(from_apply_error)?;
-    }
-    Ok(loader)
-}
-
-/// Like `load`, but this thread reads and decodes the sections, and another one adds them to the graph.
-fn load_on_two_threads(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
-    std::thread::scope(|scope| {
-        let (sender, receiver) = mpsc::sync_channel(1);
-        let thread = std::thread::Builder::new().name("samyama-load".into());
-        let Ok(thread) = thread.spawn_scoped(scope, move || load(receiver.into_iter())) else {
-            return load(sections);
-        };
-        for records in sections {
-            // The other thread returns the first error, whether it is its own or one that it receives.
-            let is_error = records.is_err();
-            if sender.send(records).is_err() || is_error {
-                break;
-            }
-        }
-        drop(sender);
-        thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-    })
-}
-
-/// Reads and decodes the next section. Returns None at the end of the snapshot.
-pub(super) fn read_records(input: &mut dyn Read, ids: &mut LoadedIds) -> io::Result<Option<LoadedRecords>> {
-    match read_section(input)? {
-        (END, _) => Ok(None),
-        (kind, bytes) => {
-            LoadedRecords::decode(kind, &bytes, ids).map(Some).map_err(|error| corrupt(error.to_string()))
-        }
-    }
+    borsh::from_slice(bytes).map_err(|error| corrupt(format!("header: {error}")))
 }
 
 fn from_apply_error(error: ApplyError) -> io::Error {
     corrupt(error.to_string())
 }
 
-fn corrupt(reason: impl Into<String>) -> io::Error {
+pub(super) fn corrupt(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", reason.into()))
 }
 
-fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
-    let header = read_bytes(input, SECTION_HEADER_BYTES, "the snapshot")?;
-    let mut header = &header[..];
-    let (kind, len, crc) = (header.take_u8()?, header.take_u32()? as usize, header.take_u32()?);
-    if len > SECTION_BYTES_MAX {
-        return Err(corrupt(format!("invalid section length: {len} bytes")));
+/// A section whose checksum has not been verified yet.
+pub(super) struct RawSection {
+    pub kind: u8,
+    crc: u32,
+    bytes: Vec<u8>,
+}
+
+impl RawSection {
+    pub(super) fn read(input: &mut dyn Read) -> io::Result<Self> {
+        let header = read_bytes(input, SECTION_HEADER_BYTES, "the snapshot")?;
+        let mut header = &header[..];
+        let (kind, len, crc) = (header.take_u8()?, header.take_u32()? as usize, header.take_u32()?);
+        if len > SECTION_BYTES_MAX {
+            return Err(corrupt(format!("invalid section length: {len} bytes")));
+        }
+        Ok(Self { kind, crc, bytes: read_bytes(input, len, "the snapshot")? })
     }
-    let bytes = read_bytes(input, len, "the snapshot")?;
-    if section_crc(kind, &bytes) != crc {
-        return Err(corrupt(format!("a section of kind {kind} has the wrong checksum")));
+
+    pub(super) fn verified(&self) -> io::Result<&[u8]> {
+        if section_crc(self.kind, &self.bytes) != self.crc {
+            return Err(corrupt(format!("a section of kind {} has the wrong checksum", self.kind)));
+        }
+        Ok(&self.bytes)
     }
-    Ok((kind, bytes))
 }
 
 #[derive(BorshSerialize, BorshDeserialize)]

@@ -8,18 +8,15 @@ use super::size::VALUE_BYTES;
 use crate::fingerprint::{Fact, FactHasher};
 use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
-use crate::store::adjacency::Adjacency;
 use crate::store::properties::PropertyStore;
 use crate::store::record::{Labels, NodeRecord, Properties, PropertyList};
 use crate::value::interned;
 use crate::{
     Adjacent, ApplyError, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, RelationshipEnds,
-    RelationshipId, Value,
+    RelationshipId, TypeId, Value,
 };
 
-const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
-/// The minimum entity count for loading a snapshot in parallel.
-pub(crate) const PARALLEL_ENTITIES_MIN: u64 = 20_000;
+pub(super) const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
 
 impl Graph {
     pub(crate) fn create_node(
@@ -29,14 +26,7 @@ impl Graph {
         properties: &[(KeyId, Value)],
     ) -> Result<(), ApplyError> {
         self.check_unused_node(id)?;
-        if !labels.is_sorted_by(|a, b| a < b)
-            || labels.iter().any(|l| usize::from(l.0) >= self.by_label.len())
-        {
-            return Err(ApplyError::Inconsistent(format!(
-                "labels of node {} are not sorted, or unknown",
-                id.0
-            )));
-        }
+        self.check_labels(id, labels)?;
         let mut properties = self.check_properties(properties)?;
         let labels = Labels::from_sorted(labels);
         let entries = self.index_entries(&labels, &properties);
@@ -78,24 +68,8 @@ impl Graph {
         ends: RelationshipEnds,
         properties: &[(KeyId, Value)],
     ) -> Result<(), ApplyError> {
-        self.record_relationship(id, ends, properties)?;
-        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.adjacency);
-        outgoing.insert(ends.start, ends.type_id, at_start);
-        incoming.insert(ends.end, ends.type_id, at_end);
-        Ok(())
-    }
-
-    /// Creates a relationship, but does not add it to the adjacency of its nodes.
-    pub(crate) fn record_relationship(
-        &mut self,
-        id: RelationshipId,
-        ends: RelationshipEnds,
-        properties: &Properties,
-    ) -> Result<(), ApplyError> {
         self.check_unused_relationship(id)?;
-        if usize::from(ends.type_id.0) >= self.by_type.len() {
-            return Err(ApplyError::Inconsistent(format!("relationship type {} is unknown", ends.type_id.0)));
-        }
+        self.check_type(ends.type_id)?;
         for node in [ends.start, ends.end] {
             if !self.node_exists(node) {
                 return Err(ApplyError::NodeMissing(node));
@@ -110,6 +84,9 @@ impl Graph {
             self.relationship_properties.insert(id.0, properties.drain(..));
         }
         self.relationships.insert(id.0, ends);
+        let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.adjacency);
+        outgoing.insert(ends.start, ends.type_id, at_start);
+        incoming.insert(ends.end, ends.type_id, at_end);
         self.count_relationship(id, ends, true);
         self.next_relationship = self.next_relationship.max(id.0 + 1);
         Ok(())
@@ -298,27 +275,21 @@ impl Graph {
         Ok(())
     }
 
-    // Loading a snapshot
+    pub(super) fn check_labels(&self, id: NodeId, labels: &[LabelId]) -> Result<(), ApplyError> {
+        if labels.is_sorted_by(|a, b| a < b) && labels.iter().all(|l| usize::from(l.0) < self.by_label.len())
+        {
+            Ok(())
+        } else {
+            Err(ApplyError::Inconsistent(format!("labels of node {} are not sorted, or unknown", id.0)))
+        }
+    }
 
-    /// Builds the adjacency after all relationships were added with `record_relationship`, and runs
-    /// `concurrent_work`, which must not use the adjacency. In a large graph, each direction gets its own
-    /// thread.
-    pub(crate) fn build_adjacency<R>(&mut self, concurrent_work: impl FnOnce(&mut Graph) -> R) -> R {
-        let (relationships, is_large) =
-            (&self.relationships.clone(), self.relationship_count() >= PARALLEL_ENTITIES_MIN);
-        std::thread::scope(|scope| {
-            let builds = DIRECTIONS.map(|direction| {
-                let build = move || Adjacency::build(relationships, direction);
-                let thread = std::thread::Builder::new().name("samyama-load".into());
-                (build, is_large.then(|| thread.spawn_scoped(scope, build).ok()).flatten())
-            });
-            let result = concurrent_work(self);
-            self.adjacency = builds.map(|(build, thread)| match thread {
-                Some(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
-                None => build(),
-            });
-            result
-        })
+    pub(super) fn check_type(&self, type_id: TypeId) -> Result<(), ApplyError> {
+        if usize::from(type_id.0) < self.by_type.len() {
+            Ok(())
+        } else {
+            Err(ApplyError::Inconsistent(format!("relationship type {} is unknown", type_id.0)))
+        }
     }
 
     // Properties
@@ -335,16 +306,21 @@ impl Graph {
         let mut list = PropertyList::with_capacity(properties.len());
         properties.iter().for_each(|(key, value)| list.push((*key, interned::intern(value))));
         list.sort_by_key(|(key, _)| *key);
-        for (key, value) in &list {
+        self.check_sorted_properties(&list)?;
+        Ok(list)
+    }
+
+    pub(super) fn check_sorted_properties(&self, properties: &Properties) -> Result<(), ApplyError> {
+        for (key, value) in properties {
             self.check_key(*key)?;
             if value.is_null() {
                 return Err(ApplyError::Inconsistent(format!("property {} is null", key.0)));
             }
         }
-        if list.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-            return Err(ApplyError::Inconsistent("duplicate property key".into()));
+        if !properties.is_sorted_by(|a, b| a.0 < b.0) {
+            return Err(ApplyError::Inconsistent("duplicate property key, or keys out of order".into()));
         }
-        Ok(list)
+        Ok(())
     }
 
     fn track_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_present: bool) {
@@ -359,7 +335,7 @@ impl Graph {
     }
 }
 
-fn check_id(id: u64, limit: &'static str) -> Result<(), ApplyError> {
+pub(super) fn check_id(id: u64, limit: &'static str) -> Result<(), ApplyError> {
     if id < IDS_MAX { Ok(()) } else { Err(ApplyError::LimitReached { limit, value: IDS_MAX }) }
 }
 

@@ -9,6 +9,7 @@
 
 pub(crate) mod access_filter;
 pub(crate) mod builds;
+mod bulk;
 pub(crate) mod constraints;
 pub(crate) mod diff;
 pub(crate) mod draft;

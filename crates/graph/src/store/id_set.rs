@@ -64,12 +64,17 @@ impl IdSet {
 
     /// Adds an id. Returns true if it was not in the set.
     pub(crate) fn insert(&mut self, id: u64) -> bool {
-        let word = self.words.get_mut(id / 64);
-        let bit = 1 << (id % 64);
-        let is_new = *word & bit == 0;
-        *word |= bit;
-        self.len += u64::from(is_new);
-        is_new
+        let before = self.len;
+        self.insert_word(id / 64, 1 << (id % 64));
+        self.len > before
+    }
+
+    /// Adds the ids whose bits are set in a [`IdSet::word`], which must not be 0.
+    #[inline]
+    pub(crate) fn insert_word(&mut self, number: u64, bits: u64) {
+        let word = self.words.get_mut(number);
+        self.len += u64::from((bits & !*word).count_ones());
+        *word |= bits;
     }
 
     /// Removes an id. Returns true if it was in the set.

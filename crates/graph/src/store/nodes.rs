@@ -58,16 +58,24 @@ impl Nodes {
     /// Adds a node, or replaces its record.
     pub(crate) fn set(&mut self, id: u64, record: NodeRecord) {
         let (page, slot) = locate(id);
+        self.set_all(page, 1 << slot, &record);
+    }
+
+    /// Like [`Self::set`], for the nodes of one page whose bits are set in `slots`.
+    pub(crate) fn set_all(&mut self, page: u64, slots: u64, record: &NodeRecord) {
         let page = self.pages.get_mut(page);
-        if page.alive & !(1 << slot) == 0 {
-            (page.common, page.records) = (record, None);
-        } else if page.records.is_some() || page.common != record {
+        if page.alive & !slots == 0 {
+            (page.common, page.records) = (record.clone(), None);
+        } else if page.records.is_some() || page.common != *record {
             let records = page
                 .records
                 .get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
-            *get_or_insert::<SLOTS, _>(records, page.alive, slot) = record;
+            for slot in slots_of(slots) {
+                *get_or_insert::<SLOTS, _>(records, page.alive, slot) = record.clone();
+                page.alive |= 1 << slot;
+            }
         }
-        page.alive |= 1 << slot;
+        page.alive |= slots;
     }
 
     /// Removes a node that exists.

@@ -62,14 +62,25 @@ impl Relationships {
 
     pub(crate) fn insert(&mut self, id: u64, ends: RelationshipEnds) {
         let (number, slot) = locate(id);
-        let record =
-            PackedRelationship { nodes: IdPair::new(ends.start.0, ends.end.0), type_id: ends.type_id.0 };
-        let page = self
-            .pages
-            .get_mut(number)
-            .get_or_insert_with(|| RelationshipPage { alive: 1 << slot, records: Arc::from_iter([record]) });
-        *get_or_insert::<SLOTS, _>(&mut page.records, page.alive, slot) = record;
-        page.alive |= 1 << slot;
+        self.insert_all(number, 1 << slot, &[ends]);
+    }
+
+    /// Adds the relationships of one page whose bits are set in `slots`, with one item of `ends` for each.
+    #[inline]
+    pub(crate) fn insert_all(&mut self, number: u64, slots: u64, ends: &[RelationshipEnds]) {
+        let records = ends.iter().map(|ends| PackedRelationship {
+            nodes: IdPair::new(ends.start.0, ends.end.0),
+            type_id: ends.type_id.0,
+        });
+        match self.pages.get_mut(number) {
+            Some(page) => {
+                for (slot, record) in slots_of(slots).zip(records) {
+                    *get_or_insert::<SLOTS, _>(&mut page.records, page.alive, slot) = record;
+                    page.alive |= 1 << slot;
+                }
+            }
+            vacant => *vacant = Some(RelationshipPage { alive: slots, records: records.collect() }),
+        }
     }
 
     /// Removes a relationship that exists.
@@ -85,9 +96,20 @@ impl Relationships {
     }
 
     /// Visits every relationship in ascending order.
-    pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, RelationshipEnds)) {
+    pub(crate) fn for_each(&self, visit: impl FnMut(u64, RelationshipEnds)) {
+        self.for_each_in_part((0, 1), visit);
+    }
+
+    /// Visits the relationships of one of `parts` disjoint parts of similar size.
+    #[inline]
+    pub(crate) fn for_each_in_part(
+        &self,
+        (part, parts): (usize, usize),
+        mut visit: impl FnMut(u64, RelationshipEnds),
+    ) {
+        let mut turns = (0..parts).cycle();
         self.pages.for_each(|number, page| {
-            let Some(page) = page else { return };
+            let Some(page) = page.as_ref().filter(|_| turns.next() == Some(part)) else { return };
             slots_of(page.alive).for_each(|slot| visit(number * SLOTS as u64 + slot as u64, page.ends(slot)));
         });
     }

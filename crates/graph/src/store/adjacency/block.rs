@@ -95,23 +95,21 @@ impl RefCounted for Block {
 impl Block {
     /// Builds a block from pairs of a slot and an entry, which must be sorted.
     pub(super) fn from_sorted(type_id: TypeId, pairs: impl Iterator<Item = (usize, Adjacent)>) -> Self {
+        let mut degrees = [0; SLOTS];
+        let mut entries: Vec<_> = pairs.inspect(|(slot, _)| degrees[*slot] += 1).map(|pair| pair.1).collect();
         let mut header = Header { starts: [0; SLOTS + 1], grouped: 0, groups: Vec::new() };
-        let mut entries = Vec::with_capacity(pairs.size_hint().0);
-        let (mut pairs, mut present) = (pairs.peekable(), 0);
-        for slot in 0..SLOTS {
-            let start = entries.len();
-            while let Some((_, entry)) = pairs.next_if(|(existing, _)| *existing == slot) {
-                entries.push(entry);
-                present |= 1 << slot;
-            }
-            if entries.len() - start > INLINE_MAX {
-                header.groups.push(Group::from_sorted(&entries[start..]));
+        let (mut present, mut end) = (0, 0);
+        for (slot, degree) in degrees.into_iter().enumerate() {
+            present |= u32::from(degree > 0) << slot;
+            if degree > INLINE_MAX {
+                header.groups.push(Group::from_sorted(entries.drain(end..end + degree).as_slice()));
                 header.grouped |= 1 << slot;
-                entries.truncate(start);
+            } else {
+                end += degree;
             }
-            header.starts[slot + 1] = entries.len() as u16;
+            header.starts[slot + 1] = end as u16;
         }
-        Block { type_id, present, content: allocate(header, &entries, capacity_for(entries.len())) }
+        Block { type_id, present, content: allocate(header, &entries, capacity_for(end)) }
     }
 
     /// Returns the inline array starting at a node's entries.

@@ -4,6 +4,7 @@
 //! A page belongs to 32 consecutive node ids, and has one [`Block`] for each type that occurs at these nodes.
 
 mod block;
+mod build;
 mod group;
 
 use std::hint::black_box;
@@ -14,11 +15,7 @@ use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
 use super::pages::{Pages, make_slice_mut};
 use super::prefetch::{RefCounted, prefetch};
-use super::relationships::Relationships;
-use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeId};
-
-/// `Adjacency::build` sorts the entries of this many nodes at a time, so that they fit into the processor's cache.
-const BUCKET_NODES: u64 = 2048;
+use crate::{Adjacent, NodeId, RelationshipId, TypeId};
 
 #[derive(Clone, Default)]
 pub(crate) struct Adjacency {
@@ -86,64 +83,7 @@ fn slot(node: NodeId) -> usize {
     node.0 as usize % SLOTS
 }
 
-fn node_and_neighbor(ends: RelationshipEnds, direction: Direction) -> (NodeId, NodeId) {
-    match direction {
-        Direction::Outgoing => (ends.start, ends.end),
-        Direction::Incoming => (ends.end, ends.start),
-    }
-}
-
-/// The entries of `BUCKET_NODES` consecutive nodes.
-#[derive(Clone, Default)]
-struct EntryBucket {
-    /// The entries are counted first, because a vector that grew as it was filled would need twice the memory.
-    count: usize,
-    /// The sort key packs the page within the bucket (top byte), the type and the slot.
-    entries: Vec<(u32, Adjacent)>,
-}
-
-impl RefCounted for EntryBucket {}
-
-fn buckets(relationships: &Relationships, direction: Direction) -> Pages<EntryBucket> {
-    let mut buckets = Pages::<EntryBucket>::default();
-    relationships.for_each(|_, ends| {
-        buckets.get_mut(node_and_neighbor(ends, direction).0.0 / BUCKET_NODES).count += 1
-    });
-    relationships.for_each(|id, ends| {
-        let (node, neighbor) = node_and_neighbor(ends, direction);
-        let (bucket, offset) = (buckets.get_mut(node.0 / BUCKET_NODES), (node.0 % BUCKET_NODES) as u32);
-        let position =
-            (offset / SLOTS as u32) << 24 | u32::from(ends.type_id.0) << 8 | (offset % SLOTS as u32);
-        bucket.entries.reserve_exact(bucket.count - bucket.entries.len());
-        bucket.entries.push((position, Adjacent::new(neighbor, RelationshipId(id))));
-    });
-    buckets
-}
-
 impl Adjacency {
-    /// Builds the adjacency of all relationships, which is several times as fast as inserting each.
-    pub(crate) fn build(relationships: &Relationships, direction: Direction) -> Self {
-        let (mut buckets, mut pages) = (buckets(relationships, direction), Pages::default());
-        while let Some(number) = buckets.find_from(0, &mut |number, _| Some(number)) {
-            let (first_page, mut bucket) =
-                (number * BUCKET_NODES / SLOTS as u64, std::mem::take(&mut buckets.get_mut(number).entries));
-            buckets.remove(number);
-            // The sort is stable, so relationships with the same neighbor stay in the order of their ids.
-            bucket.sort_by_key(|(position, entry)| {
-                u128::from(*position) << 64 | u128::from(entry.neighbor().0)
-            });
-            for page in bucket.chunk_by(|a, b| a.0 >> 24 == b.0 >> 24) {
-                let blocks = page.chunk_by(|a, b| a.0 >> 8 == b.0 >> 8).map(|block| {
-                    let pairs = block.iter().map(|(position, entry)| (usize::from(*position as u8), *entry));
-                    Block::from_sorted(TypeId((block[0].0 >> 8) as u16), pairs)
-                });
-                *pages.get_mut(first_page + u64::from(page[0].0 >> 24)) =
-                    AdjacencyPage::new(blocks.collect());
-            }
-        }
-        Adjacency { pages }
-    }
-
     pub(crate) fn insert(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) {
         let page = self.pages.get_mut(node.0 / SLOTS as u64);
         if let Some(block) = page.block_mut(type_id) {
@@ -240,6 +180,19 @@ impl Adjacency {
         all.filter(|(_, degree)| *degree > 0)
     }
 
+    /// Visits the degrees of all nodes, grouped by page and type. No degree is 0.
+    pub(crate) fn for_each_block(&self, mut visit: impl FnMut(TypeId, &[(NodeId, u64)])) {
+        let mut degrees = Vec::with_capacity(SLOTS);
+        self.pages.for_each(|number, page| {
+            for block in page.blocks() {
+                let nodes = (0..SLOTS as u64).map(|slot| NodeId(number * SLOTS as u64 + slot));
+                degrees.clear();
+                degrees.extend(nodes.map(|node| (node, block.degree(slot(node)))).filter(|node| node.1 > 0));
+                visit(block.type_id, &degrees);
+            }
+        });
+    }
+
     /// Yields a node's relationships of one type, or of all types if `type_id` is None, as slices.
     #[inline(always)]
     pub(crate) fn chunks(&self, node: NodeId, type_id: Option<TypeId>) -> AdjacencyChunks<'_> {
@@ -276,6 +229,8 @@ impl<'a> Iterator for AdjacencyChunks<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::relationships::Relationships;
+    use crate::{Direction, RelationshipEnds};
 
     const COUNT: u32 = 60_000;
     /// With this factor, the ids use all their bits.
@@ -319,7 +274,9 @@ mod tests {
                 RelationshipEnds { start: node, end: entry.neighbor(), type_id },
             );
         }
-        for old in [inserted, Adjacency::build(&records, Direction::Outgoing)] {
+        let built = |threads| Adjacency::build(&records, Direction::Outgoing, threads);
+        assert_contents(&built(1), 0..COUNT);
+        for old in [inserted, built(3)] {
             let mut new = old.clone();
             for round in 0..3 {
                 for (node, type_id, entry) in (round..COUNT).step_by(3).map(link) {
