@@ -81,14 +81,12 @@ run-lints:
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
 	@$(BIN)/python tools/console.py check
-	@$(CLIPPY) -- -D warnings
+	@$(CLIPPY)$(if $(LINT_ROCKSDB),$(ROCKSDB_FEATURE)) -- -D warnings
 
-# On Debian, RocksDB needs librocksdb-dev and libclang-dev.
-long lint-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= \
+# LINT_ROCKSDB=1 includes that feature. On Debian, it needs librocksdb-dev and libclang-dev.
+ROCKSDB_FEATURE := ,samyama-py/rocksdb
+long run-lints wheel-rocksdb: export ROCKSDB_LIB_DIR ?= \
 	$(dir $(firstword $(wildcard /usr/lib*/librocksdb.so /usr/lib/*/librocksdb.so /usr/local/lib/librocksdb.so)))
-
-lint-rocksdb: $(VENV)/.demo
-	@$(CLIPPY),samyama-py/rocksdb -- -D warnings
 
 licences:
 	@cargo deny --locked check licenses sources

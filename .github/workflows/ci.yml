@@ -22,8 +22,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make verify
-      - run: make lint-rocksdb
+      - run: make verify LINT_ROCKSDB=1
 
   site:
     runs-on: ubuntu-24.04
