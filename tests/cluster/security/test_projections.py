@@ -144,7 +144,7 @@ def test_every_member_reaches_a_projection(cluster: Cluster, read: Read) -> None
         "MATCH (n) RETURN sum(n.d)",
         "",
         bookmarks=[bookmark],
-        tx_metadata={"samyama.read": "stale"},
+        tx_metadata={"samyama.read": "bookmark"},
     ) == [[3.0]]
     read(other, "CALL gds.graph.drop($name)", "shared")
     assert read(first, "RETURN gds.graph.exists($name)", "shared") == [[False]]

@@ -17,6 +17,7 @@ use samyama_raft::GroupId;
 use super::graphs;
 use super::location::{Remote, SubtxLocation};
 use super::subtransaction::{Subtx, SubtxQuery};
+use crate::admit::options::remaining_ms;
 use crate::database::bookmark::merge_bookmarks;
 use crate::failures;
 use crate::limits::GRAPH_IMPORT_BYTES_FREE;
@@ -105,13 +106,11 @@ impl CompositeTransaction {
                 SubtxLocation::Local(Box::new(ContainedSession::new(session)))
             }
         };
-        let remaining =
-            |deadline: Instant| deadline.saturating_duration_since(Instant::now()).as_millis() as u64;
         let options = TransactionOptions {
             database: Some(Arc::clone(database)),
             read_only,
             // 0 means no limit.
-            timeout_ms: Some(self.deadline.map_or(0, |deadline| remaining(deadline).max(1))),
+            timeout_ms: Some(self.deadline.map_or(0, remaining_ms)),
             ..self.options.clone()
         };
         let counters = Arc::clone(&self.counters);
