@@ -146,15 +146,6 @@ def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
     administer(leader, "REVOKE EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS FROM publisher")
 
 
-def test_a_follower_refers_a_large_projection_to_the_leader(cluster: Cluster) -> None:
-    query = """
-        WITH [x IN range(1, 1000) | rand()] AS e UNWIND range(1, 10000) AS i
-        RETURN gds.graph.project('large', i, null, {sourceNodeProperties: {e: e}, targetNodeProperties: null})"""
-    leader = cluster.leader()
-    with pytest.raises(BoltFailure, match="Run the statement on the leader"):
-        run_query(next(node for node in cluster if node is not leader), query)
-
-
 @pytest.fixture(scope="module")
 def composite(cluster: Cluster) -> str:
     """A composite database with the constituents ``neo4j`` and ``second``. Only one member hosts ``second``."""

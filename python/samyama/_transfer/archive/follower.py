@@ -176,7 +176,7 @@ class Follower:
             self.corrupt_logs.pop()
         self.gaps = self._gaps(end)
         # A member may still have the end of a gap.
-        base = min(source.base for source in sources)
+        base = min((source.base for source in sources), default=end)
         if fillable := [(max(first, base + 1), last) for first, last in self.gaps if base < last]:
             for first, last in fillable:
                 self._fetch_again(first, last, sources)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import json
+import re
 import shutil
 import threading
 import time
@@ -114,9 +115,11 @@ def test_a_transaction_of_any_size_fits_and_a_gap_leads_to_a_new_snapshot(source
     earliest = "CALL samyama.history.range() YIELD earliest"
     while administer(source.node, earliest, db=source.name).rows[0][0] < large + 2:
         lost.append(source.write("UNWIND range(1, 2000) AS i CREATE ({i: i})"))
-    kept = administer(source.node, earliest, db=source.name).rows[0][0]
-    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
-    assert f"films: transactions {large + 1} to {kept}" in run(*once, code=1)
+    seen = administer(source.node, earliest, db=source.name).rows[0][0]
+    output = run("archive", source.cluster.uri, "--to", source.store, "--once", code=1)
+    # Eviction runs in the background, and may have continued since.
+    [kept] = map(int, re.findall(rf"has gaps. films: transactions {large + 1} to (\d+)", output))
+    assert kept >= seen
     for number in (before, large, kept, lost[-2], lost[-1]):
         assert source.fingerprint(Target(number + 1)) == source.fingerprints[number]
     with pytest.raises(CorruptBackup, match=f"recoverable point is transaction {large} "):
