@@ -7,6 +7,7 @@ pub(crate) mod descriptor;
 pub(crate) mod errors;
 pub mod names;
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use samyama_graph::fulltext::{Analyzer, DEFAULT_ANALYZER};
@@ -72,6 +73,11 @@ fn entity(kind: EntityType, label: &Arc<str>, context: &mut Context<'_>) -> Resu
 }
 
 fn keys_of(names: &[Arc<str>], context: &mut Context<'_>) -> Result<Vec<KeyId>, ExecError> {
+    let mut seen = HashSet::new();
+    if let Some(key) = names.iter().find(|key| !seen.insert(*key)) {
+        let message = format!("The property `{key}` occurs more than once in this index or constraint.");
+        return Err(ExecError::semantic_error("RepeatedPropertyInCompositeSchema", message));
+    }
     names.iter().map(|key| context.intern_key(key)).collect()
 }
 
