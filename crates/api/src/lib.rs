@@ -210,6 +210,11 @@ pub trait Session: Send + 'static {
     fn delivery_failure(&self, cause: Failure) -> Failure {
         cause
     }
+    /// Returns the error to report if a request of an explicit transaction fails. Its procedures may have committed,
+    /// so a protocol passes each failure of its own through this method, before it calls `reset`.
+    fn transaction_failure(&self, cause: Failure) -> Failure {
+        cause
+    }
     /// Commits the transaction. See [`TransactionOptions::forward`] for `forward`.
     fn commit(&mut self, forward: Value) -> impl Future<Output = Result<CommitReply, Failure>> + Send;
     fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;

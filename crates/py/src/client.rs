@@ -377,8 +377,13 @@ impl Client {
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
         self.with_connection(py, async |connection| {
             connection.client.send_rollback();
-            connection.send().await?;
-            connection.read_response(None).await.map(|_| ())
+            let ending = async {
+                connection.send().await?;
+                connection.read_response(None).await.map(|_| ())
+            };
+            tokio::time::timeout(RESET_TIMEOUT, ending)
+                .await
+                .unwrap_or(Err(CallError::TimedOut(RESET_TIMEOUT)))
         })
     }
 

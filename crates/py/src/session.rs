@@ -191,7 +191,7 @@ impl Session {
     }
 
     fn rollback(&self, py: Python<'_>) -> PyResult<()> {
-        self.with_session(py, async |session| session.rollback().await)
+        self.if_open(py, async |session| session.rollback().await).map(drop)
     }
 
     /// Interrupts the call running on another thread without waiting for it. All calls fail until `reset`.

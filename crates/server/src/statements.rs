@@ -366,6 +366,10 @@ impl Session for MeteredSession {
         self.session.delivery_failure(cause)
     }
 
+    fn transaction_failure(&self, cause: Failure) -> Failure {
+        self.session.transaction_failure(cause)
+    }
+
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let reply = self.session.commit(forward).await;
         self.discard_all();

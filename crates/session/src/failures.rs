@@ -182,6 +182,18 @@ pub fn rows_too_large() -> Failure {
     )
 }
 
+/// Returns the cause that a message states, without its advice to retry or its claim that nothing was committed.
+fn reason_of(failure: &Failure) -> String {
+    let sentence = failure.message.split(". ").next().unwrap_or_default();
+    let reason = sentence
+        .trim_start_matches("Run the transaction again: ")
+        .trim_start_matches("Nothing was done: ")
+        .trim_end_matches('.')
+        .trim_end_matches("; nothing was committed")
+        .trim_end_matches("; nothing was done");
+    format!("{reason}.")
+}
+
 /// The write committed, but its result cannot be delivered. `pipelined` later statements were already
 /// submitted.
 pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
@@ -189,9 +201,7 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
     if pipelined > 0 {
         message += &format!(" The next {pipelined} statements on this connection may be committed too.");
     }
-    // The rest of the message may claim that the statement had no effect, or advise a retry.
-    let reason = cause.message.split_inclusive(". ").next().unwrap_or_default().trim_end();
-    message += &format!(" Its result could not be delivered: {reason}");
+    message += &format!(" Its result could not be delivered: {}", reason_of(cause));
     Failure::new(codes::COMMIT_FAILED, gql::OUTCOME_UNKNOWN, message).reporting_commit()
 }
 
@@ -201,6 +211,7 @@ pub fn after_partial_commit(mut failure: Failure, note: &str) -> Failure {
     let is_retryable = failure.is_transient() || failure.code == codes::NOT_A_LEADER;
     if is_retryable || failure.is_terminated() {
         failure.code = codes::EXECUTION_FAILED.into();
+        failure.message = format!("Failed after a commit: {}", reason_of(&failure));
     }
     failure.message += &format!(" ({note})");
     failure.reporting_commit()

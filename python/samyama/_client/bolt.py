@@ -104,7 +104,15 @@ class BoltBackend:
         return bookmark
 
     def rollback(self) -> None:
-        self.reset()
+        """Unlike a reset, this tells the server that the transaction is not about to be retried."""
+        if self._connection is None:
+            return
+        try:
+            self._connection.call(_core.Client.rollback)
+        except (*NETWORK_ERRORS, SamyamaError):
+            self.reset()
+        else:
+            self._release()
 
     def interrupt(self) -> None:
         with self._lock:

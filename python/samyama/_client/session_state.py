@@ -115,12 +115,8 @@ class SessionState:
         if self.transaction is None:
             return
         self.transaction = None
-        is_streaming = bool(self._streaming())
         self._end_results("the transaction was rolled back")
-        if is_streaming:
-            self._backend.reset()
-        else:
-            self._backend.rollback()
+        self._backend.rollback()
 
     def interrupt(self) -> None:
         """Interrupt the call that is running on another thread. It fails unless it has already succeeded."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -19,7 +20,7 @@ from tests.cluster.security.tenants import (
 
 from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
-from samyama.testing.bolt import BoltFailure
+from samyama.testing.bolt import BoltFailure, Structure
 
 pytestmark = pytest.mark.cluster
 
@@ -287,9 +288,38 @@ def test_a_transaction_is_not_retryable_after_a_procedure_has_committed(
         connection.run("RETURN randomUUID()")
         Admin(leader.http).transfer_leadership(successor.id)
         wait_until("the leadership transfer", lambda: cluster.leader() is successor)
-        with pytest.raises(BoltFailure, match=r"ExecutionFailed.*not rolled back"):
+        with pytest.raises(BoltFailure, match=r"ExecutionFailed.*not rolled back") as raised:
             connection.run("RETURN 1")
+    assert not re.search("again|nothing was", str(raised.value), re.IGNORECASE)
     assert administer(follower, "MATCH (n:Batch) DELETE n RETURN count(*)").rows == [[1]]
+
+
+def test_a_rejected_message_also_reports_what_a_procedure_has_committed(cluster: Cluster) -> None:
+    with connect(cluster.leader()) as connection:
+        for is_after_commits in (True, False):
+            connection.begin()
+            if is_after_commits:
+                connection.run("CALL apoc.periodic.iterate('RETURN 1', 'CREATE (n) DELETE n', {})")
+            with pytest.raises(BoltFailure) as raised:
+                connection.run("RETURN $p", {"p": Structure(ord("Z"), [])})
+            assert ("not rolled back" in str(raised.value)) == is_after_commits
+            connection.reset()
+
+
+def test_a_proxied_transaction_is_not_retryable_after_a_procedure_has_committed(
+    cluster: Cluster,
+) -> None:
+    administer(cluster.nodes[0], "CREATE DATABASE solo TOPOLOGY 1 PRIMARY WAIT")
+    host = cluster.leader(database="solo")
+    other = next(node for node in cluster if node is not host)
+    with connect(other) as connection:
+        connection.begin()
+        connection.run("USE solo CALL apoc.periodic.iterate('RETURN 1', 'CREATE ()', {})")
+        cluster.links.reset(host.id, other.id)
+        with pytest.raises(BoltFailure, match="not rolled back") as raised:
+            connection.run("USE solo RETURN 1")
+    assert "Transient" not in raised.value.code
+    administer(host, "DROP DATABASE solo")
 
 
 @both_routes

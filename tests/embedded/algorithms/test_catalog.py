@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -180,6 +181,18 @@ def test_a_single_row_may_replace_its_projection(db: samyama.Database, write: st
         db.execute(f"UNWIND [1, 2] AS row CALL gds.graph.drop('g') YIELD schema {replace}")
 
 
+@pytest.mark.parametrize("before", ["", WRITE, "CALL () { CREATE () } IN TRANSACTIONS"])
+@pytest.mark.parametrize("after", [WRITE, "CALL () { CREATE () } IN TRANSACTIONS OF 1 ROW"])
+def test_rows_that_begin_after_a_replacement_read_it(
+    db: samyama.Database, before: str, after: str
+) -> None:
+    statement = f"""
+        CALL gds.graph.project('g', '*', '*') YIELD nodeCount {before} WITH nodeCount
+        {REPLACE.replace("range(1, 3)", "[2]")} UNWIND [1, 2] AS row {after} WITH row ORDER BY row
+        CALL gds.graph.list('g') YIELD relationshipCount RETURN relationshipCount"""
+    assert db.execute(statement).value() == [2, 2]
+
+
 @pytest.mark.parametrize(
     "statement",
     [
@@ -205,20 +218,57 @@ def test_a_python_function_does_not_read_ahead_of_a_replaced_projection(
     db.register(same)
     rest = "WITH test.same(t) AS t CALL gds.graph.list('g') YIELD relationshipCount"
     assert db.execute(f"{REPLACE} {rest} RETURN relationshipCount").value() == [1, 2, 3]
+    db.execute("CALL gds.graph.drop('g')")
+    project = REPLACE.replace("OPTIONAL CALL gds.graph.drop('g', false) YIELD graphName", "")
+    drop = "CALL gds.graph.drop('g') YIELD graphName"
+    assert db.execute(f"{project} {rest} {drop} RETURN relationshipCount").value() == [1, 2, 3]
+    # The planner cannot see this drop.
+    hidden = REPLACE.replace("UNWIND range(1, 3) AS t", "WITH $t AS t") + " RETURN 1 AS one"
+    with pytest.raises(SamyamaError, match="Use a different name for each row"):
+        db.execute(
+            f"UNWIND [1, 2] AS t CALL apoc.cypher.run($hidden, {{t: t}}) YIELD value {rest} RETURN t",
+            hidden=hidden,
+        )
 
 
-def test_a_composite_subquery_reads_the_projection_of_its_row(db: samyama.Database) -> None:
+@pytest.fixture
+def composite(db: samyama.Database) -> Iterator[samyama.Session]:
     db.execute("CREATE COMPOSITE DATABASE all WAIT")
     db.execute("CREATE ALIAS all.one FOR DATABASE neo4j")
-    replace = REPLACE.replace("UNWIND range(1, 3) AS t", "")
-    query = f"""
-        UNWIND range(1, 3) AS t CALL (t) {{ USE all.one {replace} RETURN 1 AS one }}
-        CALL (t) {{ USE all.one CALL gds.graph.list('g') YIELD relationshipCount RETURN relationshipCount AS count }}
-        RETURN count"""
     with db.session(database="all") as session:
-        assert session.run(query).value() == [1, 2, 3]
+        yield session
 
 
+def test_a_composite_subquery_never_reads_the_projection_of_a_later_row(
+    composite: samyama.Session,
+) -> None:
+    def for_each_row(*subqueries: str) -> list[object]:
+        calls = " ".join(f"CALL (t) {{ USE all.one {subquery} }}" for subquery in subqueries)
+        return composite.run(f"UNWIND range(1, 3) AS t {calls} RETURN n").value()
+
+    project = "MATCH (a {t: t})-->(b) RETURN gds.graph.project('g', a, b) AS graph"
+    count = "CALL gds.graph.list('g') YIELD relationshipCount RETURN relationshipCount AS n"
+    drop = "CALL gds.graph.drop('g', false) YIELD graphName RETURN count(*) AS dropped"
+    assert for_each_row(project, count, drop) == [1, 2, 3]
+    with pytest.raises(SamyamaError, match="Move both into one subquery"):
+        for_each_row(drop, project, count)
+
+
+def test_a_composite_transaction_projects_and_then_writes(
+    db: samyama.Database, composite: samyama.Session
+) -> None:
+    with composite.begin_transaction() as transaction:
+        for statement in (
+            "MATCH (n) RETURN count(n)",
+            "CALL gds.graph.project('g', 'Hub', '*')",
+            "CALL gds.degree.stream('g') YIELD score CREATE (:Score)",
+        ):
+            transaction.run(f"USE all.one {statement}").consume()
+        transaction.commit()
+    assert db.execute("MATCH (s:Score) RETURN count(s)").value() == [3]
+
+
+@pytest.mark.usefixtures("composite")
 def test_a_failure_undoes_a_projection_and_a_rollback_does_not(db: samyama.Database) -> None:
     project, exists = "CALL gds.graph.project('g', '*', '*')", "RETURN gds.graph.exists('g')"
     for failing in ("RETURN 1 / 0", "RETURN unknown"):
@@ -228,10 +278,26 @@ def test_a_failure_undoes_a_projection_and_a_rollback_does_not(db: samyama.Datab
                 transaction.run(failing).consume()
             transaction.close()
         assert db.execute(exists).value() == [False]
-    with db.begin() as transaction:
-        transaction.run(project).consume()
-        transaction.rollback()
-    assert db.execute(exists).value() == [True]
+    with samyama.connect(db.serve().uri) as remote:
+        for client, use in itertools.product((db, remote), ("", "USE all.one")):
+            with client.session(database="all" if use else "neo4j") as session:
+                transaction = session.begin_transaction()
+                transaction.run(f"{use} {project}").consume()
+                streaming = transaction.run("UNWIND range(1, 100000) AS i RETURN i")
+                transaction.rollback()
+            assert streaming.closed()
+            db.execute("CALL gds.graph.drop('g')")
+
+
+def test_a_configured_timeout_starts_again_after_each_batch_but_the_clients_does_not() -> None:
+    iterate = """CALL apoc.periodic.iterate('UNWIND range(1, $n) AS i RETURN i',
+        'CALL apoc.util.sleep(10) CREATE ()', {batchSize: 1, params: {n: $n}}) YIELD total RETURN total"""
+    with samyama.open(settings={"limits.query_timeout_ms": 2_000}) as db:
+        with db.begin() as transaction:
+            assert transaction.run(iterate, n=210).value() == [210]
+            transaction.commit()
+        with pytest.raises(SamyamaError, match="timed out"):
+            db.execute(samyama.Query(iterate, timeout=2.1), n=1_000)
 
 
 def test_a_stream_after_a_write_is_not_buffered() -> None:

@@ -377,7 +377,8 @@ where
             Some(attached) if self.state == ConnectionState::Streaming => {
                 attached.session.delivery_failure(failure.clone())
             }
-            _ => failure.clone(),
+            Some(attached) => attached.session.transaction_failure(failure.clone()),
+            None => failure.clone(),
         };
         let start = begin_message(&mut self.messages);
         Encoder::new(&mut self.messages).structure(tag::FAILURE, 1);

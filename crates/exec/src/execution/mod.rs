@@ -11,6 +11,7 @@ use samyama_graph::{Effect, Map, SchemaBuild, Value};
 
 use self::runner::Runner;
 use crate::expression::{Context, transfer};
+use crate::interface::run_state::Barrier;
 use crate::reads::ReadRecorder;
 use crate::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, IdLease, IsolationLevel, Limits,
@@ -70,6 +71,8 @@ pub struct Execution<'a> {
     batch_rows: usize,
     /// Rows returned so far.
     rows: u64,
+    /// Never released: the result rows wait for the next part of the query, if there is one.
+    output: Barrier,
     is_finished: bool,
     /// An error that occurred after the rows of the last batch. The next call of `next` returns it.
     failure: Option<ExecError>,
@@ -117,6 +120,7 @@ impl<'a> Execution<'a> {
             slots: plan.root().slots.iter().map(|slot| *slot as usize).collect(),
             batch_rows: BATCH_ROWS_FIRST,
             rows: 0,
+            output: Barrier::default(),
             is_finished: false,
             failure: None,
         })
@@ -159,6 +163,7 @@ impl<'a> Execution<'a> {
                     break;
                 }
             }
+            self.output.hold_row(&self.context.caller.waits.run);
             let row = self.slots.iter().map(|slot| &self.row[*slot]);
             batch.bytes += crate::row_size::row_bytes(row.clone(), &self.context)?;
             row.clone().try_for_each(|value| self.context.depend_on_entities(value, Read::Content))?;

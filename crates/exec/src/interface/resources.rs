@@ -127,6 +127,7 @@ pub struct GraphQuery {
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
     pub writes: bool,
+    pub uses_projections: bool,
 }
 
 impl GraphQuery {

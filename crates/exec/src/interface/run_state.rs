@@ -14,11 +14,13 @@ static NEXT_STATEMENT: AtomicU64 = AtomicU64::new(0);
 pub struct RunState {
     statement: OnceLock<u64>,
     pipeline: u64,
+    pipeline_rows: u64,
     /// If the statement is one call of a statement on another member, the position of that call.
     relayed: Option<Box<RunPosition>>,
     write_runs: AtomicU64,
     calls: AtomicU64,
     held_calls: AtomicU64,
+    barriers: AtomicU64,
     cache: Mutex<Option<Box<dyn Any + Send>>>,
     undo: Mutex<Option<Box<dyn FnOnce() + Send>>>,
 }
@@ -29,6 +31,8 @@ pub struct RunPosition {
     pub process: u64,
     /// Numbers the pipelines and batches of a query that runs in several transactions.
     pub pipeline: u64,
+    /// How many rows have passed through the pipeline, and wait for its end.
+    pub pipeline_rows: u64,
     /// Unique in that process.
     pub statement: u64,
     /// How often the writer has started the statement. It is 0 for a read, which never conflicts.
@@ -37,6 +41,8 @@ pub struct RunPosition {
     pub call: u64,
     /// How many of the directly preceding calls ran while a [`Barrier`] held earlier rows, which it has now released.
     pub held_calls: u64,
+    /// How many barriers hold rows now.
+    pub barriers: u64,
 }
 
 impl RunPosition {
@@ -44,8 +50,9 @@ impl RunPosition {
     pub const PARAMETER: &str = "\0position";
 
     pub fn to_value(self) -> Value {
-        let Self { process, pipeline, statement, write_runs, call, held_calls } = self;
-        let numbers = [process, pipeline, statement, write_runs, call, held_calls];
+        let Self { process, pipeline, pipeline_rows, statement, write_runs, call, held_calls, barriers } =
+            self;
+        let numbers = [process, pipeline, pipeline_rows, statement, write_runs, call, held_calls, barriers];
         numbers.map(|number| Value::Integer(number.cast_signed())).to_vec().into()
     }
 
@@ -55,12 +62,12 @@ impl RunPosition {
             Value::Integer(number) => Some(number.cast_unsigned()),
             _ => None,
         });
-        let [process, pipeline, statement, write_runs, call, held_calls] =
+        let [process, pipeline, pipeline_rows, statement, write_runs, call, held_calls, barriers] =
             numbers.collect::<Option<Vec<_>>>()?[..]
         else {
             return None;
         };
-        Some(Self { process, pipeline, statement, write_runs, call, held_calls })
+        Some(Self { process, pipeline, pipeline_rows, statement, write_runs, call, held_calls, barriers })
     }
 }
 
@@ -70,11 +77,16 @@ pub(crate) struct Barrier(Option<u64>);
 
 impl Barrier {
     pub(crate) fn hold_row(&mut self, run: &RunState) {
-        self.0.get_or_insert_with(|| run.calls.load(Ordering::Relaxed));
+        self.0.get_or_insert_with(|| {
+            run.barriers.fetch_add(1, Ordering::Relaxed);
+            run.calls.load(Ordering::Relaxed)
+        });
     }
 
     pub(crate) fn release(self, run: &RunState) {
-        let held_calls = self.0.map_or(0, |before| run.calls.load(Ordering::Relaxed) - before);
+        let Some(before) = self.0 else { return };
+        run.barriers.fetch_sub(1, Ordering::Relaxed);
+        let held_calls = run.calls.load(Ordering::Relaxed) - before;
         if held_calls > 0 {
             run.held_calls.fetch_max(held_calls, Ordering::Relaxed);
             *run.cache.lock() = None;
@@ -83,8 +95,8 @@ impl Barrier {
 }
 
 impl RunState {
-    pub fn in_pipeline(pipeline: u64) -> Self {
-        Self { pipeline, ..Self::default() }
+    pub fn in_pipeline(pipeline: u64, pipeline_rows: u64) -> Self {
+        Self { pipeline, pipeline_rows, ..Self::default() }
     }
 
     /// Creates the state of a statement that another member has sent.
@@ -100,10 +112,12 @@ impl RunState {
         RunPosition {
             process: 0,
             pipeline: self.pipeline,
+            pipeline_rows: self.pipeline_rows,
             statement: *self.statement.get_or_init(|| NEXT_STATEMENT.fetch_add(1, Ordering::Relaxed)),
             write_runs: self.write_runs.load(Ordering::Relaxed),
             call: self.calls.fetch_add(1, Ordering::Relaxed),
             held_calls: self.held_calls.swap(0, Ordering::Relaxed),
+            barriers: self.barriers.load(Ordering::Relaxed),
         }
     }
 
@@ -118,6 +132,7 @@ impl RunState {
             undo();
         }
         self.write_runs.fetch_add(1, Ordering::Relaxed);
+        self.barriers.store(0, Ordering::Relaxed);
         *self.cache.lock() = None;
     }
 

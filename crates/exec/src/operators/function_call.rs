@@ -7,6 +7,7 @@ use samyama_graph::Value;
 use super::procedure::{CallContext, all_rows};
 use super::{RowOperator, Source};
 use crate::expression::{Context, Expression};
+use crate::interface::run_state::Barrier;
 use crate::row_size::row_bytes;
 use crate::{ExecError, Read};
 
@@ -29,6 +30,7 @@ impl FunctionCall {
     /// `row` holds the last row of the previous batch, where the input left off.
     fn next_batch(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let (mut rows, mut calls, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut barrier = Barrier::default();
         while rows.len() < BATCH_ROWS && bytes < BATCH_BYTES && !self.has_input_ended {
             self.has_input_ended = !self.input.next(row, context)?;
             if !self.has_input_ended {
@@ -37,8 +39,10 @@ impl FunctionCall {
                 bytes += row_bytes(arguments.iter().chain(&*row), context)?;
                 calls.push(Value::from(arguments));
                 rows.push(row.to_vec());
+                barrier.hold_row(&context.caller.waits.run);
             }
         }
+        barrier.release(&context.caller.waits.run);
         if !rows.is_empty() {
             let function = context.caller.resources.procedure(&self.name);
             let function = function.filter(|found| found.declaration().is_function);

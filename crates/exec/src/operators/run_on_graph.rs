@@ -24,8 +24,7 @@ pub(super) struct GraphQueryTemplate {
     pub(super) imports: Vec<Arc<str>>,
     pub(super) values: Vec<Expression>,
     pub(super) writes: bool,
-    /// Whether each query must see the effects of the previous ones, and none of the later ones.
-    pub(super) is_sequential: bool,
+    pub(super) uses_projections: bool,
 }
 
 impl GraphQueryTemplate {
@@ -64,6 +63,7 @@ impl GraphQueryTemplate {
                 text,
                 parameters,
                 writes,
+                uses_projections: self.uses_projections,
             };
             constituents.run(query, &context.wait_limits())
         })
@@ -150,7 +150,8 @@ impl RunOnGraph {
 
     /// Sends the queries for the next input rows.
     fn send_query(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        let limit = if self.template.is_sequential { 1 } else { IN_FLIGHT_MAX };
+        // Queries with effects run one at a time, because each must see those of the previous ones only.
+        let limit = if self.template.writes || self.template.uses_projections { 1 } else { IN_FLIGHT_MAX };
         while self.requested.len() < limit && !self.is_exhausted {
             context.step()?;
             self.is_exhausted = !self.input.next(row, context)?;

@@ -54,6 +54,8 @@ pub struct TransactionSettings {
     pub deadline: Option<Instant>,
     /// Whether the client, rather than the configuration, set the timeout.
     pub client_timeout: bool,
+    /// When the client's timeout expires, even if the configured one is shorter.
+    pub client_deadline: Option<Instant>,
     /// Whether the client omitted the database, in which case the resolved name is reported back.
     pub unnamed: bool,
     /// The minimum notification severity: `WARNING`, `INFORMATION` or `OFF`.
@@ -70,6 +72,12 @@ pub struct TransactionSettings {
 }
 
 impl TransactionSettings {
+    /// Returns the deadline after a procedure has committed. The configured timeout starts again, so that a long job
+    /// can finish, but the client's does not.
+    pub fn renewed_deadline(&self) -> Option<Instant> {
+        from_now(self.timeout).into_iter().chain(self.client_deadline).min()
+    }
+
     /// Returns the bookmark of the transaction, if it has read or written at this log index.
     pub fn bookmark_at(&self, index: LogIndex) -> Arc<str> {
         let bookmark = write_bookmark(&self.database.bookmark_prefix, index.max(self.bookmark));
@@ -141,6 +149,7 @@ pub fn check(
     }
     // The operator's limit is a ceiling. A client can only lower it, and 0 means that the client sets none.
     let requested_timeout = options.timeout_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
+    let client_deadline = from_now(requested_timeout);
     let requested_timeout = requested_timeout
         .filter(|requested| node_settings.query_timeout.is_none_or(|ceiling| *requested <= ceiling));
     let timeout = requested_timeout.or(node_settings.query_timeout);
@@ -162,6 +171,7 @@ pub fn check(
         timeout,
         deadline: from_now(timeout),
         client_timeout: requested_timeout.is_some(),
+        client_deadline,
         unnamed: options.database.is_none(),
         severity: options.notifications_minimum_severity.clone(),
         disabled: options.notifications_disabled.clone(),

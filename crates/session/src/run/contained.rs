@@ -100,7 +100,7 @@ impl Session for ContainedSession {
     ) -> Result<RunReply, Failure> {
         let may_commit = self.0.may_commit();
         let done = contained_future(pin!(self.0.run(query, parameters, options))).await;
-        self.outcome(done, may_commit).map_err(|failure| self.0.after_procedure_commits(failure))
+        self.outcome(done, may_commit).map_err(|failure| self.transaction_failure(failure))
     }
 
     async fn pull<R: RecordSink>(
@@ -118,8 +118,7 @@ impl Session for ContainedSession {
             });
             contained_future(pulling).await
         };
-        self.outcome(done, may_commit)
-            .map_err(|cause| self.0.after_procedure_commits(self.delivery_failure(cause)))
+        self.outcome(done, may_commit).map_err(|cause| self.transaction_failure(self.delivery_failure(cause)))
     }
 
     fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
@@ -138,9 +137,15 @@ impl Session for ContainedSession {
         self.0.delivery_failure(cause)
     }
 
+    fn transaction_failure(&self, cause: Failure) -> Failure {
+        self.0.transaction_failure(cause)
+    }
+
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let done = contained_future(pin!(self.0.commit(forward))).await;
-        self.outcome(done, true).map_err(|failure| self.0.after_procedure_commits(failure))
+        let outcome = self.outcome(done, true).map_err(|failure| self.transaction_failure(failure));
+        self.0.has_procedure_commits = false;
+        outcome
     }
 
     async fn rollback(&mut self) -> Result<(), Failure> {

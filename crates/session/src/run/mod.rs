@@ -128,7 +128,6 @@ impl Session for ClientSession {
         if self.open.is_some() {
             return Err(failures::invalid("A transaction is already open on this connection."));
         }
-        self.has_procedure_commits = false;
         self.client.set_impersonated(options.impersonated_user.as_deref());
         self.client.check_available()?;
         let may_write = !options.read_only;
@@ -163,7 +162,6 @@ impl Session for ClientSession {
         let started = Instant::now();
         self.is_committed = false;
         if let Some(options) = &options {
-            self.has_procedure_commits &= self.open.is_some();
             self.client.set_impersonated(options.impersonated_user.as_deref());
         }
         self.check_open()?;
@@ -239,6 +237,16 @@ impl Session for ClientSession {
             return cause;
         }
         failures::after_commit(&cause, self.pipeline.submitted())
+    }
+
+    fn transaction_failure(&self, cause: Failure) -> Failure {
+        if !self.has_procedure_commits || cause.reports_commit() {
+            return cause;
+        }
+        failures::after_partial_commit(
+            cause,
+            "This concerns only uncommitted changes. What procedures have committed is not rolled back.",
+        )
     }
 
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
@@ -359,8 +367,9 @@ impl ClientSession {
         self.results.clear();
         self.pipeline.clear();
         if let Some(mut open) = self.open.take() {
-            // The transaction has failed or lost its connection, and the client may retry it.
-            let ending = if self.has_procedure_commits { Ending::Rollback } else { Ending::Failure };
+            // The client may retry it. A subquery, however, also ends this way when its transaction rolls back.
+            let keeps_effects = self.has_procedure_commits || open.settings.is_subquery;
+            let ending = if keeps_effects { Ending::Rollback } else { Ending::Failure };
             if ending == Ending::Failure {
                 Box::pin(self.client.registration.transaction_handle().undo()).await;
             }
@@ -432,18 +441,16 @@ impl ClientSession {
     /// Records whether the last statement is known to be committed.
     fn set_committed(&mut self, is_committed: bool) {
         self.is_committed = is_committed;
-        self.has_procedure_commits |= is_committed && self.open.is_some();
+        if is_committed {
+            self.record_procedure_commits();
+        }
     }
 
-    /// Keeps a driver from retrying a transaction whose procedures have committed.
-    fn after_procedure_commits(&self, failure: Failure) -> Failure {
-        if !self.has_procedure_commits || failure.reports_commit() {
-            return failure;
+    fn record_procedure_commits(&mut self) {
+        if let Some(open) = &mut self.open {
+            self.has_procedure_commits = true;
+            Arc::make_mut(&mut open.settings).deadline = open.settings.renewed_deadline();
         }
-        failures::after_partial_commit(
-            failure,
-            "What procedures of this transaction have committed is not rolled back.",
-        )
     }
 
     /// Returns the value encoding for this client.

@@ -36,14 +36,14 @@ impl ExplicitTransaction {
 impl ClientSession {
     /// Starts a statement on another member. Returns None if this node runs it.
     pub(super) async fn start_proxied(&mut self, pending: &Pending) -> Result<Option<ResultState>, Failure> {
-        let admitted @ Admitted { query, parameters, prepared, .. } = &pending.admitted;
+        let admitted @ Admitted { prepared, .. } = &pending.admitted;
         let proxied = |qid, auto_commit| ResultState::Proxied {
             qid,
             auto_commit,
             settings: Arc::clone(&admitted.settings),
         };
         if let Some(Mode::Proxied(_, remote)) = self.open.as_mut().map(|open| &mut open.mode) {
-            let qid = remote.run(query, parameters).inspect_err(|_| self.open = None)?;
+            let qid = remote.run_admitted(admitted).inspect_err(|_| self.open = None)?;
             return Ok(Some(proxied(qid, None)));
         }
         let Some(mut remote) = self.choose_remote(admitted).await? else { return Ok(None) };
@@ -51,10 +51,10 @@ impl ClientSession {
             let mut options = pending.options.clone().unwrap_or_default();
             options.read_only |= prepared.plan.kind() == PlanKind::Read && !prepared.plan.is_batched();
             self.client.interrupt.guard(remote.connect(&options, true)).await??;
-            return Ok(Some(proxied(remote.run(query, parameters)?, Some(remote))));
+            return Ok(Some(proxied(remote.run_admitted(admitted)?, Some(remote))));
         };
         self.client.interrupt.guard(remote.connect(&open.options, false)).await??;
-        let qid = remote.run(query, parameters)?;
+        let qid = remote.run_admitted(admitted)?;
         open.mode = Mode::Proxied(admitted.remote.clone(), remote);
         self.open = Some(open);
         Ok(Some(proxied(qid, None)))
@@ -111,7 +111,11 @@ impl ClientSession {
         let pulled = self.client.interrupt.guard(Box::pin(pulling)).await;
         let pulled =
             pulled.map(|pulled| pulled.unwrap_or_else(|_| Err(failures::timed_out(settings.client_timeout))));
-        self.is_committed |= remote.commits_on_pull() && matches!(pulled, Ok(Ok(_)));
+        // After a failure, only the other member knows what was committed, and the failure says so.
+        if remote.commits_on_pull() && !matches!(pulled, Ok(Err(_))) {
+            self.is_committed |= self.open.is_none() && pulled.is_ok();
+            self.record_procedure_commits();
+        }
         pulled.map_err(|_| self.interrupted())?
     }
 }

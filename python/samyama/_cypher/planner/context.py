@@ -54,6 +54,8 @@ class Context:
         self.has_long_paths = False
         #: Some clause writes, perhaps one that is not planned yet. It is only set on a composite database.
         self.statement_writes = False
+        #: A subquery on a constituent of a composite database has dropped a GDS projection.
+        self.has_constituent_drop = False
         #: The statement calls a volatile function, such as rand().
         self.has_volatile_call = False
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.

@@ -8,7 +8,7 @@ from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.tree import walk
 
-__all__ = ["calls_gds", "is_drop", "uses_projections"]
+__all__ = ["calls_gds", "has_drop", "is_drop", "uses_projections"]
 
 _DROP = re.compile(r"gds\.graph\.(\w+\.)?drop", re.IGNORECASE)
 _FUNCTIONS = ("gds.graph.", "gds.util.nodeproperty")
@@ -17,6 +17,10 @@ _FUNCTIONS = ("gds.graph.", "gds.util.nodeproperty")
 def is_drop(procedure: str) -> bool:
     """Returns whether a procedure drops a projection or a part of one. Only then can rows share a name."""
     return _DROP.fullmatch(procedure) is not None
+
+
+def has_drop(tree: ast.Node) -> bool:
+    return any(isinstance(node, ast.ProcedureCall) and is_drop(node.name) for node in walk(tree))
 
 
 def calls_gds(tree: ast.Node) -> bool:

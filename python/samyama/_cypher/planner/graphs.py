@@ -14,7 +14,7 @@ from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.planner.expressions import Lowering
-from samyama._cypher.planner.gds import calls_gds
+from samyama._cypher.planner.gds import calls_gds, has_drop
 from samyama._cypher.planner.patterns import Patterns
 from samyama._cypher.planner.procedures import is_write as is_write_call
 from samyama._cypher.planner.projection import Column
@@ -56,6 +56,14 @@ def plan_on_graph(
         if isinstance(node, ast.Parameter):
             context.use_parameter(node.name)
     parameters = {node.name for node in walk(part) if isinstance(node, ast.Parameter)}
+    # Each subquery is a statement of its own, so nothing would notice that a later row has replaced a projection.
+    if context.has_constituent_drop and calls_gds(part):
+        context.not_supported(
+            part,
+            "On a composite database, a subquery cannot use GDS after another one has dropped a projection."
+            " Move both into one subquery",
+        )
+    context.has_constituent_drop |= not top and has_drop(part)
     is_write = writes(context, part)
     context.writes = context.writes or is_write
     columns = _columns(context, part, top=top)

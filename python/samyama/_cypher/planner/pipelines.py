@@ -11,10 +11,9 @@ from itertools import count, groupby, takewhile
 
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
-from samyama._cypher.planner.gds import calls_gds, is_drop
+from samyama._cypher.planner.gds import calls_gds, has_drop
 from samyama._cypher.planner.graphs import writes
 from samyama._cypher.semantic.aggregation import find_aggregate
-from samyama._cypher.tree import walk
 
 __all__ = ["commits", "pipelined_clauses", "starts_stage"]
 
@@ -38,11 +37,7 @@ def starts_stage(context: Context, clauses: list[ast.Clause], pipelined: set[int
 
 def pipelined_clauses(context: Context, clauses: list[ast.Clause]) -> set[int]:
     """Returns their positions."""
-    if not any(
-        isinstance(node, ast.ProcedureCall) and is_drop(node.name)
-        for clause in clauses
-        for node in walk(clause)
-    ):
+    if not any(map(has_drop, clauses)):
         return set()
     committing = {at for at, clause in enumerate(clauses) if commits(context, clause)}
     found: set[int] = set()

@@ -27,15 +27,12 @@ class _Position(NamedTuple):
     query: int = -1
     process: int = 0
     pipeline: int = -1
+    pipeline_rows: int = 0
     statement: int = -1
     write_runs: int = 0
     call: int = 0
     held_calls: int = 0
-
-    @property
-    def scopes(self) -> frozenset[tuple[str, int]]:
-        """All rows leave a scope before the first one enters the next."""
-        return frozenset({("pipeline", self.pipeline), ("statement", self.statement)})
+    barriers: int = 0
 
     def was_held_during(self, earlier: _Position) -> bool:
         return earlier.statement == self.statement and self.call - earlier.call <= self.held_calls
@@ -53,13 +50,18 @@ class _Change(NamedTuple):
 @dataclass
 class _Insertion:
     position: _Position
-    #: The scopes in which an earlier row has inserted the same key.
-    shared: frozenset[tuple[str, int]]
+    #: Whether the query has inserted the same key before.
+    is_replacement: bool
     #: Whether it has replaced the entry of a row that was still waiting in a sort, for example.
     is_premature: bool = False
 
     def is_current_at(self, position: _Position) -> bool:
-        return not self.is_premature and self.shared <= position.scopes
+        """Rows that waited during a replacement continue in the next statement or pipeline."""
+        made_at = self.position
+        is_outdated = (made_at.barriers > 0 and made_at.statement != position.statement) or (
+            made_at.pipeline_rows > 0 and made_at.pipeline != position.pipeline
+        )
+        return not (self.is_replacement and (self.is_premature or is_outdated))
 
 
 #: The last insertions of a query, by the id of the table and by key.
@@ -101,9 +103,7 @@ class _TransactionLog:
             self.insertions = relayed.get(position)
         for insertions in self.insertions.values() if position.held_calls else ():
             for insertion in insertions.values():
-                insertion.is_premature |= bool(insertion.shared) and position.was_held_during(
-                    insertion.position
-                )
+                insertion.is_premature |= position.was_held_during(insertion.position)
 
     def forget(self, removal: _Change) -> None:
         """A read frees what it drops at once, so that cannot be undone."""
@@ -135,12 +135,7 @@ class UndoLog:
             return False
         self._record(_Change(table, key, value, (), is_added=True))
         insertions, position = self._log.insertions.setdefault(id(table), {}), self._position
-        earlier = insertions[key].position if key in insertions else _Position()
-        shared = position.scopes & earlier.scopes
-        if position.write_runs and earlier.write_runs:
-            # Each batch of IN TRANSACTIONS is a pipeline of its own, yet all batches run before the next clause.
-            shared |= {("pipeline", position.pipeline)}
-        insertions[key] = _Insertion(position, shared)
+        insertions[key] = _Insertion(position, is_replacement=key in insertions)
         if position.process:
             self._relayed.keep(position, self._log.insertions)
         return True

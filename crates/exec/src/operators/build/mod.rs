@@ -150,7 +150,7 @@ impl<'p> OperatorBuilder<'p> {
             imports: o.imports.clone(),
             values: self.compile_all(&o.values)?,
             writes: o.writes,
-            is_sequential: o.writes || o.uses_projections,
+            uses_projections: o.uses_projections,
         };
         let (input, slots) = (self.build(&o.input)?, slots(&o.slots));
         Ok(if o.once {

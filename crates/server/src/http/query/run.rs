@@ -61,6 +61,7 @@ impl Exchange {
                 HttpOutcome::StillOpen { id, expires }
             }
             (outcome, _handle) => {
+                let outcome = outcome.map_err(|failure| session.session.transaction_failure(failure));
                 session.session.reset().await;
                 drop(session);
                 outcome.map_or_else(HttpOutcome::Failed, |end| end.unwrap_or(HttpOutcome::RolledBack))

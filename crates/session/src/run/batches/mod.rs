@@ -54,8 +54,8 @@ struct BatchProgress {
     first_view: Option<View>,
     /// See [`samyama_exec::RunPosition::pipeline`].
     pipeline: u64,
-    /// Whether a stage of the current pipeline has had several input rows.
-    has_several_rows: bool,
+    /// See [`samyama_exec::RunPosition::pipeline_rows`].
+    pipeline_rows: u64,
     counters: Counters,
     /// The log index of the last committed batch, initially the index of the view that part 1 reads.
     index: LogIndex,
@@ -79,14 +79,13 @@ pub(super) fn after_committed_batches(failure: Failure) -> Failure {
     )
 }
 
-/// Returns the deadline of a part that starts now. Each part gets the full timeout, so that a long job can finish.
-/// The exception is a timeout that the client has set for a statement without `IN TRANSACTIONS`.
+/// Returns the deadline of a part that starts now. With `IN TRANSACTIONS`, any timeout applies to each batch.
 fn part_deadline(pending: &Pending) -> Option<Instant> {
     let Admitted { settings, prepared, .. } = &pending.admitted;
-    if settings.client_timeout && prepared.plan.stages().iter().all(|stage| stage.inner.is_none()) {
-        settings.deadline
-    } else {
+    if prepared.plan.stages().iter().any(|stage| stage.inner.is_some()) {
         from_now(settings.timeout)
+    } else {
+        settings.renewed_deadline()
     }
 }
 
@@ -102,7 +101,7 @@ impl ClientSession {
         let mut progress = BatchProgress {
             output: StageOutput::default(),
             pipeline: 0,
-            has_several_rows: false,
+            pipeline_rows: 0,
             first_view: Some(published.view.clone()),
             counters: Counters::default(),
             index: published.index,
@@ -135,11 +134,8 @@ impl ClientSession {
             let is_discarded = at + 1 == pipelines.len() && !plan.root().input.uses_batch_rows();
             let input = replace(&mut progress.output, StageOutput::new(is_discarded));
             self.run_pipeline(pending, stages, (at > 0).then_some(input), progress).await?;
-            // A single row waits for no other, so the next clauses continue its pipeline.
-            let is_single_row = !take(&mut progress.has_several_rows)
-                && progress.output.rows.len() == 1
-                && stages.iter().all(|stage| stage.inner.is_none());
-            progress.pipeline += u64::from(!is_single_row);
+            progress.pipeline += 1;
+            progress.pipeline_rows = 0;
         }
         Ok(self.finish_batches(pending, progress).await?)
     }
@@ -156,7 +152,6 @@ impl ClientSession {
             let Some((stage, later)) = stages.split_first() else { return Ok(()) };
             // The input stays in memory while the stage produces its own rows.
             let (rows, _charge) = input.map(|input| (input.rows, input.charge)).unzip();
-            progress.has_several_rows |= rows.as_ref().is_some_and(|rows| rows.len() > 1);
             let inputs = match rows {
                 Some(rows) if stage.per_row => rows.into_iter().map(|row| Some(vec![row])).collect(),
                 rows => vec![rows],
@@ -164,6 +159,7 @@ impl ClientSession {
             for rows in inputs {
                 if later.is_empty() {
                     self.run_stage(pending, stage, rows, progress).await?;
+                    progress.pipeline_rows = progress.output.rows.len() as u64;
                 } else {
                     let output = take(&mut progress.output);
                     self.run_stage(pending, stage, rows, progress).await?;
@@ -273,7 +269,7 @@ impl ClientSession {
         progress: &BatchProgress,
     ) -> Statement {
         let mut statement = self.statement(pending, now_ns());
-        statement.waits.run = RunState::in_pipeline(progress.pipeline);
+        statement.waits.run = RunState::in_pipeline(progress.pipeline, progress.pipeline_rows);
         // All parts share one flag, so that an interrupt cancels whichever is running.
         *self.client.interrupt.cancel.lock() = progress.cancel.clone();
         statement.cancel = progress.cancel.clone();
@@ -326,6 +322,7 @@ impl ClientSession {
             self.client.interrupt.guard(Box::pin(tokio::time::sleep(backoff))).await?;
             backoff = (2 * backoff).min(*BATCH_RETRY_BACKOFF.end());
         };
+        progress.pipeline_rows += rows.len() as u64;
         match (outcome, batched.on_error) {
             (BatchOutcome::Committed(result, index, _), _) => {
                 let id = transaction_id(&pending.admitted.settings.database.name, index);
@@ -429,9 +426,7 @@ impl ClientSession {
     /// Runs a query in several transactions, on this node or on the leader.
     pub(super) async fn write_in_batches(&self, mut pending: Pending) -> Result<ResultState, Failure> {
         if let Some(open) = &self.open {
-            // A timeout that the client has set counts from BEGIN.
-            let deadline = open.settings.deadline.filter(|_| open.settings.client_timeout);
-            let timeout_ms = deadline.map(remaining_ms).or(open.options.timeout_ms);
+            let timeout_ms = open.settings.client_deadline.map(remaining_ms);
             pending.options = Some(TransactionOptions { timeout_ms, ..open.options.clone() });
         }
         if pending.admitted.settings.client_key.is_some() {

@@ -6,10 +6,12 @@ use std::time::Instant;
 
 use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions, codes};
 use samyama_base::watch;
+use samyama_exec::PlanMode;
 use samyama_graph::{Map, Value};
 use samyama_raft::MemberId;
 use samyama_replica::catalog::DatabaseRecord;
 
+use crate::admit::Admitted;
 use crate::database::{Database, bookmark_prefix};
 use crate::failures::{self};
 use crate::forward::{ForwardConnection, ForwardError, Forwarder, RecordDigest};
@@ -121,6 +123,8 @@ struct OpenForward {
     is_read_only: bool,
     /// The options of the statement, if there is no explicit transaction.
     auto_commit: Option<TransactionOptions>,
+    /// Whether a statement was sent that commits transactions of its own.
+    has_batches: bool,
 }
 
 impl Remote {
@@ -181,7 +185,18 @@ impl Remote {
 
     /// Returns whether a statement may commit without a COMMIT.
     pub fn commits_on_pull(&self) -> bool {
-        self.open.as_ref().is_some_and(|open| open.auto_commit.is_some() && !open.is_read_only)
+        self.open
+            .as_ref()
+            .is_some_and(|open| open.has_batches || open.auto_commit.is_some() && !open.is_read_only)
+    }
+
+    /// Like [`Self::run`], for a client's own statement.
+    pub fn run_admitted(&mut self, admitted: &Admitted) -> Result<i64, Failure> {
+        let qid = self.run(&admitted.query, &admitted.parameters)?;
+        let has_batches =
+            admitted.prepared.plan.is_batched() && admitted.prepared.plan.mode() != PlanMode::Explain;
+        self.open.iter_mut().for_each(|open| open.has_batches |= has_batches);
+        Ok(qid)
     }
 
     /// Opens the transaction on the first member that accepts it. A write transaction requires the leader.
@@ -238,6 +253,7 @@ impl Remote {
             statements: 1,
             is_read_only: options.read_only,
             auto_commit: None,
+            has_batches: false,
         })
     }
 

@@ -65,18 +65,19 @@ impl ClientSession {
     /// an explicit transaction, commits.
     pub(super) async fn start_on_composite(&mut self, pending: Box<Pending>) -> Result<ResultState, Failure> {
         let settings = Arc::clone(&pending.admitted.settings);
+        let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         let (transaction, started_ns) = match &self.open {
             Some(open) => match &open.mode {
                 Mode::Composite(transaction) => (Arc::clone(transaction), open.started_ns),
                 _ => return Err(invalid("There is no open transaction.")),
             },
             None => {
-                let options = pending.options.clone().unwrap_or_default();
+                let mut options = pending.options.clone().unwrap_or_default();
+                options.read_only |= !is_write;
                 (self.begin_on_composite(&settings, &options), now_ns())
             }
         };
         let is_auto_commit = self.open.is_none();
-        let is_write = pending.admitted.prepared.plan.kind() != PlanKind::Read;
         if is_write || settings.level == ReadLevel::Linearizable {
             // The list of graphs is in `system`, and may have been changed through another member.
             Box::pin(self.client.catch_up_with_system(None)).await?;

@@ -3,7 +3,7 @@
 //! It reads each graph from a fixed snapshot and can write to one graph. Earlier reads of that graph are
 //! replayed on the leader in the write transaction, which fails if their results changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -38,6 +38,8 @@ pub(super) struct SubtxClient {
 #[derive(Default)]
 struct OpenSubtxs {
     reading: BTreeMap<Arc<str>, Subtx>,
+    /// The databases whose subtransactions are open in write mode, even if they have only read.
+    writable: BTreeSet<Arc<str>>,
     writing: Option<Writing>,
     /// The group that each graph or database name resolved to on first use. ALTER ALIAS and CREATE OR REPLACE
     /// DATABASE can change that at any time.
@@ -124,7 +126,7 @@ impl CompositeTransaction {
         let request =
             SubtxQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
         let mut subtxs = self.subtxs.lock();
-        let OpenSubtxs { reading, writing, groups } = &mut *subtxs;
+        let OpenSubtxs { reading, writable, writing, groups } = &mut *subtxs;
         for name in [&graph.name, &graph.database] {
             if *groups.entry(Arc::clone(name)).or_insert(graph.group) != graph.group {
                 return Err(failures::as_error(failures::graph_changed(name)));
@@ -137,17 +139,24 @@ impl CompositeTransaction {
             }
             _ => {}
         }
-        if !query.writes {
-            let open = || self.open(&graph.database, true, None);
-            return Ok(reading.entry(Arc::clone(&graph.database)).or_insert_with(open).submit(request));
-        }
-        let earlier = reading.remove(&graph.database);
-        if earlier.as_ref().is_some_and(Subtx::exceeds_replay_limit) {
-            return Err(ExecError::replay_too_large(&graph.name));
-        }
-        let mut subtx = self.open(&graph.database, false, earlier);
+        // A later write would replay a read-only subtransaction, and repeat its changes to projections.
+        let may_write = !self.options.read_only && writing.is_none();
+        let needs_write_mode = query.writes || (query.uses_projections && may_write);
+        let mut subtx = match reading.remove(&graph.database) {
+            earlier if needs_write_mode && writable.insert(Arc::clone(&graph.database)) => {
+                if earlier.as_ref().is_some_and(Subtx::exceeds_replay_limit) {
+                    return Err(ExecError::replay_too_large(&graph.name));
+                }
+                self.open(&graph.database, false, earlier)
+            }
+            earlier => earlier.unwrap_or_else(|| self.open(&graph.database, true, None)),
+        };
         let rows = subtx.submit(request);
-        *writing = Some(Writing { database: graph.database, graph: graph.name, subtx });
+        if query.writes {
+            *writing = Some(Writing { database: graph.database, graph: graph.name, subtx });
+        } else {
+            reading.insert(graph.database, subtx);
+        }
         Ok(rows)
     }
 

@@ -7,7 +7,7 @@ The rule does not apply where that could call the function for a row that the qu
 - in a part of an expression that is evaluated only for some rows, such as a branch of CASE,
 - below a LIMIT, and in subqueries, which may end before their input.
 
-Nor does it apply above a call that drops a GDS projection, which a later row would replace too early.
+Nor does it apply to a plan that drops a GDS projection, whose rows may take turns using one name.
 """
 
 from __future__ import annotations
@@ -44,6 +44,8 @@ _OPERANDS: dict[type, tuple[str, ...]] = {
 
 
 def apply(source: p.Operator) -> p.Operator:
+    if any(isinstance(part, p.ProcedureCall) and is_drop(part.name) for part in walk_plan(source)):
+        return source
     result: p.Operator = _rewrite(source, may_stop_early=False)
     return result
 
@@ -63,7 +65,7 @@ def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
         may_stop_early = bool(operator.presorted)
     may_stop_early |= isinstance(operator, p.Limit)
     operator = replace(operator, input=_rewrite(operator.input, may_stop_early=may_stop_early))
-    if may_stop_early or _drops_projection(operator.input):
+    if may_stop_early:
         return operator
     match operator:
         case p.Filter(input=source, predicate=p.And(operands=conditions)):
@@ -75,12 +77,6 @@ def _rewrite(operator: Any, *, may_stop_early: bool) -> Any:
             return source if has_call else operator
         case _:
             return _with_calls_below(operator)
-
-
-def _drops_projection(operator: p.Operator) -> bool:
-    return any(
-        isinstance(part, p.ProcedureCall) and is_drop(part.name) for part in walk_plan(operator)
-    )
 
 
 def _with_calls_below(operator: Any) -> Any:
