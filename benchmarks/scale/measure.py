@@ -1,27 +1,24 @@
-"""Measures import, start, memory and latency as a graph grows, before and after routine maintenance.
-
-Each node has three numbers and a string, and five relationships to random nodes. It needs Linux.
-"""
+"""The steps of the benchmark for one graph and one build."""
 
 from __future__ import annotations
 
-import argparse
 import os
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from pathlib import Path
 
 import numpy as np
+import psutil
 import pyarrow as pa
 import pyarrow.compute as pc
 import pyarrow.parquet as pq
 
 from samyama._ops.load_generator import Generator, Load, Random, run_load
-from samyama.testing import Cluster, Node
+from samyama.testing import Cluster, Node, wait_until
+
+__all__ = ["DEGREE", "add_member", "measure", "write_files"]
 
 DEGREE, TIMEOUT_S = 5, 3_600
 #: The allocator returns freed memory within this time.
@@ -80,6 +77,26 @@ def floor_s(files: list[Path], memory_bytes: int) -> float:
     return timed(lambda: ([*map(Path.read_bytes, files)], np.ones(memory_bytes, np.uint8)))
 
 
+def snapshot(cluster: Cluster) -> Figures:
+    """Restart with a setting that makes the next snapshot cover the whole log, and start from that."""
+    node = cluster.nodes[0]
+
+    def write_and_wait() -> None:
+        run(cluster, "CREATE (n) DELETE n")
+        wait_until("a snapshot", lambda: node.status().snapshot_index > applied, TIMEOUT_S)
+
+    applied = node.status().applied_index
+    entries = applied - node.status().snapshot_index + 3
+    cluster.settings["raft"] = {"snapshot_log_entries": entries, "snapshot_log_percent": 0}
+    cluster.write_config(node)
+    node.restart(TIMEOUT_S)
+    run(cluster, *2 * ["CREATE (n) DELETE n"])
+    yield "snapshot, s", timed(write_and_wait)
+    del cluster.settings["raft"]
+    cluster.write_config(node)
+    yield from start("clean start of the same content", cluster)
+
+
 def measure(cluster: Cluster, files: Path, nodes: int) -> Figures:
     node, data = cluster.nodes[0], cluster.nodes[0].directory / "data"
     command = [sys.executable, "-m", "samyama", "import", "--to", str(data)]
@@ -107,32 +124,16 @@ def measure(cluster: Cluster, files: Path, nodes: int) -> Figures:
             raise SystemExit(f"{statement} failed: {report.errors}")
         yield f"{name}: median, µs", report.latency.p50_us
         yield f"{name}: p99, µs", report.latency.p99_us
+    yield from snapshot(cluster)
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("relationships", type=int, nargs="+", help="the size of each graph")
-    parser.add_argument("--baseline", help="where `pip install --target` put a build to compare")
-    options = parser.parse_args()
-    builds = {"baseline": {"PYTHONPATH": options.baseline}} if options.baseline else {}
-    columns: dict[str, dict[str, float]] = {}
-    for relationships in options.relationships:
-        with tempfile.TemporaryDirectory() as files:
-            write_files(Path(files), nodes := relationships // DEGREE)
-            for build, environment in (builds | {"this build": {}}).items():
-                column = columns.setdefault(f"{relationships:,}, {build}", {})
-                with closing(Cluster(1)) as cluster:
-                    cluster.nodes[0].environment |= environment
-                    for name, value in measure(cluster, Path(files), nodes):
-                        print(f"{relationships:,}, {build}: {name}: {value:,.2f}", file=sys.stderr)
-                        column[name] = value
-    print(f"| relationships | {' | '.join(columns)} |\n{'| --- ' * (len(columns) + 1)}|")
-    for name in column:
-        cells = (
-            f"{column[name]:,.{2 if name.endswith(', s') else 0}f}" for column in columns.values()
-        )
-        print(f"| {name} | {' | '.join(cells)} |")
-
-
-if __name__ == "__main__":
-    main()
+def add_member(cluster: Cluster) -> Figures:
+    """Adds a second replica, if it fits. A baseline has neither the procedure nor this peer protocol."""
+    node = cluster.nodes[0]
+    resident_mb = memory_mb(node, "VmRSS")
+    with cluster.driver() as driver:
+        consumers = driver.execute_query("CALL samyama.memory()").records
+    named_bytes = sum(row["bytes"] for row in consumers if row["consumer"] != "other")
+    yield "named consumers, % of resident", named_bytes / 1e4 / resident_mb
+    if 1.3e6 * resident_mb < psutil.virtual_memory().available:
+        yield "add a member, s", timed(lambda: cluster.join(timeout_s=TIMEOUT_S))

@@ -1,0 +1,1 @@
+"""Cost against size, from import to adding a member."""

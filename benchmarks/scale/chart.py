@@ -1,0 +1,53 @@
+"""Draws cost against size on logarithmic axes, with one panel for each figure."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator
+
+from benchmarks.against_neo4j.chart import COLOURS
+
+__all__ = ["draw"]
+
+_FIGURES = (
+    "import, s",
+    "start, s",
+    "start: resident, MB",
+    "snapshot, s",
+    "add a member, s",
+    "point read: median, µs",
+)
+_COLUMNS, _WIDTH, _HEIGHT = 3, 300, 170
+#: The plot inside a panel, in pixels.
+_LEFT, _RIGHT, _TOP, _BOTTOM = 35, 265, 40, 140
+
+
+def draw(results: dict[int, dict[str, float]]) -> str:
+    """Return an SVG document. ``results`` is indexed by the number of relationships and then by figure."""
+    height = 20 + _HEIGHT * math.ceil(len(_FIGURES) / _COLUMNS)
+    lines = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_COLUMNS * _WIDTH} {height}"',
+        ' font-family="sans-serif" font-size="11" text-anchor="middle">',
+        '<title>Cost against size</title><rect width="100%" height="100%" fill="white"/>',
+        f'<text x="450" y="{height - 6}">Relationships. Both axes are logarithmic; the dashed slope is linear growth.</text>',
+    ]
+    for i, name in enumerate(_FIGURES):
+        row, column = divmod(i, _COLUMNS)
+        values = {size: figures[name] for size, figures in results.items() if name in figures}
+        lines.append(f'<g transform="translate({column * _WIDTH} {row * _HEIGHT})">')
+        lines += [*_panel(name, values, min(results), max(results)), "</g>"]
+    return "\n".join([*lines, "</svg>\n"])
+
+
+def _panel(name: str, values: dict[int, float], first: int, last: int) -> Iterator[str]:
+    span, lowest = math.log(last / first) or 1, min(values.values(), default=1)
+    yield f'<text x="{_WIDTH // 2}" y="14" font-weight="bold">{name}</text>'
+    yield f'<path d="M{_LEFT} {_BOTTOM}L{_RIGHT} {_TOP}" stroke="#bbb" stroke-dasharray="4"/>'
+    points = []
+    for size, value in values.items():
+        x = round(_LEFT + (_RIGHT - _LEFT) * math.log(size / first) / span)
+        y = round(_BOTTOM - (_BOTTOM - _TOP) * math.log(value / lowest) / span)
+        points.append(f"{x},{y}")
+        yield f'<text x="{x}" y="{y - 7}">{value:,.{2 if value < 10 else 0}f}</text>'
+        yield f'<text x="{x}" y="{_BOTTOM + 16}" fill="#666">{size / 1e6:g} M</text>'
+    yield f'<polyline points="{" ".join(points)}" fill="none" stroke="{COLOURS[0]}" stroke-width="2"/>'
