@@ -314,7 +314,10 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_corrupt() -> None:
         [node] = cluster.nodes
         for _ in range(35):
             run(cluster, "CREATE ()", "neo4j")
-        wait_until("a snapshot", lambda: node.status().snapshot_index >= 25, TIMEOUT_S)
+        applied = node.status().applied_index
+        wait_until(
+            "the last snapshot", lambda: node.status().snapshot_index > applied - 10, TIMEOUT_S
+        )
         for file in (node.directory / "data/groups/1/snapshots").glob("snap-*[0-9a-f]"):
             with file.open("r+b") as corrupted:
                 corrupted.seek(-12, 2)
