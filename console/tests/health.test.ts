@@ -33,6 +33,7 @@ function member(id: number, change: Partial<Member> = {}): Member {
     archive: [],
     elections: [],
     flushes: [],
+    memory: [],
     slow: [],
     transactions: [],
     ...change,

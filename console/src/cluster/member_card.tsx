@@ -2,7 +2,7 @@
 import { duration } from "../result/outcome.ts";
 import { flushTime, percent } from "./health.ts";
 import { electionsOf, leadersOf } from "./leaders.ts";
-import type { Member } from "./rows.ts";
+import type { Member, MemoryRow } from "./rows.ts";
 import type { ClusterView } from "./watch.ts";
 
 export function bytes(count: bigint | number): string {
@@ -28,6 +28,23 @@ function Meter({ share, name, children }: { share: number; name: string; childre
         <span class={share > 0.9 ? "full" : ""} style={{ width: percent(Math.min(1, share)).replace(" ", "") }} />
       </span>
     </>
+  );
+}
+
+function MemoryConsumers({ rows, total }: { rows: MemoryRow[]; total: number }) {
+  return (
+    <details>
+      <summary>Largest consumers</summary>
+      {rows.map((row) => {
+        const what = row.name === null ? row.consumer : `${row.consumer} ${row.name}`;
+        const name = row.database === null ? what : `${row.database}: ${what}`;
+        return (
+          <Meter key={name} name={name} share={Number(row.bytes) / total}>
+            {`${name}, ${bytes(row.bytes)}`}
+          </Meter>
+        );
+      })}
+    </details>
   );
 }
 
@@ -87,6 +104,7 @@ export function MemberCard({ member, view }: { member: Member; view: ClusterView
             <Meter name="Memory" share={Number(node.memoryUsed) / Number(node.memoryLimit)}>
               {`${bytes(node.memoryUsed)} of ${bytes(node.memoryLimit)}`}
             </Meter>
+            <MemoryConsumers rows={member.memory} total={Number(node.memoryUsed)} />
           </dd>
           {node.diskTotal !== null && node.diskFree !== null && (
             <>

@@ -16,6 +16,13 @@ export interface NodeRow {
   connectionsLimit: bigint;
 }
 
+export interface MemoryRow {
+  database: string | null;
+  consumer: string;
+  name: string | null;
+  bytes: bigint;
+}
+
 export interface ReplicationRow {
   database: string;
   serverId: bigint;
@@ -91,6 +98,8 @@ export interface Member {
   archive: ArchiveRow[];
   elections: ElectionRow[];
   flushes: FlushRow[];
+  /** The largest consumers. */
+  memory: MemoryRow[];
   slow: SlowRow[];
   transactions: TransactionRow[];
 }

@@ -13,6 +13,7 @@ import type {
   FlushRow,
   Member,
   MemberRow,
+  MemoryRow,
   NodeRow,
   ReplicationRow,
   SlowRow,
@@ -71,22 +72,35 @@ function withTimeout<T>(result: Promise<T>): Promise<T> {
 }
 
 async function readMember(member: KnownMember): Promise<Member> {
-  const empty = { replication: [], archive: [], elections: [], flushes: [], slow: [], transactions: [] };
+  const empty = { replication: [], archive: [], elections: [], flushes: [], memory: [], slow: [], transactions: [] };
   try {
-    const [[node], replication, archive, elections, flushes, slow, transactions] = await withTimeout(
-      queryNode<[NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], SlowRow[], TransactionRow[]]>(
+    const [[node], replication, archive, elections, flushes, memory, slow, transactions] = await withTimeout(
+      queryNode<
+        [NodeRow[], ReplicationRow[], ArchiveRow[], ElectionRow[], FlushRow[], MemoryRow[], SlowRow[], TransactionRow[]]
+      >(
         member.bolt,
         "CALL samyama.node()",
         "CALL samyama.replication()",
         "CALL samyama.archive()",
         "CALL samyama.elections()",
         "CALL samyama.flushTimes()",
+        "CALL samyama.memory() YIELD database, consumer, name, bytes RETURN * LIMIT 12",
         "CALL samyama.slowStatements()",
         "SHOW TRANSACTIONS YIELD transactionId, database, username, currentQuery, status, startTime, metaData",
       ),
     );
     const others = transactions.filter((row) => row.metaData.console !== "watch");
-    return { ...member, ...(node && { node }), replication, archive, elections, flushes, slow, transactions: others };
+    return {
+      ...member,
+      ...(node && { node }),
+      replication,
+      archive,
+      elections,
+      flushes,
+      memory,
+      slow,
+      transactions: others,
+    };
   } catch (error) {
     const problem = asProblem(error);
     if (problem.code.startsWith("Neo.")) return { ...member, ...empty, rejection: problem.message };

@@ -1,15 +1,15 @@
 //! Runs an operation on idle cores, with progress reporting and statement cancellation.
 
 use std::cell::{Cell, RefCell};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use samyama_base::allocator::{add_to_balance, balance_bytes, untracked};
+use samyama_exec::ExecError;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Reservation};
 use samyama_graph::Value;
+use samyama_memory::{Consumer, Reservation};
 
 /// Approximate number of nodes and relationships visited between cancellation checks.
 const CHECK_STEPS: usize = 1 << 15;
@@ -96,7 +96,7 @@ impl<'a> Computation<'a> {
         let missing = bytes.saturating_sub(self.spare_bytes.get());
         let step = missing.next_multiple_of(GROWTH_STEP_BYTES);
         if let Some(memory) = self.context.caller().resources.memory.as_ref().filter(|_| step > 0) {
-            self.reserved.borrow_mut().push(Reservation::new(Arc::clone(memory), step)?);
+            self.reserved.borrow_mut().push(memory.reserve(Consumer::Query, step)?);
         }
         self.spare_bytes.set(self.spare_bytes.get() + step - bytes);
         Ok(())

@@ -33,12 +33,10 @@ pub use batch::Batch;
 pub use error::{ErrorKind, ExecError};
 pub use execution::{Concurrency, Execution, Finished};
 pub use interface::id_allocator::{IdAllocator, IdLease};
-pub use interface::memory_waiters::MemoryWaiters;
 pub use interface::procedure;
 pub use interface::resources::{
     CompiledText, Constituents, DatabaseNames, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome,
-    InnerTransactions, QueryCompiler, Reservation, Resources, Scheduler, SharedMemory, SpareCores, SpillFile,
-    SpillSpace,
+    InnerTransactions, QueryCompiler, Resources, Scheduler, SharedMemory, SpareCores, SpillFile, SpillSpace,
 };
 pub use interface::run_state::{RunPosition, RunState};
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};

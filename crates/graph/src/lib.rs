@@ -28,7 +28,7 @@ mod value;
 
 pub use codec::{
     SnapshotBuilder, check_snapshot, decode_effect, decode_value, encode_effect, encode_value,
-    estimate_memory, read_snapshot, write_snapshot,
+    estimate_memory, read_snapshot, read_snapshot_within, write_snapshot,
 };
 pub use compare::Equivalent;
 
@@ -38,6 +38,7 @@ pub use graph::builds::{BuildReservation, BuildRound, SchemaBuild};
 pub use graph::diff::Difference;
 pub use graph::draft::{Draft, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};
+pub use graph::memory_usage::MemoryUsage;
 pub use graph::readers::{LabelReader, PropertyReader};
 pub use graph::size::check_entity_size;
 pub use graph::{Graph, vector};

@@ -106,3 +106,21 @@ fn a_snapshot_that_breaks_a_rule_of_the_graph_is_rejected() {
         |builder: &mut SnapshotBuilder| builder.add_relationship(NodeId(0), NodeId(0), TypeId(2), &[]);
     assert!(error_of(&unknown_type).contains("type 2 is unknown"));
 }
+
+#[test]
+fn a_load_stops_when_it_is_not_admitted_and_never_overestimates() {
+    let bytes = large_snapshot(0).0;
+    let remaining = std::cell::RefCell::new(Vec::new());
+    let record = |bytes| {
+        remaining.borrow_mut().push(bytes);
+        Ok(())
+    };
+    let view = read_snapshot_within(&mut &bytes[..], &record).expect("everything is admitted");
+    let (remaining, actual) = (remaining.into_inner(), view.memory_usage().relationships);
+    assert!(
+        remaining.is_sorted_by(|a, b| a >= b) && (actual / 2..actual).contains(&remaining[0]),
+        "{remaining:?}"
+    );
+    let rejected = read_snapshot_within(&mut &bytes[..], &|_| Err(std::io::ErrorKind::OutOfMemory.into()));
+    assert_eq!(rejected.err().map(|error| error.kind()), Some(std::io::ErrorKind::OutOfMemory));
+}

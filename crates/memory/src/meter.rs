@@ -3,6 +3,7 @@
 //! Container limits come from cgroups. Versions 1 and 2 use different files and can both be mounted. The
 //! limits of all ancestor groups also apply.
 
+use std::fmt;
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -44,6 +45,25 @@ pub struct MemoryLimit {
     pub name: String,
     pub bytes: u64,
     pub available_bytes: u64,
+}
+
+impl fmt::Display for MemoryLimit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "{} has {} MiB, of which {} MiB are left",
+            self.name,
+            self.bytes >> 20,
+            self.available_bytes >> 20
+        )
+    }
+}
+
+/// Returns a limit under which the system would be close to killing this process after another `bytes`.
+pub fn exceeded_limit(bytes: u64) -> Option<MemoryLimit> {
+    // A tenth must stay free. The cap lets a small graph load on a busy machine.
+    let spare_bytes = |limit: &MemoryLimit| (limit.bytes / 10).min(256 << 20);
+    memory_limits().into_iter().find(|limit| limit.available_bytes < spare_bytes(limit).saturating_add(bytes))
 }
 
 /// Returns the limits of the machine and of every cgroup containing this process.

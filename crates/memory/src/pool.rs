@@ -1,44 +1,28 @@
 //! Keeps the process below its memory limit to avoid the OOM killer.
 //!
-//! Tracking every allocation is impractical in a process that also runs Python, so the manager measures
+//! Tracking every allocation is impractical in a process that also runs Python, so the pool measures
 //! actual usage (`meter`) and adds outstanding reservations. Statements, buffered results and partially
-//! received messages reserve memory before using it, and fail if too little is left. See
-//! `docs/architecture/resource_limits.md`.
+//! received messages reserve memory before using it, and fail if too little is left.
 //!
 //! Log entries are always applied, because a follower that rejected one would diverge.
 
-pub mod meter;
-
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use samyama_exec::MemoryWaiters;
 
-use self::meter::Meter;
+use crate::meter::Meter;
+use crate::{Budget, Consumer, MemoryWaiters, Thresholds, limit_bytes};
 
-/// The default limit, as a percentage of machine or container memory. The rest covers transient copies, such
-/// as a large encoded transaction.
-const SHARE_PERCENT: u64 = 80;
-/// The graph may grow while usage is at most this percentage of the limit.
-const GROWTH_PERCENT: u64 = 90;
-/// The growth threshold while deleted entities have not been replaced. Their memory is fragmented and not
-/// returned to the system, so measured usage does not fall. The allocator reuses it for new data, so usage
-/// does not rise either.
-const REFILL_PERCENT: u64 = 96;
-/// The share of the limit that a restore or import leaves below the growth threshold.
-const SEED_RESERVE_PERCENT: u64 = 5;
-/// Deletions are only tracked while more than this share is used. Below it, the graph may grow anyway.
-const DELETIONS_PERCENT: u64 = 70;
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
 const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 /// The allocator retains freed memory for a second. It is purged once per this many measurements.
 const MEASUREMENTS_PER_PURGE: u64 = 12;
 
-/// Above this share of the limit, freed memory is returned before a measurement, but at most once in `PURGE_INTERVAL`.
-const PURGE_PERCENT: u64 = 70;
+/// Under memory pressure, freed memory is returned at most this often.
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
 /// The purge interval while a small node starts.
 const START_PURGE_INTERVAL: Duration = Duration::from_millis(1);
@@ -86,21 +70,25 @@ impl Accounting {
     }
 }
 
-/// Manages the process's memory budget.
-pub struct MemoryManager {
-    pub bytes_max: u64,
+/// The database on whose behalf a consumer holds memory, if any, and the consumer.
+type Holder = (Option<Arc<str>>, Consumer);
+
+/// The memory budget of the process.
+pub struct MemoryPool {
+    pub thresholds: Thresholds,
+    holdings: Mutex<BTreeMap<Holder, u64>>,
     meter: Meter,
     stats: Mutex<Accounting>,
     purged_at: Mutex<Instant>,
-    /// See [`MemoryManager::headroom`].
+    /// See [`MemoryPool::headroom`].
     headroom: AtomicI64,
-    /// See [`MemoryManager::idle_headroom`].
+    /// See [`MemoryPool::idle_headroom`].
     idle_headroom: AtomicU64,
-    /// The peak number of nodes and relationships since `DELETIONS_PERCENT` was reached.
+    /// The peak number of nodes and relationships since memory pressure began.
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
-    pub(crate) waiters: MemoryWaiters,
+    pub waiters: MemoryWaiters,
     rejected: AtomicU64,
     growth_rejected: AtomicU64,
 }
@@ -115,11 +103,12 @@ pub struct MemoryStats {
     pub growth_rejected: u64,
 }
 
-impl MemoryManager {
+impl MemoryPool {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
-        let manager = Self {
-            bytes_max: limit_bytes(bytes_max),
+        let pool = Self {
+            thresholds: Thresholds::new(limit_bytes(bytes_max)),
+            holdings: Mutex::default(),
             meter: Meter::new(),
             stats: Mutex::default(),
             purged_at: Mutex::new(Instant::now()),
@@ -131,15 +120,15 @@ impl MemoryManager {
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
         };
-        manager.with_measurement(|_| ());
-        Arc::new(manager)
+        pool.with_measurement(|_| ());
+        Arc::new(pool)
     }
 
     /// Turns transparent huge pages off for the process if its limit is low. With them, the sparse heap of each thread takes ten times
     /// the memory that its statement is charged for, so a few dozen statements fill a small node.
     pub fn limit_huge_pages(&self) {
         #[cfg(target_os = "linux")]
-        if self.bytes_max < LARGE_NODE_BYTES_MIN
+        if self.thresholds.limit < LARGE_NODE_BYTES_MIN
             && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
         {
             tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
@@ -156,7 +145,7 @@ impl MemoryManager {
                 samyama_base::allocator::purge();
             }
         };
-        if self.bytes_max < LARGE_NODE_BYTES_MIN {
+        if self.thresholds.limit < LARGE_NODE_BYTES_MIN {
             // Without the thread, startup just uses more memory.
             drop(samyama_base::panics::spawn_thread("samyama-purge", purge));
         }
@@ -167,7 +156,7 @@ impl MemoryManager {
     fn with_measurement<T>(&self, read: impl FnOnce(&mut Accounting) -> T) -> T {
         let mut stats = self.stats.lock();
         let mut resident = self.meter.bytes();
-        if resident + stats.reserved > self.bytes_max / 100 * PURGE_PERCENT
+        if resident + stats.reserved > self.thresholds.pressure
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
             samyama_base::allocator::purge();
@@ -184,13 +173,12 @@ impl MemoryManager {
 
     /// Returns the usage above which graphs may not grow.
     fn growth_bytes_max(&self) -> u64 {
-        let percent = if self.may_refill.load(Ordering::Relaxed) { REFILL_PERCENT } else { GROWTH_PERCENT };
-        self.bytes_max / 100 * percent
+        if self.may_refill.load(Ordering::Relaxed) { self.thresholds.refill } else { self.thresholds.growth }
     }
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
     fn record_entity_count(&self, count: impl FnOnce() -> u64) {
-        if self.stats.lock().unreserved <= self.bytes_max / 100 * DELETIONS_PERCENT {
+        if self.stats.lock().unreserved <= self.thresholds.pressure {
             self.entities_peak.store(0, Ordering::Relaxed);
             return self.may_refill.store(false, Ordering::Relaxed);
         }
@@ -199,24 +187,48 @@ impl MemoryManager {
         self.may_refill.store(count < peak, Ordering::Relaxed);
     }
 
-    /// Reserves `bytes`, or returns false if they are not available.
-    pub fn take(&self, bytes: usize) -> bool {
-        self.with_measurement(|stats| {
-            let fits = stats.used().saturating_add(bytes as u64) <= self.bytes_max;
+    /// Like [`Budget::take`], on behalf of a database.
+    pub fn take_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) -> bool {
+        let fits = self.with_measurement(|stats| {
+            let fits = stats.used().saturating_add(bytes as u64) <= self.thresholds.limit;
             if fits {
                 stats.take(bytes as u64);
             }
             fits
-        })
+        });
+        if fits {
+            self.record(database, consumer, bytes.cast_signed());
+        }
+        fits
     }
 
-    /// Reserves `bytes` unconditionally.
-    pub(crate) fn force_reserve(&self, bytes: usize) {
-        self.stats.lock().take(bytes as u64);
+    /// Like [`Budget::force`], on behalf of a database.
+    pub fn force_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
+        if !consumer.is_allocated() {
+            self.stats.lock().take(bytes as u64);
+        }
+        self.record(database, consumer, bytes.cast_signed());
     }
 
-    pub fn release(&self, bytes: usize) {
-        self.stats.lock().release(bytes as u64);
+    /// Like [`Budget::release`], on behalf of a database.
+    pub fn release_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
+        if !consumer.is_allocated() {
+            self.stats.lock().release(bytes as u64);
+        }
+        self.record(database, consumer, -bytes.cast_signed());
+    }
+
+    fn record(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: isize) {
+        let (mut holdings, holder) = (self.holdings.lock(), (database.cloned(), consumer));
+        match holdings.get(&holder).unwrap_or(&0).saturating_add_signed(change_bytes as i64) {
+            0 => holdings.remove(&holder),
+            bytes => holdings.insert(holder, bytes),
+        };
+    }
+
+    /// Returns the bytes that each consumer holds.
+    pub fn holdings(&self) -> Vec<(Holder, u64)> {
+        self.holdings.lock().clone().into_iter().collect()
     }
 
     /// Returns whether writes that grow the graph are rejected, as of the last measurement.
@@ -231,21 +243,21 @@ impl MemoryManager {
 
     /// Returns how much a new database may take. The existing ones must still be able to grow.
     pub fn seed_headroom(&self) -> u64 {
-        (self.headroom().max(0).cast_unsigned()).saturating_sub(self.bytes_max / 100 * SEED_RESERVE_PERCENT)
+        (self.headroom().max(0).cast_unsigned()).saturating_sub(self.thresholds.seed_reserve)
     }
 
     /// Returns the headroom once all reservations are released.
-    pub(crate) fn idle_headroom(&self) -> u64 {
+    pub fn idle_headroom(&self) -> u64 {
         self.idle_headroom.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn measure_headroom(&self) -> i64 {
+    pub fn measure_headroom(&self) -> i64 {
         self.with_measurement(|_| ());
         self.headroom()
     }
 
     /// Returns whether a graph may grow. `bytes` is what the statement has added so far.
-    pub(crate) fn may_grow(&self, bytes: usize) -> bool {
+    pub fn may_grow(&self, bytes: usize) -> bool {
         if bytes < GROWTH_UNMEASURED_BYTES && !self.is_full() {
             return true;
         }
@@ -253,7 +265,7 @@ impl MemoryManager {
         self.with_measurement(|stats| stats.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
     }
 
-    pub(crate) fn record_growth_rejection(&self) {
+    pub fn record_growth_rejection(&self) {
         self.growth_rejected.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -265,7 +277,7 @@ impl MemoryManager {
     pub fn stats(&self) -> MemoryStats {
         let (used_bytes, reserved_bytes) = self.with_measurement(|stats| (stats.used(), stats.reserved));
         MemoryStats {
-            bytes_max: self.bytes_max,
+            bytes_max: self.thresholds.limit,
             used_bytes,
             reserved_bytes,
             rejected: self.rejected.load(Ordering::Relaxed),
@@ -274,13 +286,27 @@ impl MemoryManager {
     }
 }
 
-/// Measures periodically until the manager is dropped.
-pub async fn run_measurements(manager: Weak<MemoryManager>) {
+impl Budget for MemoryPool {
+    fn take(&self, consumer: Consumer, bytes: usize) -> bool {
+        self.take_for(None, consumer, bytes)
+    }
+
+    fn force(&self, consumer: Consumer, bytes: usize) {
+        self.force_for(None, consumer, bytes);
+    }
+
+    fn release(&self, consumer: Consumer, bytes: usize) {
+        self.release_for(None, consumer, bytes);
+    }
+}
+
+/// Measures periodically until the pool is dropped.
+pub async fn run_measurements(pool: Weak<MemoryPool>) {
     for round in 1_u64.. {
         tokio::time::sleep(MEASURE_INTERVAL).await;
-        let Some(manager) = manager.upgrade() else { return };
+        let Some(pool) = pool.upgrade() else { return };
         // Memory that the allocator has not released after a few seconds has been reused.
-        manager.with_measurement(|stats| stats.released -= stats.released / 32);
+        pool.with_measurement(|stats| stats.released -= stats.released / 32);
         if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
             return_freed_memory();
         }
@@ -288,28 +314,19 @@ pub async fn run_measurements(manager: Weak<MemoryManager>) {
 }
 
 /// Tracks the entity count until the node stops.
-pub async fn track_entity_count(manager: Arc<MemoryManager>, count: impl Fn() -> u64) {
+pub async fn track_entity_count(pool: Arc<MemoryPool>, count: impl Fn() -> u64) {
     loop {
-        manager.record_entity_count(&count);
+        pool.record_entity_count(&count);
         tokio::time::sleep(MEASURE_INTERVAL).await;
     }
 }
 
 /// Makes the allocator return freed memory to the system, which it does on thread exit. An idle process would
-/// otherwise keep it forever. The manager cannot tell whether there is any, because startup, bulk writes and
+/// otherwise keep it forever. The pool cannot tell whether there is any, because startup, bulk writes and
 /// deletes all free unreserved memory.
 fn return_freed_memory() {
     // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
-}
-
-/// Returns the memory limit of a node. A setting of 0 selects a share of the machine's or container's memory.
-pub fn limit_bytes(configured: u64) -> u64 {
-    match (configured, meter::memory_limits().into_iter().map(|limit| limit.bytes).min()) {
-        (0, None) => u64::MAX,
-        (0, Some(bytes)) => bytes / 100 * SHARE_PERCENT,
-        (set, _) => set,
-    }
 }
 
 #[cfg(test)]
@@ -360,12 +377,12 @@ mod tests {
 
     #[test]
     fn an_oversized_reservation_reserves_nothing() {
-        let manager = MemoryManager::new(u64::MAX / 2);
-        assert!(manager.take(1 << 30));
-        assert!(!manager.take(usize::MAX));
-        assert!(manager.may_grow(1 << 30));
-        let small = MemoryManager::new(1);
-        assert!(!small.take(1));
+        let pool = MemoryPool::new(u64::MAX / 2);
+        assert!(pool.take(Consumer::Query, 1 << 30));
+        assert!(!pool.take(Consumer::Query, usize::MAX));
+        assert!(pool.may_grow(1 << 30));
+        let small = MemoryPool::new(1);
+        assert!(!small.take(Consumer::Query, 1));
         assert!(!small.may_grow(1), "the process uses more than that already");
     }
 }

@@ -24,13 +24,13 @@ struct WaiterRank {
 }
 
 /// One statement's entry in [`MemoryWaiters`], until it is dropped.
-pub(crate) struct MemoryWaiter {
+pub struct MemoryWaiter {
     table: Arc<Mutex<WaiterTable>>,
     rank: WaiterRank,
 }
 
 impl MemoryWaiters {
-    pub(crate) fn join(&self, held_bytes: usize) -> MemoryWaiter {
+    pub fn join(&self, held_bytes: usize) -> MemoryWaiter {
         let mut table = self.0.lock();
         let rank = WaiterRank { is_waiting: true, held_bytes, id: table.next_id };
         table.next_id += 1;
@@ -38,20 +38,20 @@ impl MemoryWaiters {
         MemoryWaiter { table: Arc::clone(&self.0), rank }
     }
 
-    pub(crate) fn count(&self) -> usize {
+    pub fn count(&self) -> usize {
         self.0.lock().ranks.len()
     }
 }
 
 impl MemoryWaiter {
     /// Returns whether it should keep waiting, because the others are about to free their memory.
-    pub(crate) fn should_keep_waiting(&self) -> bool {
+    pub fn should_keep_waiting(&self) -> bool {
         let table = self.table.lock();
         let mut ranks = table.ranks.iter().rev();
         ranks.next() == Some(&self.rank) && ranks.any(|other| other.held_bytes > 0)
     }
 
-    pub(crate) fn time_out(&mut self) {
+    pub fn time_out(&mut self) {
         let mut table = self.table.lock();
         table.ranks.remove(&self.rank);
         self.rank.is_waiting = false;

@@ -16,10 +16,10 @@ use samyama_base::allocator::untracked;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
 use samyama_graph::Value;
+use samyama_memory::{Consumer, Reservation};
 use samyama_session::node::resources::{SessionState, UndoLog};
 use samyama_session::procedures::may_terminate;
 use samyama_session::run::relay::{await_committed, is_on_leader, leader_state};
-use samyama_session::shares::memory::Charge;
 use tokio::runtime::Handle;
 
 use crate::convert::{Opaque, from_procedure, plain_to_python};
@@ -30,8 +30,7 @@ use crate::lookups::{self, PropertyLookup};
 /// only milliseconds.
 const WRITE_BATCH_VALUES: usize = 8192;
 
-/// The fixed charge per array, covering its name and configuration in Python. Session charges are rounded
-/// down to this size, so a client could evade a smaller charge by opening one session per array.
+/// The fixed charge per array, covering its name and configuration in Python.
 const ARRAY_OVERHEAD_BYTES: usize = 64 << 10;
 
 /// An array or adjacency structure, charged to the user who created it.
@@ -46,7 +45,7 @@ pub struct EngineArray {
     /// The type of the values as GDS names it.
     #[pyo3(get)]
     type_name: &'static str,
-    _charge: Option<Charge>,
+    _charge: Option<Reservation>,
 }
 
 impl EngineArray {
@@ -339,7 +338,7 @@ fn caller(
         Value::String(Arc::clone(&session.database.name)),
         Value::String(security.user_id.clone().unwrap_or_default()),
         Value::String(security.user.clone().unwrap_or_default()),
-        Value::Integer(session.node_context.memory.bytes_max.min(i64::MAX as u64).cast_signed()),
+        Value::Integer(session.node_context.memory.thresholds.limit.min(i64::MAX as u64).cast_signed()),
     ];
     let catalog = leader_state(session, context, || Arc::new(OwnedObject(Some(catalog))))?;
     Ok(AlgorithmReply::List(
@@ -382,7 +381,7 @@ impl AlgorithmReply {
         let _charge = session
             .memory
             .as_ref()
-            .map(|memory| memory.charge(memory_bytes + ARRAY_OVERHEAD_BYTES))
+            .map(|memory| memory.reserve(Consumer::Projection, memory_bytes + ARRAY_OVERHEAD_BYTES))
             .transpose()?;
         Ok(Self::Array(EngineArray { operand, count, memory_bytes, type_name, _charge }))
     }

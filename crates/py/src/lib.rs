@@ -81,7 +81,7 @@ fn prepare_thread() {
 /// Counts the memory of a child process towards `limits.memory_bytes_max`, until it ends.
 #[pyfunction]
 fn meter_process(pid: u32) {
-    samyama_session::memory::meter::include_process(pid);
+    samyama_memory::meter::include_process(pid);
 }
 
 #[pyfunction]

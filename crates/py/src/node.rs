@@ -185,5 +185,5 @@ impl Node {
 /// Returns the effective value of `limits.memory_bytes_max`.
 #[pyfunction]
 pub fn memory_limit_bytes(configured: u64) -> u64 {
-    samyama_session::memory::limit_bytes(configured)
+    samyama_memory::limit_bytes(configured)
 }

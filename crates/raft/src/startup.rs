@@ -30,8 +30,6 @@ pub struct StartupState {
     pub done: u64,
     /// The total amount of work, in the step's unit.
     pub total: u64,
-    /// The size of the snapshot that is still to be read.
-    pub snapshot_bytes_left: u64,
 }
 
 /// Decides whether startup may continue, given its progress and the size in bytes of the next read.
@@ -94,8 +92,7 @@ impl StartupProgress {
         let step = STEPS[usize::from(self.step.load(Ordering::Acquire)).min(STEPS.len() - 1)];
         let total = self.total.load(Ordering::Relaxed);
         let done = self.done.load(Ordering::Relaxed).min(total);
-        let snapshot_bytes_left = if step == StartupStep::ReadSnapshot { total - done } else { 0 };
-        StartupState { step, done, total, snapshot_bytes_left }
+        StartupState { step, done, total }
     }
 }
 
@@ -106,12 +103,12 @@ mod tests {
     #[test]
     fn progress_is_capped_and_startup_can_be_aborted() {
         let progress = StartupProgress::default();
-        assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartupStep::Open, 0));
+        assert_eq!(progress.state().step, StartupStep::Open);
         progress.begin(StartupStep::ReadSnapshot, 10);
         assert!(progress.advance(7, 7).is_ok());
-        assert_eq!(progress.state().snapshot_bytes_left, 3);
+        assert_eq!(progress.state().done, 7);
         assert!(progress.advance(7, 7).is_ok(), "files may be read twice");
-        assert_eq!((progress.state().done, progress.state().snapshot_bytes_left), (10, 0));
+        assert_eq!(progress.state().done, 10);
         progress.guard(Some(Box::new(|_, next_bytes| next_bytes < 2 * GUARD_INTERVAL_BYTES)));
         assert!(progress.advance(1, GUARD_INTERVAL_BYTES).is_ok());
         assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_err());

@@ -35,6 +35,9 @@ pub type StagedState = Box<dyn Any + Send>;
 /// A function that reads a snapshot and verifies it.
 pub type Decode = fn(&mut dyn io::Read) -> io::Result<StagedState>;
 
+/// Like [`Decode`], for a snapshot that will be installed. `OutOfMemory` means that it is intact, but too large.
+pub type LoadSnapshot = Box<dyn FnOnce(&mut dyn io::Read) -> io::Result<StagedState> + Send>;
+
 /// A function that indicates whether a proposal frees disk space once it is applied.
 pub type FreesSpace = fn(&Bytes) -> bool;
 
@@ -79,6 +82,20 @@ pub trait StateMachine: Send + 'static {
     /// changed in place, and has to be published only afterwards.
     fn set_recovering(&mut self, _is_recovering: bool) {}
 
+    /// Called during recovery and catch-up, before each batch that is not quick. It may block.
+    ///
+    /// # Errors
+    /// The state does not fit in memory.
+    fn check_memory(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Returns the cost of replaying the entries applied since the last call, as a log size in bytes. Short entries
+    /// can take long to replay, for example if they update many indexes.
+    fn take_replay_cost(&mut self) -> u64 {
+        0
+    }
+
     /// Returns whether applying these entries, and freeing what they replace, takes no more than a few milliseconds, however
     /// large the state is. Only then does it run on the thread that sends the heartbeats of all groups.
     fn is_quick(&self, _entries: &[CommittedEntry]) -> bool {
@@ -122,13 +139,13 @@ pub trait StateMachine: Send + 'static {
 
     /// Returns the function that reads and verifies a snapshot. That function runs outside the apply task and
     /// must not touch the current state.
-    fn decode_snapshot(&self) -> Decode;
+    fn decode_snapshot(&self) -> LoadSnapshot {
+        Box::new(self.check_snapshot())
+    }
 
     /// Returns the function that verifies a snapshot that was written or received. Its result only goes to
     /// `is_missing_from`, so it should not build a large state.
-    fn check_snapshot(&self) -> Decode {
-        self.decode_snapshot()
-    }
+    fn check_snapshot(&self) -> Decode;
 
     /// Returns whether a checked snapshot lacks a write that this state has, although it is not older.
     fn is_missing_from(&self, _checked: &StagedState) -> bool {

@@ -48,7 +48,7 @@ pub fn entry(bytes: &[u8]) {
 
 /// Reads the content of a snapshot.
 pub fn snapshot(mut bytes: &[u8]) {
-    drop(snapshot::read(&mut bytes));
+    drop(snapshot::read(&mut bytes, &|_| Ok(())));
 }
 
 fn key_record() -> KeyRecord {

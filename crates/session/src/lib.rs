@@ -18,7 +18,6 @@ pub mod failures;
 pub mod forward;
 pub mod history;
 pub mod limits;
-pub mod memory;
 pub mod node;
 pub mod procedures;
 pub mod run;

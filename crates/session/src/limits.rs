@@ -118,11 +118,7 @@ pub const TRANSACTION_IDS_MAX: usize = 10_000;
 /// commits.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
 
-/// A database retains plans, idempotency keys and effects that are not charged to any session. Their limits
-/// derive from the memory limit divided by this, so that one tenant's databases cannot fill a small node.
-pub const RETAINED_DIVISOR: u64 = 64;
-
-/// The cap on that budget for keys.
+/// The most memory for the idempotency keys of a database.
 pub const RETAINED_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// The overhead of a statement in an open transaction, excluding its text, parameters and plan.
@@ -136,12 +132,6 @@ pub const COMMAND_BYTES_FREE: usize = 64 * 1024;
 
 /// Buffered rows up to this size are only charged. Larger results need a reservation.
 pub const READY_ROWS_BYTES_FREE: usize = 64 * 1024;
-
-/// All histories together may use the memory limit divided by this.
-pub const HISTORY_DIVISOR: u64 = 16;
-
-/// The divisor when memory is nearly full, so that deleting data frees space.
-pub const HISTORY_DIVISOR_WHEN_FULL: u64 = 64;
 
 /// The maximum time that a read may wait for changes.
 pub const CHANGES_WAIT_MAX: Duration = Duration::from_secs(60);

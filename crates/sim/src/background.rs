@@ -78,7 +78,7 @@ impl StateMachine for ChecksumChain {
         Box::new(ChecksumSnapshot(self.last))
     }
 
-    fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
+    fn check_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
         decode
     }
 

@@ -142,7 +142,11 @@ impl StateMachine for ObservedMachine {
         self.inner.snapshot_source()
     }
 
-    fn decode_snapshot(&self) -> fn(&mut dyn io::Read) -> io::Result<StagedState> {
+    fn take_replay_cost(&mut self) -> u64 {
+        self.inner.take_replay_cost()
+    }
+
+    fn decode_snapshot(&self) -> samyama_raft::LoadSnapshot {
         self.inner.decode_snapshot()
     }
 

@@ -14,7 +14,6 @@ from tests.cluster.steady import STEADY
 from tests.support.command import samyama_command
 
 import samyama
-from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
 from samyama._engine.config.schema import Limits, Settings
 from samyama.errors import Unreachable
@@ -98,15 +97,15 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryCg
         assert remaining == nodes - nodes // 10_000
         assert node.metrics()['samyama_memory_rejections_total{consumer="graph"}'] > 0
 
-        # In a smaller container it does not start, and reports the required memory.
+        # In a smaller container the database stays closed, and the node reports why.
         node.stop()
-        group.limit(150 * MIB)
+        group.limit(250 * MIB)
         with group.enter():
             node.start()
-        wait_until("startup to fail", lambda: not node.alive, 30)
-        assert node.exit_code == Exit.REJECTED, node.log_tail()
-        assert "the graph does not fit in memory" in node.log_tail()
-        assert "has 150 MiB" in node.log_tail()
+        wait_until("the rejection", lambda: "does not fit in memory" in node.log_tail(), 120)
+        wait_until("Bolt", lambda: "node started" in node.log_tail(3))
+        assert run(node, "RETURN 1").endswith("DatabaseUnavailable")
+        node.stop()
 
         # With more memory it starts, and HTTP responds during startup.
         group.limit(2_048 * MIB)

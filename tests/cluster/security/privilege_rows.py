@@ -278,6 +278,7 @@ samyama.flushTimes | () | SHOW SERVERS
 samyama.history.changes | (1) | EXECUTE ADMIN PROCEDURES
 samyama.history.range | ()
 samyama.history.transactions | () | EXECUTE ADMIN PROCEDURES
+samyama.memory | () | SHOW SERVERS
 samyama.node | () | SHOW SERVERS
 samyama.personalizedPageRank | ([])
 samyama.replication | () | SHOW SERVERS

@@ -8,9 +8,9 @@ use std::cell::Cell;
 use std::time::{Duration, Instant};
 
 use samyama_graph::{Effect, Graph, Value};
+use samyama_memory::{Consumer, MemoryWaiter};
 
 use super::value_bytes;
-use crate::interface::memory_waiters::MemoryWaiter;
 use crate::interface::resources::{Growth, SharedMemory};
 use crate::{ExecError, WaitLimits};
 
@@ -63,7 +63,7 @@ impl<'a> BudgetReservation<'a> {
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
         let reserved = self.reserved.get();
         let missing = bytes.saturating_sub(UNTRACKED_BYTES + reserved).next_multiple_of(STEP_BYTES);
-        if !self.memory.take(missing) {
+        if !self.memory.take(Consumer::Query, missing) {
             self.wait_for(missing)?;
         }
         self.reserved.set(reserved + missing);
@@ -88,7 +88,7 @@ impl<'a> BudgetReservation<'a> {
             if waiter.should_keep_waiting() {
                 until = (now + TIMEOUT).min(started + WAIT_MAX);
             }
-            if self.memory.take(bytes) {
+            if self.memory.take(Consumer::Query, bytes) {
                 return Ok(());
             }
             if now >= until {
@@ -115,7 +115,7 @@ impl<'a> BudgetReservation<'a> {
                     next_bytes: counted,
                 })?;
                 if next > self.growth_reserved.get().max(UNTRACKED_BYTES) {
-                    if !self.memory.take(next - self.growth_reserved.get()) {
+                    if !self.memory.take(Consumer::Query, next - self.growth_reserved.get()) {
                         return Err(self.memory.rejection());
                     }
                     self.growth_reserved.set(next);
@@ -135,7 +135,7 @@ impl<'a> BudgetReservation<'a> {
     pub(crate) fn release_growth(&self) -> usize {
         let bytes = self.growth_reserved.take();
         self.growth_allowed.set(0);
-        self.memory.release(bytes);
+        self.memory.release(Consumer::Query, bytes);
         bytes
     }
 
@@ -148,7 +148,7 @@ impl Drop for BudgetReservation<'_> {
     fn drop(&mut self) {
         let reserved = self.reserved.get() + self.growth_reserved.get();
         if reserved > 0 {
-            self.memory.release(reserved);
+            self.memory.release(Consumer::Query, reserved);
         }
     }
 }

@@ -45,6 +45,8 @@ pub struct Statement<'a> {
     pub touched_nodes: BTreeSet<NodeId>,
     /// The same for relationships.
     pub touched_relationships: BTreeSet<RelationshipId>,
+    /// The nodes with many labels whose schema is in the read set.
+    pub locked_wide_nodes: BTreeSet<NodeId>,
     /// The number of virtual entities created so far.
     pub virtual_entities: u64,
     /// The virtual nodes that are endpoints, by id. A relationship holds only their ids.

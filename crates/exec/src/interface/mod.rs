@@ -2,7 +2,6 @@
 //! resources. Nothing here depends on how plans run.
 
 pub(crate) mod id_allocator;
-pub(crate) mod memory_waiters;
 pub mod procedure;
 pub(crate) mod resources;
 pub(crate) mod run_state;

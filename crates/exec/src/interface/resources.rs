@@ -5,13 +5,14 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_graph::{BuildReservation, Graph, Map, Value};
+use samyama_graph::{Graph, Map, Value};
+use samyama_memory::{Budget, Consumer, MemoryWaiters, Reservation};
 
 use super::WaitLimits;
 use super::procedure::{Procedure, ProcedureSource};
 use super::security::SecurityContext;
 use super::waits::Downloads;
-use crate::{Counters, ExecError, MemoryWaiters, Parameters, Plan};
+use crate::{Counters, ExecError, Parameters, Plan};
 
 /// The resources of one session on one database. The default has none, and can still run any plain query.
 #[derive(Clone, Default)]
@@ -206,40 +207,8 @@ pub struct Growth<'g> {
     pub next_bytes: usize,
 }
 
-/// A shared memory reservation, released on drop.
-pub struct Reservation {
-    memory: Arc<dyn SharedMemory>,
-    bytes: usize,
-}
-
-impl Reservation {
-    /// # Errors
-    /// Not enough memory is available.
-    pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
-        if memory.take(bytes) { Ok(Self { memory, bytes }) } else { Err(memory.rejection()) }
-    }
-}
-
-impl BuildReservation for Reservation {
-    fn resize(&mut self, bytes: usize) {
-        self.memory.force_reserve(bytes);
-        self.memory.release(std::mem::replace(&mut self.bytes, bytes));
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.memory.release(self.bytes);
-    }
-}
-
 /// The memory that all statements of a process share. The server implements it.
-pub trait SharedMemory: Send + Sync {
-    /// Reserves `bytes`. Returns false and reserves nothing if they are not available.
-    fn take(&self, bytes: usize) -> bool;
-    /// Reserves `bytes` even if that exceeds the limit.
-    fn force_reserve(&self, bytes: usize);
-    fn release(&self, bytes: usize);
+pub trait SharedMemory: Budget {
     /// # Errors
     /// The graph may not grow by that much.
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError>;
@@ -250,4 +219,12 @@ pub trait SharedMemory: Send + Sync {
     /// Counts a failed reservation and returns the error for it.
     fn rejection(&self) -> ExecError;
     fn waiters(&self) -> &MemoryWaiters;
+}
+
+impl dyn SharedMemory {
+    /// # Errors
+    /// Not enough memory is available.
+    pub fn reserve(self: &Arc<Self>, consumer: Consumer, bytes: usize) -> Result<Reservation, ExecError> {
+        Reservation::new(Arc::<Self>::clone(self), consumer, bytes).ok_or_else(|| self.rejection())
+    }
 }

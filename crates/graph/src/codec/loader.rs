@@ -1,17 +1,18 @@
 //! Builds a graph from the decoded sections of a snapshot.
 
+use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::section::{Records, Section};
 use crate::store::slots::locate;
-use crate::{ApplyError, Effect, Graph};
+use crate::{Adjacent, ApplyError, Effect, Graph};
 
 /// A graph that is being loaded. It has no adjacency and no indexes yet.
 #[derive(Default)]
 pub(super) struct Loader {
     graph: Graph,
     /// The effects that create indexes and constraints. They are applied last.
-    schema: Vec<Effect>,
+    schema: VecDeque<Effect>,
 }
 
 impl Loader {
@@ -50,9 +51,20 @@ impl Loader {
         Ok(())
     }
 
-    pub(super) fn finish(mut self, threads: usize) -> Result<Graph, ApplyError> {
-        self.graph.finish_loading(&self.schema, threads)?;
-        Ok(self.graph)
+    /// Returns a lower bound on the memory that the missing relationships and the adjacency will take.
+    pub(super) fn remaining_bytes_min(&self, relationships: u64) -> u64 {
+        let missing = relationships.saturating_sub(self.graph.relationship_count());
+        missing.saturating_add(relationships.saturating_mul(2)).saturating_mul(size_of::<Adjacent>() as u64)
+    }
+
+    /// Creates one index or constraint. Returns false if none is left.
+    pub(super) fn build_next_index(&mut self) -> Result<bool, ApplyError> {
+        self.schema.pop_front().map_or(Ok(false), |effect| self.graph.change(&effect).map(|()| true))
+    }
+
+    pub(super) fn finish(mut self, threads: usize) -> Graph {
+        self.graph.build_adjacency(threads);
+        self.graph
     }
 }
 

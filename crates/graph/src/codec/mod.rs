@@ -13,5 +13,5 @@ mod value;
 pub use builder::SnapshotBuilder;
 pub use check::{check_snapshot, estimate_memory};
 pub use effect::{decode_effect, encode_effect};
-pub use snapshot::{read_snapshot, write_snapshot};
+pub use snapshot::{read_snapshot, read_snapshot_within, write_snapshot};
 pub use value::{decode_value, encode_value};

@@ -162,13 +162,28 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// # Errors
 /// `InvalidData` with a description if the snapshot is corrupt, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
+    read_snapshot_within(input, &|_| Ok(()))
+}
+
+/// Like [`read_snapshot`]. Between steps, `admit` gets a lower bound on the memory that is yet to be allocated.
+///
+/// # Errors
+/// Also the error of `admit`.
+pub fn read_snapshot_within(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<View> {
     let (header, mut loader) = (read_header(input)?, Loader::default());
     let threads = threads_for(header.nodes.saturating_add(header.relationships));
     std::thread::scope(|scope| {
-        read_sections(scope, threads.min(SECTION_THREADS_MAX), input)
-            .try_for_each(|section| loader.load(section?).map_err(from_apply_error))
+        read_sections(scope, threads.min(SECTION_THREADS_MAX), input).try_for_each(|section| {
+            admit(loader.remaining_bytes_min(header.relationships))?;
+            loader.load(section?).map_err(from_apply_error)
+        })
     })?;
-    header.finish(loader.finish(threads).map_err(from_apply_error)?)
+    // The indexes come first: the memory for sorting them is not needed for the adjacency yet.
+    while loader.build_next_index().map_err(from_apply_error)? {
+        admit(loader.remaining_bytes_min(header.relationships))?;
+    }
+    let view = header.finish(loader.finish(threads))?;
+    admit(0).map(|()| view)
 }
 
 pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
@@ -260,6 +275,9 @@ impl Header {
             (graph.next_node, graph.next_relationship),
             graph.fingerprint,
         )?;
+        if self.next_index < graph.next_index {
+            return Err(corrupt("its next index id is in use"));
+        }
         graph.transaction_number = self.transaction_number;
         graph.schema_epoch = self.schema_epoch;
         graph.next_node = self.next_node;

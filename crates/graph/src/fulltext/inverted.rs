@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, norm_of_length, term_prefix};
 use super::{Analyzer, texts};
 use crate::Value;
+use crate::store::heap_size::HeapSize;
 use crate::store::sorted_set::{Items, SortedSet};
 
 /// A sentinel term that no analyzer produces. Every indexed entity has it, with the field length as its only
@@ -175,6 +176,12 @@ fn content(posting: Posting<'_>) -> (u64, u8, &[u8]) {
 impl PartialEq for InvertedIndex {
     fn eq(&self, other: &Self) -> bool {
         self.statistics == other.statistics && self.all().eq(other.all())
+    }
+}
+
+impl HeapSize for InvertedIndex {
+    fn heap_bytes(&self) -> u64 {
+        self.blocks.heap_bytes()
     }
 }
 

@@ -5,6 +5,8 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
+use crate::store::heap_size::HeapSize;
+
 use samyama_bytes::{ReadBytes, WriteBytes};
 
 /// A change copies one block, so these bound its cost. The last posting of a block may have any number of positions.
@@ -234,5 +236,11 @@ impl BlockWriter {
         self.records.clear();
         self.positions.clear();
         Some(block)
+    }
+}
+
+impl HeapSize for PostingBlock {
+    fn heap_bytes(&self) -> u64 {
+        self.data.heap_bytes()
     }
 }

@@ -8,7 +8,7 @@ use crate::store::pattern_counts::PatternCounts;
 use crate::store::record::{Labels, NodeRecord, Properties};
 use crate::store::slots::locate;
 use crate::value::interned::intern;
-use crate::{ApplyError, Effect, Graph, LabelId, NodeId, RelationshipEnds};
+use crate::{ApplyError, Graph, LabelId, NodeId, RelationshipEnds};
 
 impl Graph {
     /// Adds nodes that share a page and their labels. Their ids must be ascending, and higher than all others.
@@ -62,14 +62,11 @@ impl Graph {
         Ok(())
     }
 
-    /// Builds the adjacency, and applies the effects that create indexes and constraints.
-    pub(crate) fn finish_loading(&mut self, schema: &[Effect], threads: usize) -> Result<(), ApplyError> {
-        // The indexes come first: the memory for sorting them is not needed for the adjacency yet.
-        schema.iter().try_for_each(|effect| self.change(effect))?;
+    /// Builds the adjacency, and the counts that derive from it.
+    pub(crate) fn build_adjacency(&mut self, threads: usize) {
         self.adjacency =
             DIRECTIONS.map(|direction| Adjacency::build(&self.relationships, direction, threads));
         self.pattern_counts = self.count_patterns();
-        Ok(())
     }
 
     fn count_patterns(&self) -> PatternCounts {

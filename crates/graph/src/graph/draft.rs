@@ -309,6 +309,7 @@ impl Graph {
     pub(crate) fn change(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.change_content(effect)?;
         self.update_vectors(effect);
+        self.updates += 1;
         Ok(())
     }
 

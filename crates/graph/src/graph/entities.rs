@@ -216,11 +216,10 @@ impl Graph {
         if node.labels.contains(label) {
             return Err(ApplyError::Inconsistent(format!("node {} already has label {}", id.0, label.0)));
         }
-        let all = node.labels.with(label);
-        let entries = self.entries_between(&all, &node.labels, id.0);
+        let entries = self.entries_of_label(&node.labels, label, id.0);
         self.check_unique(&entries, id.0)?;
         self.insert_entries(entries, id.0);
-        self.relabel(id, label, all, true);
+        self.relabel(id, label, true);
         Ok(())
     }
 
@@ -229,15 +228,14 @@ impl Graph {
         if !node.labels.contains(label) {
             return Err(ApplyError::Inconsistent(format!("node {} has no label {}", id.0, label.0)));
         }
-        let rest = node.labels.without(label);
-        let entries = self.entries_between(&node.labels, &rest, id.0);
+        let entries = self.entries_of_label(&node.labels, label, id.0);
         self.remove_entries(entries, id.0);
-        self.relabel(id, label, rest, false);
+        self.relabel(id, label, false);
         Ok(())
     }
 
-    fn relabel(&mut self, id: NodeId, label: LabelId, labels: Labels, is_present: bool) {
-        self.nodes.set(id.0, NodeRecord { labels });
+    fn relabel(&mut self, id: NodeId, label: LabelId, is_present: bool) {
+        self.nodes.update(id.0, |node| node.labels.toggle(label));
         for direction in DIRECTIONS {
             for (type_id, degree) in self.adjacency[direction as usize].types(id) {
                 let change = if is_present { degree as i64 } else { -(degree as i64) };

@@ -7,17 +7,14 @@ use smallvec::SmallVec;
 
 use super::draft::{constraint_fact, index_fact};
 use crate::index::schema_catalog::Numbers;
-use crate::index::{Index, IndexKey, index_keys};
+use crate::index::{IndexKey, index_keys};
 use crate::store::properties::PropertyStore;
 use crate::store::record::{Labels, Properties, PropertyList};
 use crate::store::sorted_set::SortedSet;
 use crate::{
-    ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, TypeId,
+    ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, LabelId,
+    TypeId,
 };
-
-fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
-    definition.entities().any(|entity| matches!(entity, EntityKind::Node(label) if labels.contains(label)))
-}
 
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
@@ -163,12 +160,14 @@ impl Graph {
         self.entries_in(&self.indexes_of(labels), properties)
     }
 
-    /// Returns the entries of a node in those indexes that cover it with the labels `with`, but not with the
-    /// labels `without`.
-    pub(crate) fn entries_between(&self, with: &Labels, without: &Labels, id: u64) -> IndexEntryKeys {
-        let mut indexes = self.indexes_of(with);
-        let is_new = |index: &Index| !covers_node(&index.definition, without);
-        indexes.retain(|number| self.indexes.get(*number).is_some_and(is_new));
+    /// Returns the entries of a node in the indexes that cover it through `label`, and through none of its other labels.
+    pub(crate) fn entries_of_label(&self, labels: &Labels, label: LabelId, id: u64) -> IndexEntryKeys {
+        let mut indexes = self.indexes.covering(std::iter::once(EntityKind::Node(label)));
+        let is_other =
+            |entity| matches!(entity, EntityKind::Node(other) if other != label && labels.contains(other));
+        indexes.retain(|number| {
+            self.indexes.get(*number).is_some_and(|index| !index.definition.entities().any(is_other))
+        });
         self.entries_in(&indexes, &self.indexed_properties(&indexes, &self.node_properties, id))
     }
 
@@ -219,6 +218,7 @@ impl Graph {
     }
 
     pub(crate) fn insert_entries(&mut self, entries: IndexEntryKeys, id: u64) {
+        self.updates += entries.len() as u64;
         for (number, key) in entries {
             if let Some(index) = self.indexes.get_mut(number) {
                 index.insert(key, id);
@@ -227,6 +227,7 @@ impl Graph {
     }
 
     pub(crate) fn remove_entries(&mut self, entries: IndexEntryKeys, id: u64) {
+        self.updates += entries.len() as u64;
         for entry in entries {
             if let Some(index) = self.indexes.get_mut(entry.0) {
                 if index.definition.owner.is_some() {

@@ -17,6 +17,7 @@ pub(crate) mod entities;
 pub(crate) mod fulltext_reader;
 pub(crate) mod index_size;
 pub(crate) mod indexing;
+pub(crate) mod memory_usage;
 pub(crate) mod prefetch;
 pub(crate) mod readers;
 pub(crate) mod scrub;
@@ -97,6 +98,10 @@ pub struct Graph {
     pub(crate) large_values: u64,
     /// The sizes of the properties that are long lists of strings.
     pub(crate) long_list_bytes: imbl::OrdMap<size::PropertyId, u64>,
+    /// The total property sizes of entities with very many keys, by whether it is a node and its id. It is only a cache.
+    pub(crate) wide_entity_bytes: imbl::OrdMap<(bool, u64), u64>,
+    /// See [`Graph::updates`].
+    pub(crate) updates: u64,
     /// See [`Graph::is_schema_only`].
     pub(crate) is_schema_only: bool,
     /// The reader's access filter. None means unrestricted.
@@ -109,6 +114,11 @@ impl Graph {
     /// Returns the number of the last transaction that was applied, or 0 for an empty graph.
     pub fn transaction_number(&self) -> u64 {
         self.transaction_number
+    }
+
+    /// Counts the effects and index updates that led to this version, which is the work of replaying them.
+    pub fn updates(&self) -> u64 {
+        self.updates
     }
 
     /// Returns whether this graph omits its entities ([`View::schema_only`](crate::View::schema_only)). No

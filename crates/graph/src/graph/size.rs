@@ -38,7 +38,7 @@ impl Graph {
     }
 
     /// Checks that an effect does not make an entity larger than [`ENTITY_BYTES_MAX`].
-    pub(super) fn check_entity_growth(&self, effect: &Effect) -> Result<(), ApplyError> {
+    pub(super) fn check_entity_growth(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let (is_node, id, key, value) = match effect {
             Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
                 return check_entity_size(properties);
@@ -49,8 +49,21 @@ impl Graph {
         };
         match property_bytes(value).saturating_sub(self.stored_bytes(is_node, id, Some(key))) {
             0 => Ok(()),
-            growth => check_entity_bytes(growth + self.stored_bytes(is_node, id, None)),
+            growth => check_entity_bytes(growth + self.total_property_bytes(is_node, id)),
         }
+    }
+
+    /// Remembers the result in a wide page, where adding up the properties before each new one would be quadratic.
+    fn total_property_bytes(&mut self, is_node: bool, id: u64) -> u64 {
+        if let Some(bytes) = self.wide_entity_bytes.get(&(is_node, id)) {
+            return *bytes;
+        }
+        let store = if is_node { &self.node_properties } else { &self.relationship_properties };
+        let bytes = self.stored_bytes(is_node, id, None);
+        if bytes > 0 && store.columns(locate(id).0).len() > FEW_KEYS_MAX {
+            self.wide_entity_bytes.insert((is_node, id), bytes);
+        }
+        bytes
     }
 
     /// Returns the size of one property of an entity, or of all.
@@ -104,6 +117,12 @@ impl Graph {
         let bytes = property_bytes(value);
         let change = if is_present { u64::saturating_add } else { u64::saturating_sub };
         self.content_bytes = change(self.content_bytes, bytes);
+        let entity = (property.0, property.1);
+        match self.wide_entity_bytes.get(&entity).map(|total| change(*total, bytes)) {
+            Some(0) => _ = self.wide_entity_bytes.remove(&entity),
+            Some(total) => _ = self.wide_entity_bytes.insert(entity, total),
+            None => {}
+        }
         let is_float_list =
             matches!(value, Value::List(items) if matches!(items.first(), Some(Value::Float(_))));
         self.float_lists = change(self.float_lists, is_float_list.into());
@@ -230,4 +249,37 @@ fn varies_in_size(items: &[Value]) -> bool {
 
 fn is_long_list(value: &Value) -> bool {
     matches!(value, Value::List(items) if items.len() > SHORT_LIST_LENGTH_MAX && varies_in_size(items))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Draft, TokenKind};
+
+    #[test]
+    fn the_size_limit_of_a_wide_entity_follows_its_changes() {
+        let (mut draft, id, keys) = (Draft::default(), NodeId(0), FEW_KEYS_MAX as u32 + 10);
+        let set = |key, bytes: u64| Effect::SetNodeProperty {
+            id,
+            key: KeyId(key),
+            value: "x".repeat(bytes as usize).into(),
+        };
+        draft
+            .apply(&Effect::CreateNode { id, labels: Vec::new(), properties: Vec::new() })
+            .expect("it is new");
+        for key in 0..keys {
+            let token =
+                Effect::CreateToken { kind: TokenKind::PropertyKey, id: key, name: key.to_string().into() };
+            [token, set(key, 0)]
+                .iter()
+                .for_each(|effect| draft.apply_uncommitted(effect).expect("it is small"));
+        }
+        let free = ENTITY_BYTES_MAX - u64::from(keys) * VALUE_BYTES;
+        draft.apply(&set(0, free)).expect("a committed effect is not checked");
+        assert!(draft.apply_uncommitted(&set(1, 1)).is_err());
+        for effect in [set(0, free - 1), set(1, 1), Effect::DeleteNode { id }] {
+            draft.apply_uncommitted(&effect).expect("it fits");
+        }
+        assert!(draft.wide_entity_bytes.is_empty());
+    }
 }

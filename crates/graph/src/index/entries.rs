@@ -9,6 +9,7 @@ use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
 use crate::compare::{Equivalent, order};
+use crate::store::heap_size::HeapSize;
 use crate::store::sorted_set::SortedSet;
 use crate::{NodeId, Value};
 
@@ -291,6 +292,35 @@ impl BulkLoader {
             others: SortedSet::from_sorted(self.others),
         };
         (entries, duplicates)
+    }
+}
+
+impl HeapSize for Entries {
+    fn heap_bytes(&self) -> u64 {
+        self.integers.heap_bytes() + self.strings.heap_bytes() + self.others.heap_bytes()
+    }
+}
+
+impl HeapSize for IntegerEntry {}
+
+impl HeapSize for StringEntry {
+    fn heap_bytes(&self) -> u64 {
+        self.key.heap_bytes()
+    }
+}
+
+impl HeapSize for OtherEntry {
+    fn heap_bytes(&self) -> u64 {
+        match &self.key {
+            EntryKey::One(value) => value.heap_bytes(),
+            EntryKey::Composite(values) => values.heap_bytes(),
+        }
+    }
+}
+
+impl HeapSize for Equivalent {
+    fn heap_bytes(&self) -> u64 {
+        self.0.heap_bytes()
     }
 }
 

@@ -23,6 +23,7 @@ use self::source::{IndexSource, Report};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
 use crate::fulltext::{self, Analyzer, InvertedIndex};
+use crate::store::heap_size::HeapSize;
 use crate::store::reclaim::reclaim;
 use crate::store::record::{Properties, property};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
@@ -383,5 +384,14 @@ fn never_equal(value: &Value) -> bool {
         Value::Float(x) => x.is_nan(),
         Value::List(items) => items.iter().any(never_equal),
         _ => false,
+    }
+}
+
+impl HeapSize for Index {
+    fn heap_bytes(&self) -> u64 {
+        self.entries.heap_bytes()
+            + self.fields.heap_bytes()
+            + self.trigrams.heap_bytes()
+            + self.points.heap_bytes()
     }
 }

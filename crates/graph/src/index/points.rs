@@ -4,6 +4,7 @@
 //! reading one takes two indirections, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
+use crate::store::heap_size::HeapSize;
 use crate::store::sorted_set::SortedSet;
 use crate::{Equivalent, Point, Value};
 
@@ -75,3 +76,11 @@ impl PartialEq for PointSet {
         self.0.after(|_| false).eq(other.0.after(|_| false))
     }
 }
+
+impl HeapSize for PointSet {
+    fn heap_bytes(&self) -> u64 {
+        self.0.heap_bytes()
+    }
+}
+
+impl HeapSize for PointEntry {}

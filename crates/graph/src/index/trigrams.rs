@@ -5,6 +5,7 @@
 //! lists can match. The query rechecks each candidate.
 
 use super::source::Report;
+use crate::store::heap_size::HeapSize;
 use crate::store::sorted_set::SortedSet;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
@@ -119,3 +120,11 @@ impl PartialEq for Trigrams {
         self.0.after(|_| false).eq(other.0.after(|_| false))
     }
 }
+
+impl HeapSize for Trigrams {
+    fn heap_bytes(&self) -> u64 {
+        self.0.heap_bytes()
+    }
+}
+
+impl HeapSize for TrigramEntry {}

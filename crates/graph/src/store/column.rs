@@ -1,12 +1,15 @@
 //! The values that the 64 entities of one page have for one property key.
 //!
-//! If all values are integers, floats or strings, the column stores them without a type tag. `slots.rs` describes the arrays.
+//! If all values are Booleans, integers, floats or strings, the column stores them without a type tag. `slots.rs` describes the arrays.
 
 use triomphe::Arc;
 
+use super::heap_size::HeapSize;
 use super::prefetch::RefCounted;
 use super::slots::{SLOTS, clear, get_or_insert, item, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
+
+static BOOLEANS: [Value; 2] = [Value::Boolean(false), Value::Boolean(true)];
 
 #[derive(Clone)]
 pub(crate) struct PropertyColumn {
@@ -18,6 +21,8 @@ pub(crate) struct PropertyColumn {
 
 #[derive(Clone)]
 enum Values {
+    /// One bit for each slot.
+    Booleans(u64),
     Integers(Arc<[i64]>),
     Floats(Arc<[f64]>),
     Strings(Arc<[Option<std::sync::Arc<str>>]>),
@@ -59,6 +64,7 @@ impl RefCounted for PropertyColumn {
     #[inline(always)]
     fn prefetch_count(&self) {
         match &self.values {
+            Values::Booleans(_) => {}
             Values::Integers(all) => all.prefetch_count(),
             Values::Floats(all) => all.prefetch_count(),
             Values::Strings(all) => all.prefetch_count(),
@@ -72,6 +78,7 @@ impl PropertyColumn {
     /// Creates a column with one value, which must not be null.
     pub(crate) fn new(key: KeyId, slot: usize, value: Value) -> Self {
         let values = match value {
+            Value::Boolean(is_true) => Values::Booleans(u64::from(is_true) << slot),
             Value::Integer(number) => Values::Integers(Arc::from_iter([number])),
             Value::Float(number) => Values::Floats(Arc::from_iter([number])),
             Value::String(text) => Values::Strings(Arc::from_iter([Some(text)])),
@@ -103,6 +110,7 @@ impl PropertyColumn {
             return ValueRef::Null;
         }
         match &self.values {
+            Values::Booleans(bits) => ValueRef::Other(&BOOLEANS[(bits >> slot & 1) as usize]),
             Values::Integers(all) => ValueRef::Integer(*item::<SLOTS, _>(all, self.present, slot)),
             Values::Floats(all) => ValueRef::Float(*item::<SLOTS, _>(all, self.present, slot)),
             Values::Strings(all) => {
@@ -134,6 +142,9 @@ impl PropertyColumn {
     pub(crate) fn set(&mut self, slot: usize, value: Value) {
         let present = self.present;
         match (&mut self.values, value) {
+            (Values::Booleans(bits), Value::Boolean(is_true)) => {
+                *bits = *bits & !(1 << slot) | u64::from(is_true) << slot
+            }
             (Values::Integers(all), Value::Integer(number)) => {
                 *get_or_insert::<SLOTS, _>(all, present, slot) = number
             }
@@ -163,6 +174,7 @@ impl PropertyColumn {
     /// Removes a value, which must exist.
     pub(crate) fn remove(&mut self, slot: usize) {
         match &mut self.values {
+            Values::Booleans(_) => {}
             Values::Integers(all) => clear::<SLOTS, _>(all, self.present, slot),
             Values::Floats(all) => clear::<SLOTS, _>(all, self.present, slot),
             Values::Strings(all) => clear::<SLOTS, _>(all, self.present, slot),
@@ -170,6 +182,28 @@ impl PropertyColumn {
             Values::Any(all) => clear::<SLOTS, _>(all, self.present, slot),
         }
         self.present &= !(1 << slot);
+    }
+}
+
+impl HeapSize for PropertyColumn {
+    fn heap_bytes(&self) -> u64 {
+        match &self.values {
+            Values::Booleans(_) => 0,
+            Values::Integers(all) => all.heap_bytes(),
+            Values::Floats(all) => all.heap_bytes(),
+            Values::Strings(all) => all.heap_bytes(),
+            Values::FloatLists(all) => all.heap_bytes(),
+            Values::Any(all) => all.heap_bytes(),
+        }
+    }
+}
+
+impl HeapSize for Tagged {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            Self::Plain(value) => value.heap_bytes(),
+            Self::Packed(list) => list.heap_bytes(),
+        }
     }
 }
 

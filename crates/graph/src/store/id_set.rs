@@ -1,6 +1,7 @@
 //! A persistent set of ids, stored as a sparse bitmap: for example the nodes that have a label, or the
 //! relationships of a type.
 
+use super::heap_size::HeapSize;
 use super::pages::Pages;
 use super::slots::slots_of;
 
@@ -129,6 +130,12 @@ impl IdSet {
             }
             None
         })
+    }
+}
+
+impl HeapSize for IdSet {
+    fn heap_bytes(&self) -> u64 {
+        self.words.heap_bytes()
     }
 }
 

@@ -3,6 +3,7 @@
 
 pub(crate) mod adjacency;
 pub(crate) mod column;
+pub(crate) mod heap_size;
 pub(crate) mod id_set;
 pub(crate) mod nodes;
 pub(crate) mod pages;

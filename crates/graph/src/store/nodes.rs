@@ -4,10 +4,12 @@
 
 use triomphe::Arc;
 
+use super::heap_size::HeapSize;
 use super::pages::Pages;
 use super::prefetch::{RefCounted, prefetch};
-use super::record::NodeRecord;
+use super::record::{Labels, NodeRecord};
 use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
+use crate::LabelId;
 
 #[derive(Clone, Default)]
 pub(crate) struct Nodes {
@@ -61,6 +63,25 @@ impl Nodes {
         self.set_all(page, 1 << slot, &record);
     }
 
+    /// Changes the record of a node that exists.
+    pub(crate) fn update(&mut self, id: u64, change: impl FnOnce(&mut NodeRecord)) {
+        let (number, slot) = locate(id);
+        let page = self.pages.get_mut(number);
+        if page.alive == 1 << slot && page.records.is_none() {
+            return change(&mut page.common);
+        }
+        let records =
+            page.records.get_or_insert_with(|| slots_of(page.alive).map(|_| page.common.clone()).collect());
+        change(get_or_insert::<SLOTS, _>(records, page.alive, slot));
+        // A label that is added to all nodes in order must not leave each with a record of its own.
+        let last = item::<SLOTS, _>(records, page.alive, slot);
+        if page.alive >> slot == 1
+            && slots_of(page.alive).all(|other| item::<SLOTS, _>(records, page.alive, other) == last)
+        {
+            (page.common, page.records) = (last.clone(), None);
+        }
+    }
+
     /// Like [`Self::set`], for the nodes of one page whose bits are set in `slots`.
     pub(crate) fn set_all(&mut self, page: u64, slots: u64, record: &NodeRecord) {
         let page = self.pages.get_mut(page);
@@ -99,3 +120,23 @@ impl Nodes {
         });
     }
 }
+
+impl HeapSize for Nodes {
+    fn heap_bytes(&self) -> u64 {
+        self.pages.heap_bytes()
+    }
+}
+
+impl HeapSize for NodePage {
+    fn heap_bytes(&self) -> u64 {
+        self.common.heap_bytes() + self.records.heap_bytes()
+    }
+}
+
+impl HeapSize for NodeRecord {
+    fn heap_bytes(&self) -> u64 {
+        if let Labels::Many(ids) = &self.labels { ids.heap_bytes() } else { 0 }
+    }
+}
+
+impl HeapSize for LabelId {}

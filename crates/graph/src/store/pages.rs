@@ -10,6 +10,7 @@
 
 use triomphe::Arc;
 
+use super::heap_size::HeapSize;
 use super::prefetch::{RefCounted, prefetch_counts};
 use super::slots::{clear, get_or_insert, item, slots_of};
 
@@ -227,6 +228,22 @@ impl<T: Clone + Default + RefCounted> Pages<T> {
             visit(index, item);
             None::<()>
         });
+    }
+}
+
+impl<T: HeapSize> HeapSize for Pages<T> {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            Pages::Empty => 0,
+            Pages::Leaf { items, .. } => items.heap_bytes(),
+            Pages::Inner { children, .. } => children.heap_bytes(),
+        }
+    }
+}
+
+impl<T: HeapSize> HeapSize for Children<T> {
+    fn heap_bytes(&self) -> u64 {
+        self.0.heap_bytes()
     }
 }
 

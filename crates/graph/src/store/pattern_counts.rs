@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::heap_size::HeapSize;
 use super::pages::Pages;
 use super::prefetch::RefCounted;
 use crate::{Direction, LabelId, TypeId};
@@ -67,5 +68,17 @@ impl PatternCounts {
             for_label.by_type.for_each(|type_id, counts| add(Some(TypeId(type_id as u16)), *counts));
         });
         all
+    }
+}
+
+impl HeapSize for PatternCounts {
+    fn heap_bytes(&self) -> u64 {
+        self.by_label.heap_bytes()
+    }
+}
+
+impl HeapSize for LabelCounts {
+    fn heap_bytes(&self) -> u64 {
+        self.by_type.heap_bytes()
     }
 }

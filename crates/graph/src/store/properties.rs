@@ -7,6 +7,7 @@
 use triomphe::Arc;
 
 use super::column::PropertyColumn;
+use super::heap_size::HeapSize;
 use super::pages::{Pages, make_slice_mut};
 use super::record::PropertyList;
 use super::slots::{locate, slots_of};
@@ -175,6 +176,12 @@ impl PropertyStore {
         self.pages
             .for_each(|page, _| count += self.columns(page).iter().map(PropertyColumn::len).sum::<usize>());
         count
+    }
+}
+
+impl HeapSize for PropertyStore {
+    fn heap_bytes(&self) -> u64 {
+        self.pages.heap_bytes()
     }
 }
 

@@ -49,18 +49,26 @@ impl Labels {
 
     #[inline]
     pub(crate) fn contains(&self, label: LabelId) -> bool {
-        self.as_slice().contains(&label)
+        match self {
+            Labels::Few(..) => self.as_slice().contains(&label),
+            Labels::Many(ids) => ids.binary_search(&label).is_ok(),
+        }
     }
 
-    pub(crate) fn with(&self, label: LabelId) -> Self {
-        let mut ids = self.as_slice().to_vec();
-        ids.insert(ids.partition_point(|l| *l < label), label);
-        Self::from_sorted(&ids)
-    }
-
-    pub(crate) fn without(&self, label: LabelId) -> Self {
-        let ids: Vec<_> = self.as_slice().iter().copied().filter(|l| *l != label).collect();
-        Self::from_sorted(&ids)
+    /// Adds a label that is absent, or removes one that is present. A long list changes in place unless it is shared.
+    pub(crate) fn toggle(&mut self, label: LabelId) {
+        let toggle = |ids: &mut Vec<LabelId>| match ids.binary_search(&label) {
+            Ok(at) => _ = ids.remove(at),
+            Err(at) => ids.insert(at, label),
+        };
+        match self {
+            Labels::Many(ids) if ids.len() > 4 => toggle(Arc::make_mut(ids)),
+            _ => {
+                let mut ids = self.as_slice().to_vec();
+                toggle(&mut ids);
+                *self = Self::from_sorted(&ids);
+            }
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use triomphe::Arc;
 
+use super::heap_size::HeapSize;
 use super::pages::Pages;
 use super::prefetch::RefCounted;
 use super::record::IdPair;
@@ -114,3 +115,17 @@ impl Relationships {
         });
     }
 }
+
+impl HeapSize for Relationships {
+    fn heap_bytes(&self) -> u64 {
+        self.pages.heap_bytes()
+    }
+}
+
+impl HeapSize for RelationshipPage {
+    fn heap_bytes(&self) -> u64 {
+        self.records.heap_bytes()
+    }
+}
+
+impl HeapSize for PackedRelationship {}

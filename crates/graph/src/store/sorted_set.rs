@@ -5,6 +5,7 @@
 
 use triomphe::Arc;
 
+use super::heap_size::HeapSize;
 use super::pages::make_mut;
 use super::prefetch::{RefCounted, prefetch, prefetch_counts};
 
@@ -314,6 +315,34 @@ impl<'a, T: Ord + Clone + Default, const N: usize> Iterator for Items<'a, T, N> 
             (self.leaf, self.next) = self.root.descend(|bound| bound <= next);
         }
         self.leaf.split_off_first()
+    }
+}
+
+impl<T: HeapSize, const N: usize> HeapSize for SortedSet<T, N> {
+    fn heap_bytes(&self) -> u64 {
+        self.root.heap_bytes()
+    }
+}
+
+impl<T: HeapSize, const N: usize> HeapSize for Tree<T, N> {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            Tree::Empty => 0,
+            Tree::Leaf(items) => items.heap_bytes(),
+            Tree::Inner(inner) => inner.heap_bytes(),
+        }
+    }
+}
+
+impl<T: HeapSize, const N: usize> HeapSize for InnerNode<T, N> {
+    fn heap_bytes(&self) -> u64 {
+        self.bounds.heap_bytes() + self.children.heap_bytes()
+    }
+}
+
+impl<T: HeapSize, const N: usize> HeapSize for NodeItems<T, N> {
+    fn heap_bytes(&self) -> u64 {
+        self.items[..self.len].heap_bytes()
     }
 }
 

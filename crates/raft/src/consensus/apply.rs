@@ -7,7 +7,7 @@
 
 use std::io;
 use std::marker::PhantomData;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -46,11 +46,15 @@ const PANIC_RETRY: Duration = Duration::from_secs(60);
 
 /// The state machine of a member, until the member is shut down. The task that applies entries lends it to other threads.
 #[derive(Clone)]
-pub(crate) struct SharedMachine(Arc<Mutex<Option<Box<dyn StateMachine>>>>);
+pub(crate) struct SharedMachine {
+    machine: Arc<Mutex<Option<Box<dyn StateMachine>>>>,
+    /// The leader's commit index when it first sent entries. Up to there, this member is catching up.
+    pub(super) catch_up_index: Arc<OnceLock<LogIndex>>,
+}
 
 impl SharedMachine {
     pub(crate) fn with<R>(&self, work: impl FnOnce(&mut dyn StateMachine) -> R) -> io::Result<R> {
-        let mut machine = self.0.lock();
+        let mut machine = self.machine.lock();
         Ok(work(&mut **machine.as_mut().ok_or_else(|| io::Error::other("the database was closed"))?))
     }
 
@@ -66,7 +70,7 @@ impl SharedMachine {
     /// Waits until nothing is being applied, and prevents further applies. Another thread frees the state.
     pub(crate) async fn close<T: Runtime>(&self) {
         let taken = loop {
-            if let Some(mut machine) = self.0.try_lock() {
+            if let Some(mut machine) = self.machine.try_lock() {
                 break machine.take();
             }
             T::Rt::sleep(CLOSE_RETRY).await;
@@ -107,9 +111,12 @@ pub(crate) struct Machine<T: Runtime> {
     pub(crate) inner: SharedMachine,
     /// See [`apply_batch`].
     pub(crate) panicked: Option<Arc<OnceLock<PanicId>>>,
-    /// Set if a new snapshot shows that the state is corrupt.
+    /// Set if a new snapshot shows that the state is corrupt, or if the state does not fit in memory.
     pub(crate) corruption: Arc<OnceLock<String>>,
     pub(crate) applying: Arc<Activity>,
+    /// The sum of [`StateMachine::take_replay_cost`] since the last snapshot.
+    pub(crate) replay_cost: Arc<AtomicU64>,
+    pub(super) is_recovering: bool,
     check: Decode,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
@@ -155,10 +162,15 @@ impl<T: Runtime> Machine<T> {
         }
         Ok(Machine {
             check: inner.check_snapshot(),
-            inner: SharedMachine(Arc::new(Mutex::new(Some(inner)))),
+            inner: SharedMachine {
+                machine: Arc::new(Mutex::new(Some(inner))),
+                catch_up_index: Arc::default(),
+            },
+            is_recovering: false,
             panicked: None,
             corruption: Arc::default(),
             applying: Arc::default(),
+            replay_cost: Arc::default(),
             snapshots,
             last_applied,
             membership,
@@ -172,10 +184,21 @@ impl<T: Runtime> Machine<T> {
         })
     }
 
+    /// Closes this replica if it outgrows the memory before it has caught up. Afterwards it applies every entry,
+    /// because a spike on several members must not cost the group its quorum.
+    async fn check_memory(&self, index: LogIndex) -> io::Result<()> {
+        if !self.is_recovering && self.inner.catch_up_index.get().is_none_or(|until| index > *until) {
+            return Ok(());
+        }
+        let checked = self.inner.with_pooled::<T, _>(|machine| machine.check_memory()).await?;
+        checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
+    }
+
     fn record_installed(&mut self, meta: &Meta, file: Option<SnapshotFile>, ids_max: u64) {
         self.cluster_membership.restore(meta.last_membership.membership(), ids_max);
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
+        self.replay_cost.store(0, Ordering::Relaxed);
         self.current.advance(meta, file);
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index()));
     }
@@ -247,6 +270,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let (outcomes, pinned) = if is_quick {
                 self.inner.with(apply)??
             } else {
+                self.check_memory(last).await?;
                 self.inner.with_pooled::<T, _>(apply).await??
             };
             assert!(
@@ -255,6 +279,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
+            self.replay_cost
+                .fetch_add(self.inner.with(|machine| machine.take_replay_cost())?, Ordering::Relaxed);
             self.traces.record_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
@@ -273,6 +299,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder<T> {
+        self.replay_cost.store(0, Ordering::Relaxed);
         SnapshotBuilder {
             source: self.inner.with(|machine| Arc::from(machine.snapshot_source())).ok(),
             snapshots: self.snapshots.clone(),
@@ -291,7 +318,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let decode = self.inner.with(|machine| machine.decode_snapshot())?;
         let file = match (file, &self.snapshots) {
             (Some(local), Some(store)) if store.owns(&local) => local,
-            (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(decode)?.0,
+            (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(self.check)?.0,
             _ => return Err(io::Error::other("the snapshot has no content")),
         };
         // The old state is dropped first, so that the node never needs memory for both. From here on an error
@@ -302,6 +329,11 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let decoding = offloaded::<T, _>(move || source.decode(decode));
         let staged = match decoding.await.and_then(|staged| staged) {
             Ok(staged) => staged,
+            Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
+                // Only this replica closes. It keeps the snapshot, and opens from it once that fits.
+                self.corruption.get_or_init(|| format!("it cannot load the leader's snapshot: {error}"));
+                return Err(error);
+            }
             Err(error) if is_received => {
                 // The log is not purged yet, so the node can restart from its previous state.
                 file.remove()?;

@@ -73,10 +73,13 @@ pub(crate) async fn replay_log<T: Runtime>(
     machine: &mut Machine<T>,
     node: MemberId,
 ) -> io::Result<()> {
+    machine.is_recovering = true;
     let replayed = StorageHelper::new(&mut store, machine).with_id(node).get_initial_state().await;
-    replayed.map_err(|error| match store.corruption.get() {
-        Some(reason) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
-        None => io::Error::other(error),
+    machine.is_recovering = false;
+    replayed.map_err(|error| match (store.corruption.get(), machine.corruption.get()) {
+        (Some(reason), _) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
+        (None, Some(reason)) => io::Error::other(reason.clone()),
+        (None, None) => io::Error::other(error),
     })?;
     machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await
 }

@@ -103,6 +103,9 @@ impl<T: Runtime> Server<T> {
                 if let Some(reason) = self.disk_full_reason_for(&entries) {
                     return Err(reason.to_string());
                 }
+                if let Some(committed) = committed.filter(|_| !entries.is_empty()) {
+                    self.machine.catch_up_index.get_or_init(|| committed.index);
+                }
                 let entries: io::Result<Vec<_>> = entries.into_iter().map(to_openraft_entry::<T>).collect();
                 let request = AppendEntriesRequest {
                     vote: to_openraft_vote::<T>(vote),

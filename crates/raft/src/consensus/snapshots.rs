@@ -317,7 +317,10 @@ impl SnapshotFile {
     ///
     /// # Errors
     /// When the snapshot is corrupt.
-    pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
+    pub(crate) fn decode(
+        &self,
+        decode: impl FnOnce(&mut dyn Read) -> io::Result<StagedState>,
+    ) -> io::Result<StagedState> {
         let mut input = FileReader::new(&self.content)?;
         let header = self.store.read_header(&self.name, &mut input);
         let decoded = header.and_then(|_| decode(&mut input));

@@ -47,7 +47,7 @@ impl StateMachine for LastIndex {
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
         Box::new(LastIndex(self.0))
     }
-    fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
+    fn check_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
         decode
     }
     fn install(&mut self, staged: StagedState, _: Option<LogIndex>) {

@@ -2,6 +2,7 @@
 //! a snapshot, and each one would replay the log of all its predecessors.
 
 use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
@@ -26,7 +27,8 @@ impl<T: Runtime> Member<T> {
         let Some(store) = inner.server.snapshots.as_ref().filter(|_| is_alone) else { return Ok(()) };
         let snapshot = || metrics(inner).snapshot.map_or(0, |id| id.index());
         let applied = *inner.watched.applied.borrow();
-        let gain_bytes = inner.log.status().bytes.saturating_sub(inner.log.bytes_up_to(snapshot()))
+        let new_bytes = inner.log.status().bytes.saturating_sub(inner.log.bytes_up_to(snapshot()));
+        let gain_bytes = new_bytes.max(inner.watched.replay_cost.load(Ordering::Relaxed))
             + store.newest_bytes().saturating_sub(state_bytes);
         let is_due = gain_bytes >= GAIN_BYTES_MIN.max(inner.snapshot_threshold_bytes());
         let mut triggered_after = None;

@@ -146,6 +146,7 @@ impl<T: Runtime> Member<T> {
         machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
         (machine.corruption, machine.applying) =
             (Arc::clone(&watched.corruption), Arc::clone(&watched.applying));
+        machine.replay_cost = Arc::clone(&watched.replay_cost);
         let committed = log.committed().map_or(0, |id| id.index);
         startup.begin(StartupStep::ReplayLog, committed.saturating_sub(*watched.applied.borrow()));
         // Without a response for this long, a follower would start an election.
@@ -423,6 +424,11 @@ impl<T: Runtime> Member<T> {
     /// Returns the group to which this member belongs.
     pub fn group(&self) -> GroupId {
         self.inner.group
+    }
+
+    /// Returns the size of the log entries that are cached in memory.
+    pub fn log_memory_bytes(&self) -> u64 {
+        self.inner.log.status().bytes_in_memory
     }
 
     pub fn status(&self) -> RaftStatus {

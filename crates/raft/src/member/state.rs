@@ -192,9 +192,11 @@ pub(crate) struct Watched {
     /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is not fatal
     /// for the node.
     pub(crate) panicked: Arc<OnceLock<PanicId>>,
-    /// Why the state in memory is corrupt. It is handled like `panicked`.
+    /// Why the state in memory is corrupt or incomplete. It is handled like `panicked`.
     pub(crate) corruption: Arc<OnceLock<String>>,
     pub(crate) applying: Arc<Activity>,
+    /// The cost of replaying the entries after the last snapshot, as a log size in bytes.
+    pub(crate) replay_cost: Arc<AtomicU64>,
     /// Each [`Member::pin_leadership`](crate::Member::pin_leadership) holds a clone.
     pub(crate) pins: Mutex<Arc<()>>,
     /// Held while history files are sent to a member that has lost them.
@@ -231,6 +233,7 @@ impl Default for Watched {
             panicked: Arc::default(),
             corruption: Arc::default(),
             applying: Arc::default(),
+            replay_cost: Arc::default(),
             pins: Mutex::default(),
             resending: Arc::default(),
             is_stopping: AtomicBool::new(false),

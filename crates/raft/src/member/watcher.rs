@@ -351,7 +351,7 @@ impl Watcher {
         // Only growth since the last snapshot counts, because a purge shrinks the log.
         let before = self.bytes_at_snapshot.unwrap_or_else(|| inner.log.bytes_up_to(since)).min(bytes);
         self.bytes_at_snapshot = Some(before);
-        let new_bytes = bytes - before;
+        let new_bytes = (bytes - before).max(inner.watched.replay_cost.load(Ordering::Relaxed));
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
         let is_due = inner.watched.is_log_corrupt.swap(false, Ordering::Relaxed)
             || (is_long || is_large) && new_bytes >= inner.snapshot_threshold_bytes();
@@ -362,6 +362,7 @@ impl Watcher {
         if is_corrupt || was_ignored || (applied > since && (is_due || inner.needs_full_purge())) {
             self.snapshot_requested_at = applied;
             self.bytes_at_snapshot = Some(bytes);
+            inner.watched.replay_cost.store(0, Ordering::Relaxed);
             if let Err(error) = inner.raft.trigger().snapshot().await {
                 tracing::warn!("a snapshot could not be started: {error}");
             }

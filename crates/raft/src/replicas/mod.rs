@@ -115,6 +115,11 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
 
+    /// Returns the size of a replica's files at startup. Small replicas open first.
+    fn stored_bytes(&self, _group: GroupId) -> u64 {
+        0
+    }
+
     /// Lets clients use an open replica, because it has become a member of its group.
     fn serve(&self, group: GroupId, member: Member<T>);
 

@@ -128,7 +128,9 @@ impl<T: Runtime> Reconciler<T> {
         if let Err(error) = self.record_new_groups(&desired).await {
             tracing::warn!("could not open new databases yet: {error}");
         }
-        for (group, database) in &desired.groups {
+        let mut groups: Vec<_> = desired.groups.iter().collect();
+        groups.sort_by_key(|(group, _)| self.node.host.stored_bytes(**group));
+        for (group, database) in groups {
             if let Err(error) = self.open_or_close(*group, database).instrument(span(database)).await {
                 tracing::warn!(database = %database.name, "could not record the replica state yet: {error}");
             }

@@ -81,7 +81,7 @@ impl StateMachine for Journal {
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
         Box::new(JournalSnapshot(self.0.lock().unwrap().clone()))
     }
-    fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
+    fn check_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
         decode
     }
     fn install(&mut self, staged: StagedState, _: Option<LogIndex>) {

@@ -16,9 +16,10 @@ use samyama_exec::expression::growth_of;
 use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ChangeSet, ClockAndSeed, CompletedWaits, Concurrency, Counters,
     ErrorKind, ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan,
-    PlanKind, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
+    PlanKind, PlanMode, ReadSet, Resources, SecurityContext,
 };
 use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, SchemaBuild, Value, View};
+use samyama_memory::{Consumer, Reservation};
 
 use self::contained::panic_error;
 use self::cores::CORES;
@@ -357,7 +358,7 @@ fn execute_write(
         let reserve = |bytes: usize, unreserved_bytes: usize| {
             let memory = statement.resources.memory.as_ref().filter(|_| bytes > unreserved_bytes);
             memory
-                .map(|memory| Reservation::new(Arc::clone(memory), bytes))
+                .map(|memory| memory.reserve(Consumer::Query, bytes))
                 .transpose()
                 .map_err(|error| Failed { error, dirty: true })
         };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use samyama_api::{codes, gql};
 use samyama_exec::ExecError;
+use samyama_memory::{Consumer, MemoryPool, Reservation};
 
 use crate::limits::{DESCRIPTION_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
@@ -13,19 +14,10 @@ const COMMIT_COPIES: usize = 3;
 const UNDO_HEADROOM_DIVISOR: usize = 8;
 const UNRESERVED_READ_BYTES: usize = 1 << 20;
 
-/// The memory budget of the node.
-pub trait NodeMemory: Send + Sync {
-    /// Reserves `bytes`, or returns false if they are not available.
-    fn take(&self, bytes: usize) -> bool;
-    fn release(&self, bytes: usize);
-    /// Returns a cheap estimate of the memory that is available while no statement runs.
-    fn available_bytes(&self) -> usize;
-}
-
 #[derive(Clone)]
 pub struct RecordMemory {
     /// None for unlimited memory.
-    pub node: Option<Arc<dyn NodeMemory>>,
+    pub node: Option<Arc<MemoryPool>>,
     /// An undo log or change list of this size needs no reservation, so that a full node accepts deletions.
     pub unreserved_bytes: usize,
     pub undo_bytes_max: usize,
@@ -37,34 +29,24 @@ impl Default for RecordMemory {
     }
 }
 
-/// Reserved memory, released on drop.
-#[derive(Default)]
-pub struct RecordReservation(Option<(Arc<dyn NodeMemory>, usize)>);
-
-impl Drop for RecordReservation {
-    fn drop(&mut self) {
-        self.0.iter().for_each(|(node, bytes)| node.release(*bytes));
-    }
-}
-
 impl RecordMemory {
     /// Returns how large the undo log of a transaction that starts now may become.
     pub(crate) fn undo_limit_bytes(&self) -> usize {
-        let available = self.node.as_ref().map_or(usize::MAX, |node| node.available_bytes());
+        let available = self.node.as_ref().map_or(usize::MAX, |node| node.idle_headroom() as usize);
         let limit = (available / UNDO_HEADROOM_DIVISOR).max(self.unreserved_bytes);
         limit.min(self.undo_bytes_max).min(TRANSACTION_BYTES_MAX)
     }
 
     /// Extends a reservation to an undo log and changes of this total size. Returns false if they do not fit.
-    pub fn admit(&self, bytes: usize, reservation: &mut RecordReservation) -> bool {
+    pub fn admit(&self, bytes: usize, reservation: &mut Option<Reservation>) -> bool {
         let excess = bytes.saturating_sub(2 * self.unreserved_bytes);
         // Each reservation measures the process, so it grows in steps.
         bytes <= DESCRIPTION_BYTES_MAX
             && self.grow(COMMIT_COPIES * excess.next_multiple_of(1 << 20), reservation)
     }
 
-    pub(super) fn reserve_for_reading(&self, bytes: usize) -> Result<RecordReservation, ExecError> {
-        let mut reservation = RecordReservation::default();
+    pub(super) fn reserve_for_reading(&self, bytes: usize) -> Result<Option<Reservation>, ExecError> {
+        let mut reservation = None;
         if bytes <= UNRESERVED_READ_BYTES || self.grow(bytes, &mut reservation) {
             return Ok(reservation);
         }
@@ -74,18 +56,15 @@ impl RecordMemory {
     /// Returns a retryable error if a size that was not admitted would easily fit on an idle node.
     pub(crate) fn transient_error(&self, bytes: usize) -> Option<ExecError> {
         let would_fit = bytes <= DESCRIPTION_BYTES_MAX
-            && COMMIT_COPIES * bytes <= self.node.as_ref()?.available_bytes() / 2;
+            && COMMIT_COPIES * bytes <= self.node.as_ref()?.idle_headroom() as usize / 2;
         would_fit.then(|| out_of_memory("capture the changes of this transaction"))
     }
 
-    fn grow(&self, bytes: usize, reservation: &mut RecordReservation) -> bool {
-        let reserved = reservation.0.as_ref().map_or(0, |(_, reserved)| *reserved);
-        let Some(node) = self.node.as_ref().filter(|_| bytes > reserved) else { return true };
-        let fits = node.take(bytes - reserved);
-        if fits {
-            reservation.0 = Some((Arc::clone(node), bytes));
-        }
-        fits
+    fn grow(&self, bytes: usize, reservation: &mut Option<Reservation>) -> bool {
+        let Some(node) = self.node.as_ref().filter(|_| bytes > 0) else { return true };
+        let held = reservation
+            .get_or_insert_with(|| Reservation::empty(Arc::<MemoryPool>::clone(node), Consumer::History));
+        held.try_resize(bytes.max(held.bytes()))
     }
 }
 

@@ -26,10 +26,11 @@ use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
+use samyama_memory::{Load, MemoryPool};
 use samyama_raft::disk::{Disk, is_corruption};
 use samyama_raft::{
-    Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles, LogIndex,
-    SnapshotSource, StagedState, StateMachine,
+    Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles,
+    LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
@@ -41,6 +42,9 @@ use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
 
 const EFFECTS_PER_PROGRESS: usize = 16;
+/// The replay cost of one [`samyama_graph::Graph::updates`]. A log that costs a quarter of its snapshot's size, the
+/// default trigger, then takes about as long to replay as that snapshot takes to load.
+const UPDATE_COST_BYTES: u64 = 24;
 
 /// Applies the log of one database on one node.
 pub struct Machine {
@@ -62,6 +66,10 @@ pub struct Machine {
     is_recovering: bool,
     /// None unless this is the database `system`.
     catalog: Option<Arc<SharedCatalog>>,
+    /// Limits what is loaded. None for `system`, which must always open.
+    load: Option<Load>,
+    /// See [`StateMachine::take_replay_cost`].
+    replay_cost: u64,
 }
 
 /// The result of applying a prefix of [`SnapshotState::parts`].
@@ -90,6 +98,8 @@ impl Machine {
             is_seeded: false,
             is_recovering: false,
             catalog: None,
+            load: None,
+            replay_cost: 0,
         }
     }
 
@@ -97,6 +107,12 @@ impl Machine {
     #[must_use]
     pub fn with_catalog(self, catalog: Arc<SharedCatalog>) -> Self {
         Self { catalog: Some(catalog), ..self }
+    }
+
+    /// Makes loading fail if the database does not fit in the pool.
+    #[must_use]
+    pub fn with_memory(self, memory: &Arc<MemoryPool>) -> Self {
+        Self { load: Some(Load::begin(memory)), ..self }
     }
 
     /// Sets the initial graph of a new database, if any.
@@ -414,6 +430,7 @@ impl StateMachine for Machine {
         self.replica.history.throttle();
         let view =
             if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
+        let updates = view.updates();
         let mut work = ApplyWork::View(view.with_ready_indexes());
         let mut results = Vec::with_capacity(entries.len());
         let mut fingerprints = Vec::with_capacity(entries.len());
@@ -431,6 +448,7 @@ impl StateMachine for Machine {
             fingerprints.push((entry.index, work.fingerprint()));
         }
         self.state.view = work.freeze();
+        self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates);
         self.replica.record_fingerprints(&fingerprints);
         self.publish();
         results
@@ -444,6 +462,14 @@ impl StateMachine for Machine {
         view.populations().for_each(|(_, build)| build.set_ready(&view));
         self.state.view = view.with_ready_indexes();
         self.publish();
+    }
+
+    fn check_memory(&self) -> io::Result<()> {
+        self.load.as_ref().map_or(Ok(()), |load| load.admit(0))
+    }
+
+    fn take_replay_cost(&mut self) -> u64 {
+        std::mem::take(&mut self.replay_cost)
     }
 
     fn is_quick(&self, entries: &[CommittedEntry]) -> bool {
@@ -489,8 +515,13 @@ impl StateMachine for Machine {
         Ok(Some(Arc::clone(&self.replica.history) as _))
     }
 
-    fn decode_snapshot(&self) -> Decode {
-        |input| Ok(Box::new(snapshot::read(input)?) as StagedState)
+    fn decode_snapshot(&self) -> LoadSnapshot {
+        let load = self.load.clone();
+        Box::new(move |input| {
+            let load = load.map(Load::restart);
+            let admit = |bytes| load.as_ref().map_or(Ok(()), |load| load.admit(bytes));
+            Ok(Box::new(snapshot::read(input, &admit)?) as StagedState)
+        })
     }
 
     fn check_snapshot(&self) -> Decode {

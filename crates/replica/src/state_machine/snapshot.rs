@@ -69,9 +69,9 @@ pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
     samyama_graph::write_snapshot(&state.view, out)
 }
 
-/// Reads the output of [`write`] and verifies its CRCs.
-pub fn read(input: &mut dyn Read) -> io::Result<Content> {
-    read_with(input, samyama_graph::read_snapshot)
+/// Reads the output of [`write`] and verifies its CRCs. See [`samyama_graph::read_snapshot_within`] for `admit`.
+pub fn read(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<Content> {
+    read_with(input, |graph| samyama_graph::read_snapshot_within(graph, admit))
 }
 
 /// Verifies a snapshot's CRCs and fingerprint without building the graph.
@@ -80,7 +80,10 @@ pub fn check(input: &mut dyn Read) -> io::Result<SnapshotState> {
         .map(|content| content.state)
 }
 
-fn read_with(input: &mut dyn Read, read_graph: fn(&mut dyn Read) -> io::Result<View>) -> io::Result<Content> {
+fn read_with(
+    input: &mut dyn Read,
+    read_graph: impl FnOnce(&mut dyn Read) -> io::Result<View>,
+) -> io::Result<Content> {
     let prefix = read_bytes(input, 5, "the snapshot")?;
     if &prefix[..4] != MAGIC {
         return Err(invalid_data("it does not begin with SMYC"));

@@ -13,10 +13,11 @@ use bytes::Bytes;
 use samyama_base::clock::{microseconds, rival_ns};
 use samyama_exec::ExecError;
 use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
+use samyama_memory::Reservation;
 
 use super::history::Effects;
 use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, payload_checksum};
-use crate::history::memory::{RecordMemory, RecordReservation};
+use crate::history::memory::RecordMemory;
 use crate::history::record::{Description, Origin};
 use crate::keys::KeyRecord;
 use crate::limits::LIGHT_CHANGES_MAX;
@@ -31,7 +32,7 @@ pub struct Head {
     record_memory: Option<RecordMemory>,
     undo_bytes_max: usize,
     /// For the description of the last transaction, until its entry is sealed.
-    reservation: RecordReservation,
+    reservation: Option<Reservation>,
     /// It keeps an undo log, and so do its clones.
     draft: Draft,
     /// The graph as of the last sealed entry.
@@ -84,7 +85,7 @@ impl Head {
             last_commit_us,
             record_memory,
             undo_bytes_max,
-            reservation: RecordReservation::default(),
+            reservation: None,
             sealed: view.clone(),
             batch: Vec::new(),
             builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
@@ -185,7 +186,7 @@ impl Head {
         let clock_us = microseconds(self.replica.host().now_ns());
         let rival_us = rival_ns().map(microseconds);
         let commit_us = clock_us.max(self.last_commit_us + 1);
-        let (mut reservation, mut transient_error) = (RecordReservation::default(), None);
+        let (mut reservation, mut transient_error) = (None, None);
         let mut admit = |bytes| {
             let Some(memory) = &self.record_memory else { return false };
             let is_admitted = memory.admit(bytes, &mut reservation);
@@ -273,7 +274,7 @@ impl Head {
         let next = EntryBuilder::new(self.epoch, self.number() + 1);
         let builder = std::mem::replace(&mut self.builder, next);
         let (header, payloads) = builder.finish();
-        self.reservation = RecordReservation::default();
+        self.reservation = None;
         assert!(
             header.last() == self.number(),
             "the entry ends at {}, the head at {}",

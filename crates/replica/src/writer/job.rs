@@ -6,8 +6,9 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
-use samyama_exec::{ChangeSet, ExecError, Reservation};
+use samyama_exec::{ChangeSet, ExecError};
 use samyama_graph::{SchemaBuild, View};
+use samyama_memory::Reservation;
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 

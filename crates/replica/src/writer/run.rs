@@ -9,7 +9,7 @@ use bytes::Bytes;
 use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::ticks::TimeSlice;
 use samyama_base::watch;
-use samyama_exec::Reservation;
+use samyama_memory::Consumer;
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::mpsc;
 
@@ -321,7 +321,7 @@ impl Writer {
             let memory = run.statement.resources.memory.clone();
             let reserved = memory
                 .filter(|_| Arc::strong_count(&self.pool_threads) > UNRESERVED_POOL_WRITES)
-                .map(|memory| Reservation::new(memory, THREAD_BYTES));
+                .map(|memory| memory.reserve(Consumer::Query, THREAD_BYTES));
             let thread = match reserved.transpose() {
                 Ok(reservation) => (reservation, Arc::clone(&self.pool_threads)),
                 Err(error) => {

@@ -1,11 +1,11 @@
 //! Handles blocked jobs, which wait, rerun or abort.
 
 use std::cmp::Reverse;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
-use samyama_exec::{Reservation, Validator};
+use samyama_exec::Validator;
+use samyama_memory::Consumer;
 
 use super::core::Core;
 use super::job::{Job, JobKind, Rejection};
@@ -75,8 +75,7 @@ impl Core {
             + result.snapshot_reads.memory_bytes()
             + open.locks.pending_bytes(job.id);
         let memory = statement.resources.memory.as_ref();
-        job.attempts.memory =
-            memory.map(|memory| Reservation::new(Arc::clone(memory), bytes)).transpose().ok()?;
+        job.attempts.memory = memory.map(|memory| memory.reserve(Consumer::Query, bytes)).transpose().ok()?;
         let lock = open.locks.enqueue(job);
         // A long statement keeps the reads of its earlier runs, so that it cannot conflict on the same data twice.
         if !job.attempts.is_long {

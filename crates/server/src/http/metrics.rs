@@ -1,17 +1,18 @@
 //! Serves `/metrics` by reading each component's counters at scrape time.
 //! `python/samyama/_engine/observability/metrics.py` describes each metric.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
 use samyama_base::histogram::Histogram;
 use samyama_base::{log_queue, os_usage, panics};
+use samyama_memory::{Consumer, MemoryPool};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
 use samyama_replica::history::retention::HistoryUsage;
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
-use samyama_session::memory::MemoryManager;
 use samyama_session::node::lifecycle::Lifecycle;
 
 use super::Handlers;
@@ -109,6 +110,7 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     certificate(&mut page, handlers);
     disk(&mut page, handlers);
     logs(&mut page, handlers);
+    memory_consumers(&mut page, handlers);
     process(&mut page, &handlers.node_context.lifecycle, &handlers.node_context.memory, 100);
     page.exposition.into_text()
 }
@@ -118,6 +120,19 @@ pub fn startup_page(startup: &Startup, exposition: Exposition) -> String {
     let mut page = MetricsPage { exposition, databases: Vec::new() };
     process(&mut page, &startup.lifecycle, &startup.memory, startup.percent());
     page.exposition.into_text()
+}
+
+/// Metrics are public, so they do not name indexes.
+fn memory_consumers(page: &mut MetricsPage<'_>, handlers: &Handlers) {
+    let mut totals = BTreeMap::<_, u64>::new();
+    for (user, bytes) in handlers.node_context.memory_report() {
+        *totals.entry((user.database, user.consumer)).or_default() += bytes;
+    }
+    let samples = totals.into_iter().map(|((database, consumer), bytes)| {
+        let database = database.as_deref().unwrap_or_default().to_owned();
+        (vec![("consumer", consumer.to_owned()), ("database", database)], Sample::Count(bytes))
+    });
+    page.exposition.add("memory_consumer_bytes", samples);
 }
 
 fn logs(page: &mut MetricsPage<'_>, handlers: &Handlers) {
@@ -257,7 +272,12 @@ fn graph_and_queries(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.value("planner_queue_length", node_context.planner.queue_length());
     page.value("pool_threads_busy", node_context.shares.read_threads.used());
     page.value("transactions_open", node_context.shares.transactions.used());
-    page.value("results_unsent_bytes", node_context.shares.unsent_bytes.load(Ordering::Relaxed) as u64);
+    let unsent = node_context
+        .memory
+        .holdings()
+        .into_iter()
+        .filter(|((_, consumer), _)| *consumer == Consumer::UnsentRows);
+    page.value("results_unsent_bytes", unsent.map(|(_, bytes)| bytes).sum::<u64>());
     page.value("results_waiting", node_context.shares.streams_waiting.used());
 }
 
@@ -311,7 +331,7 @@ fn disk(page: &mut MetricsPage<'_>, handlers: &Handlers) {
 }
 
 /// Writes the process metrics that the operating system provides.
-fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryManager, started_percent: u64) {
+fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryPool, started_percent: u64) {
     let usage = os_usage::measure();
     page.value("process_resident_memory_bytes", usage.resident_bytes);
     page.value("process_open_fds", usage.open_fds);

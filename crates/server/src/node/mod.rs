@@ -26,6 +26,7 @@ use samyama_base::polling::Poller;
 use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_graph::View;
+use samyama_memory::{MemoryPool, run_measurements, track_entity_count};
 use samyama_raft::{GroupId, RaftProcess};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_session::compile::frontend::Frontend;
@@ -34,7 +35,6 @@ use samyama_session::database::{Database, DatabaseId};
 use samyama_session::forward::Forwarder;
 use samyama_session::history::retention::limit_histories;
 use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
-use samyama_session::memory::{MemoryManager, run_measurements, track_entity_count};
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
@@ -51,7 +51,7 @@ use crate::encryption::Encryption;
 use crate::http::{self, Handlers, HttpState};
 use crate::initial_user::ensure_initial_user;
 use crate::limits::{DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, THREAD_EXIT_TIMEOUT, TRANSFER_TIMEOUT};
-use crate::replicas::load::load_databases;
+use crate::replicas::load::{early_service, load_databases};
 use crate::replicas::reconciler;
 use crate::scrub::Scrubber;
 use crate::startup::Startup;
@@ -113,7 +113,7 @@ impl Node {
         lifecycle: Arc<Lifecycle>,
     ) -> io::Result<Node> {
         reserve_standard_streams();
-        let memory = MemoryManager::new(config.limits.memory_bytes_max);
+        let memory = MemoryPool::new(config.limits.memory_bytes_max);
         let is_server = !config.is_embedded();
         // An embedded database must not change process-wide settings.
         if is_server {
@@ -397,13 +397,17 @@ async fn serve(
     }
     // This node may become leader of one database while still loading another.
     tokio::spawn(listen::members(inbound.open(), Arc::clone(&bolt_listener)));
-    load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.startup).await?;
-    let bolt =
-        if config.is_embedded() { None } else { Some(bind("listen.bolt", &config.listen.bolt).await?) };
-    let address = bolt.as_ref().and_then(|listener| listener.local_addr().ok());
-    if let Some(listener) = bolt {
-        accept_clients(listener, &bolt_listener, &node_context, &config.security.initial_password_file);
-    }
+    let loading = load_databases(&node_context, Arc::new(config.clone()), seed, &http_state.startup);
+    let listen = || open_bolt(config, &bolt_listener, &node_context);
+    let mut loading = Box::pin(loading);
+    let address = tokio::select! {
+        loaded = &mut loading => loaded.map(|()| listen())?.await?,
+        () = early_service(&node_context), if !config.is_embedded() => {
+            let address = listen().await?;
+            loading.as_mut().await.map(|()| address)?
+        }
+    };
+    drop(loading);
     let console = config.console.clone();
     let downloads = Arc::new(tokio::sync::Semaphore::new(crate::http::DOWNLOADS_MAX));
     http_state.open(Handlers {
@@ -422,6 +426,21 @@ async fn serve(
         queries,
     });
     Ok((node_context, backend, bolt_listener, address))
+}
+
+/// Opens the Bolt listener. Returns its address, or None if the node is embedded.
+async fn open_bolt(
+    config: &Config,
+    bolt: &Arc<listen::BoltListener>,
+    node_context: &Arc<NodeContext>,
+) -> io::Result<Option<SocketAddr>> {
+    if config.is_embedded() {
+        return Ok(None);
+    }
+    let socket = bind("listen.bolt", &config.listen.bolt).await?;
+    let address = socket.local_addr()?;
+    accept_clients(socket, bolt, node_context, &config.security.initial_password_file);
+    Ok(Some(address))
 }
 
 /// Serves Bolt in the background, and creates the user that the first client needs.

@@ -115,7 +115,7 @@ fn wait_for_member(
             Err(RecvTimeoutError::Timeout) => startup.log_progress(),
         }
     };
-    startup.check().and(opened)
+    startup.end_guard().and(opened)
 }
 
 fn raft_thread_ended() -> io::Error {

@@ -2,18 +2,19 @@
 //! desired state and exposes replicas to clients once they join their groups.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_config::Config;
+use samyama_memory::MemoryPool;
 use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost, SeedReport};
 use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::state::ReplicaState;
 use samyama_session::history::retention;
-use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 use tokio::runtime::Handle;
 
@@ -25,10 +26,18 @@ pub struct DatabaseHost {
     node_context: Weak<NodeContext>,
     catalog: Arc<SharedCatalog>,
     config: Arc<Config>,
-    memory: Arc<MemoryManager>,
+    memory: Arc<MemoryPool>,
     serving: Handle,
+    stored_bytes: BTreeMap<GroupId, u64>,
     /// The state of each open replica, whether clients can use it or not.
     states: Mutex<BTreeMap<GroupId, Arc<ReplicaState>>>,
+}
+
+/// Returns the size of a group's largest snapshot, or 0 if it has none.
+fn snapshot_bytes(config: &Config, group: GroupId) -> u64 {
+    let directory = Path::new(&config.node.data_directory).join(format!("groups/{group}/snapshots"));
+    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+    files.filter_map(|file| Some(file.metadata().ok()?.len())).max().unwrap_or(0)
 }
 
 impl DatabaseHost {
@@ -38,7 +47,9 @@ impl DatabaseHost {
 
     /// Must be called on the serving runtime.
     pub fn new(node_context: &Arc<NodeContext>, config: Arc<Config>) -> Self {
+        let size = |record: &Arc<DatabaseRecord>| (record.group, snapshot_bytes(&config, record.group));
         Self {
+            stored_bytes: node_context.catalog().standard_databases().map(size).collect(),
             node_context: Arc::downgrade(node_context),
             catalog: Arc::clone(node_context.shared_catalog()),
             config,
@@ -79,7 +90,11 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.states.lock().insert(group, Arc::clone(&replica));
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
-        Box::new(reconciler::machine(replica).with_seed(seed))
+        Box::new(reconciler::machine(replica).with_memory(&self.memory).with_seed(seed))
+    }
+
+    fn stored_bytes(&self, group: GroupId) -> u64 {
+        self.stored_bytes.get(&group).copied().unwrap_or(0)
     }
 
     fn serve(&self, group: GroupId, member: Member<Tokio>) {

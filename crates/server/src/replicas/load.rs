@@ -2,19 +2,32 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use samyama_config::Config;
 use samyama_graph::View;
-use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 use samyama_session::controller::maintain_placement;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::host::DatabaseHost;
 use super::reconciler::{reconcile, stop_on_failure, watch_catalog};
 use crate::limits::{BOOTSTRAP_TIMEOUT, START_POLL_INTERVAL};
 use crate::startup::Startup;
+
+/// Clients of a node that loads within this time find all its databases open.
+const EARLY_SERVICE_DELAY: Duration = Duration::from_secs(1);
+
+/// Waits until the databases that are open should be served, although others are still loading.
+pub async fn early_service(node_context: &NodeContext) {
+    sleep(EARLY_SERVICE_DELAY).await;
+    while node_context.databases().iter().all(|database| database.is_composite() || &*database.name == SYSTEM)
+    {
+        sleep(START_POLL_INTERVAL).await;
+    }
+}
 
 /// Starts the tasks that watch the catalog, and waits until the replicas on the disk are loaded. The only
 /// voter of a new cluster creates the default database first, from `seed` if there is one.
@@ -52,7 +65,6 @@ pub async fn load_databases(
             return Err(io::Error::other(reason.to_string()));
         }
     }
-    startup.end()?;
     match node_context.database(DEFAULT_DATABASE) {
         // An embedded database has no other node to fall back on.
         DatabaseLookup::Quarantined(_, reason) if config.is_embedded() => {

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use samyama_config::Config;
+use samyama_memory::MemoryPool;
 use samyama_raft::GroupId;
 use samyama_replica::catalog::{DatabaseRecord, SystemCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog};
@@ -11,7 +12,6 @@ use samyama_replica::state::{ReplicaState, WriteOptions};
 use samyama_replica::state_machine::Machine;
 use samyama_session::database::{Database, DatabaseId};
 use samyama_session::history::retention;
-use samyama_session::memory::MemoryManager;
 use samyama_session::node::NodeContext;
 
 /// Makes a database available to clients.
@@ -63,7 +63,7 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
 }
 
 /// Returns the empty state of a replica, with the limit of its history.
-pub fn replica(config: &Config, memory: &Arc<MemoryManager>) -> Arc<ReplicaState> {
+pub fn replica(config: &Config, memory: &Arc<MemoryPool>) -> Arc<ReplicaState> {
     let replica = ReplicaState::new();
     replica.history.configure(retention::limits(config, memory));
     replica

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use samyama_api::{Failure, codes, gql};
 use samyama_exec::{IsolationLevel, Resources};
+use samyama_memory::{Consumer, Reservation};
 use samyama_replica::catalog::{DEFAULT_DATABASE, DatabaseRecord};
 
 use crate::database::Database;
@@ -15,7 +16,7 @@ use crate::node::databases::DatabaseLookup;
 use crate::node::resources::{SessionClient, SessionState};
 use crate::node::sessions::CurrentTransaction;
 use crate::shares::cpu::TenantScheduler;
-use crate::shares::memory::{Charge, TenantMemory};
+use crate::shares::memory::TenantMemory;
 use crate::shares::tenant::Tenant;
 use crate::spill::SpillDirectory;
 
@@ -153,8 +154,10 @@ impl SessionDatabase {
     }
 
     /// Charges memory that the session keeps to its user and this database.
-    pub fn charge(&self, bytes: usize) -> Result<Charge, Failure> {
-        self.memory.charge(bytes).map_err(|error| failures::from_exec_error(&error, false))
+    pub fn charge(&self, bytes: usize) -> Result<Reservation, Failure> {
+        self.memory
+            .reserve(Consumer::Transaction, bytes)
+            .map_err(|error| failures::from_exec_error(&error, false))
     }
 
     pub fn is(&self, other: &Self) -> bool {

@@ -21,6 +21,7 @@ use samyama_exec::expression::map_bytes;
 use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
 use samyama_graph::Map;
+use samyama_memory::Reservation;
 use samyama_replica::catalog::{DatabaseRecord, SYSTEM};
 use samyama_replica::keys::user_scoped_key;
 
@@ -30,7 +31,6 @@ use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::failures;
 use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE};
-use crate::shares::memory::Charge;
 
 /// A statement that may run.
 #[derive(Clone)]
@@ -42,7 +42,7 @@ pub struct Admitted {
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
     /// The memory of its text, parameters, options and plan.
-    pub charge: Arc<Charge>,
+    pub charge: Arc<Reservation>,
     /// The database after USE, if only other members serve it. `settings` are then those of the session's.
     pub(crate) remote: Option<Arc<DatabaseRecord>>,
     /// The schema fingerprint before planning. Being private, it also prevents other modules from

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use samyama_exec::{ExecError, Reservation};
+use samyama_exec::ExecError;
+use samyama_memory::Reservation;
 
 use super::frontend::CompileError;
 use crate::limits::{COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN};

@@ -6,13 +6,13 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use samyama_graph::View;
+use samyama_memory::Reservation;
 
 use crate::limits::HISTORICAL_GRAPH_TTL;
-use crate::shares::memory::Charge;
 
 pub struct HistoricalGraph {
     pub view: View,
-    pub(crate) _charge: Option<Charge>,
+    pub(crate) _charge: Option<Reservation>,
 }
 
 #[derive(Default)]

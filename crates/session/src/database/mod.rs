@@ -4,6 +4,7 @@
 pub mod archive_progress;
 pub(crate) mod bookmark;
 pub mod historical_graphs;
+mod memory_usage;
 
 use std::any::Any;
 use std::sync::{Arc, Weak};
@@ -11,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_config::Config;
+use samyama_memory::MemoryPool;
 use samyama_raft::{GroupId, Leadership, LogIndex, ReadError};
 use samyama_replica::catalog::{DatabaseRecord, NO_GROUP};
 use samyama_replica::consensus::Consensus;
@@ -23,10 +25,10 @@ use samyama_replica::writer::{JobResponse, LockSettings, ProposalLog, WriterHand
 
 use self::archive_progress::ArchiveProgress;
 use self::historical_graphs::HistoricalGraphs;
+use self::memory_usage::MemoryUsageCache;
 use crate::compile::plan_cache::PlanCache;
 use crate::compile::planner::Planner;
-use crate::limits::{RETAINED_BYTES_MAX, RETAINED_DIVISOR};
-use crate::memory::MemoryManager;
+use crate::limits::RETAINED_BYTES_MAX;
 
 /// The identifiers of a database. See [`Database`] for the fields.
 pub struct DatabaseId<'a> {
@@ -53,6 +55,7 @@ pub struct Database {
     pub forward_keys: Arc<KeyAllocator>,
     pub archived: ArchiveProgress,
     pub(crate) historical_graphs: HistoricalGraphs,
+    pub(crate) memory_usage: MemoryUsageCache,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
     read_batcher: ReadIndexBatcher,
@@ -75,15 +78,15 @@ impl Database {
         replica: Arc<ReplicaState>,
         planner: Planner,
         config: &Config,
-        memory: &MemoryManager,
+        memory: &MemoryPool,
     ) -> Arc<Self> {
-        let retained_bytes_max = (memory.bytes_max / RETAINED_DIVISOR).min(RETAINED_BYTES_MAX) as usize;
+        let retained_bytes_max = memory.thresholds.cache.min(RETAINED_BYTES_MAX) as usize;
         let commits = Arc::new(CommitMetrics::default());
         let log = Arc::new(MeteredLog::new(raft.clone(), Arc::clone(&commits)));
         let composite = if group == NO_GROUP { name } else { "" };
         let plans = PlanCache::new(
             planner,
-            config.limits.plan_cache_bytes_max.min((memory.bytes_max / RETAINED_DIVISOR) as usize),
+            config.limits.plan_cache_bytes_max.min(memory.thresholds.cache as usize),
             composite,
         );
         let timeout = |ms| (ms > 0).then(|| Duration::from_millis(ms));
@@ -96,7 +99,7 @@ impl Database {
                 validation_log_bytes_max: config
                     .limits
                     .validation_log_bytes_max
-                    .min((2 * (memory.bytes_max / RETAINED_DIVISOR)) as usize),
+                    .min((2 * memory.thresholds.cache) as usize),
             },
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
             entity_id_min: config.storage.entity_id_min,
@@ -114,6 +117,7 @@ impl Database {
             forward_keys: KeyAllocator::new(config.node.id, Arc::clone(&replica)),
             archived: ArchiveProgress::default(),
             historical_graphs: HistoricalGraphs::default(),
+            memory_usage: MemoryUsageCache::default(),
             leader_state: Mutex::default(),
             last_read_index: Mutex::default(),
             read_batcher: ReadIndexBatcher::start(

@@ -9,6 +9,7 @@ use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
+use samyama_memory::Consumer;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
@@ -196,8 +197,12 @@ impl ForwardConnection {
         loop {
             let mut reserved = Vec::new();
             let try_reserve = |bytes: usize| {
-                (reserved.len()..bytes * RECORD_COPIES / RESERVED_STEP_BYTES)
-                    .all(|_| self.memory.reserve(RESERVED_STEP_BYTES).map(|step| reserved.push(step)).is_ok())
+                (reserved.len()..bytes * RECORD_COPIES / RESERVED_STEP_BYTES).all(|_| {
+                    self.memory
+                        .reserve(Consumer::Result, RESERVED_STEP_BYTES)
+                        .map(|step| reserved.push(step))
+                        .is_ok()
+                })
             };
             let response =
                 await_response(self.client.response_within(try_reserve), &mut self.leader, self.key.node)

@@ -7,20 +7,17 @@ use samyama_base::clock::{microseconds, now_ns, since_boot};
 use samyama_base::os_usage::file_system;
 use samyama_base::panics;
 use samyama_config::Config;
+use samyama_memory::MemoryPool;
 use samyama_replica::catalog::SystemCatalog;
 use samyama_replica::history::History;
-use samyama_replica::history::memory::{NodeMemory, RecordMemory};
+use samyama_replica::history::memory::RecordMemory;
 use samyama_replica::history::retention::{DiskShare, HistoryLimits, HistoryUsage};
 
-use crate::limits::{HISTORY_DIVISOR, HISTORY_DIVISOR_WHEN_FULL};
-use crate::memory::MemoryManager;
 use crate::node::NodeContext;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// For this long after a machine boots, its clock may not be synchronized yet.
 const TIME_SYNC_DELAY: Duration = Duration::from_secs(600);
-/// Memory counts as full when the headroom for graph growth is below this percentage of the limit.
-const FULL_BELOW_PERCENT: u64 = 2;
 /// The histories may keep this much even on a full disk.
 const DISK_BYTES_MIN: u64 = 64 << 20;
 /// The limit for the history of an in-memory database.
@@ -28,29 +25,15 @@ const MEMORY_BYTES_MAX: u64 = 256 << 20;
 /// An undo log may have a quarter of its query's memory, or this much.
 const UNDO_BYTES: usize = 64 << 20;
 
-impl NodeMemory for MemoryManager {
-    fn take(&self, bytes: usize) -> bool {
-        MemoryManager::take(self, bytes)
-    }
-
-    fn release(&self, bytes: usize) {
-        MemoryManager::release(self, bytes);
-    }
-
-    fn available_bytes(&self) -> usize {
-        self.idle_headroom() as usize
-    }
-}
-
 /// Returns the limits of one history.
-pub fn limits(config: &Config, memory: &Arc<MemoryManager>) -> HistoryLimits {
+pub fn limits(config: &Config, memory: &Arc<MemoryPool>) -> HistoryLimits {
     HistoryLimits {
         bytes_max: config.history.bytes_max,
         unarchived_bytes_max: config.history.unarchived_bytes_max,
-        memory_bytes_max: MEMORY_BYTES_MAX.min(memory.bytes_max / HISTORY_DIVISOR),
+        memory_bytes_max: MEMORY_BYTES_MAX.min(memory.thresholds.histories),
         records: RecordMemory {
-            node: Some(Arc::clone(memory) as _),
-            unreserved_bytes: UNDO_BYTES.min((memory.bytes_max / HISTORY_DIVISOR_WHEN_FULL) as usize),
+            node: Some(Arc::clone(memory)),
+            unreserved_bytes: UNDO_BYTES.min(memory.thresholds.cache as usize),
             undo_bytes_max: UNDO_BYTES.max(config.limits.query_memory_bytes_max / 4),
         },
     }
@@ -103,8 +86,8 @@ fn enforce(node_context: &NodeContext, oldest_us: u64) {
     }
     let usage: Vec<_> = histories.iter().map(|history| history.usage()).collect();
     let memory = &node_context.memory;
-    let is_full = memory.headroom() < (memory.bytes_max / 100 * FULL_BELOW_PERCENT).cast_signed();
-    let budget = memory.bytes_max / if is_full { HISTORY_DIVISOR_WHEN_FULL } else { HISTORY_DIVISOR };
+    let is_full = memory.headroom() < memory.thresholds.overwrite_allowance.cast_signed();
+    let budget = if is_full { memory.thresholds.cache } else { memory.thresholds.histories };
     let memory_share = fair_share(budget, usage.iter().map(|usage| usage.memory_bytes));
     let space = node_context.settings.data_directory.as_deref().and_then(file_system);
     let free_bytes = space.map_or(u64::MAX, |space| space.free_bytes);

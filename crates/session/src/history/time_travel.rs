@@ -8,8 +8,9 @@ use samyama_api::{codes, gql};
 use samyama_base::allocator::{balance_bytes, untracked};
 use samyama_base::clock::{CLOCK_SKEW_US_MAX, microseconds, now_ns};
 use samyama_exec::expression::functions::to_text;
-use samyama_exec::{ExecError, Reservation, WaitLimits};
+use samyama_exec::{ExecError, WaitLimits};
 use samyama_graph::{Effect, Graph, View};
+use samyama_memory::{Consumer, Reservation};
 use samyama_raft::ClockCorrection;
 use samyama_replica::history::anomalies::ClockStep;
 use samyama_replica::history::segment::Position;
@@ -21,7 +22,7 @@ use super::time_value;
 use crate::database::Database;
 use crate::database::historical_graphs::HistoricalGraph;
 use crate::node::resources::SessionState;
-use crate::shares::memory::{Charge, TenantMemory};
+use crate::shares::memory::TenantMemory;
 
 /// How often to check for cancellation while another reader builds the graph.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -221,7 +222,7 @@ struct Meter<'a> {
     baseline: isize,
     /// The effects since the last check, and the bytes at that check.
     checked: (u32, isize),
-    charge: Option<Charge>,
+    charge: Option<Reservation>,
     /// Memory reserved for the effects up to the next check.
     reservation: Option<Reservation>,
 }
@@ -237,8 +238,8 @@ impl Meter<'_> {
         self.checked = (0, balance_bytes() - self.baseline);
         (self.charge, self.reservation) = (None, None);
         if let Some(memory) = self.memory {
-            self.charge = Some(memory.charge(self.checked.1.max(0).unsigned_abs())?);
-            self.reservation = Some(memory.reserve(STEP.1.unsigned_abs() + index_bytes)?);
+            self.charge = Some(memory.reserve(Consumer::TimeTravel, self.checked.1.max(0).unsigned_abs())?);
+            self.reservation = Some(memory.reserve(Consumer::Query, STEP.1.unsigned_abs() + index_bytes)?);
         }
         limits.check()
     }

@@ -5,6 +5,7 @@ pub mod archive_sources;
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;
+pub mod memory_report;
 pub mod old_views;
 pub mod procedures;
 pub mod resources;
@@ -23,6 +24,7 @@ use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_config::{Config, ReadLevel};
 use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
+use samyama_memory::MemoryPool;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
 use samyama_raft::{
     ClockCorrection, GroupId, LogIndex, MemberId, MembershipState, NodeAddress, NodeHealth, RaftProcess,
@@ -43,7 +45,6 @@ use self::slow_statements::SlowStatements;
 use crate::compile::planner::Planner;
 use crate::database::Database;
 use crate::limits::CATALOG_LEASE;
-use crate::memory::MemoryManager;
 use crate::security::Security;
 use crate::shares::Shares;
 use crate::shares::connections::ConnectionMetrics;
@@ -70,7 +71,7 @@ pub struct NodeContext {
     /// Divides the resources among users and databases.
     pub shares: Arc<Shares>,
     /// Keeps the memory of the process below its limit.
-    pub memory: Arc<MemoryManager>,
+    pub memory: Arc<MemoryPool>,
     /// Serializes administration commands, because any two conflict.
     pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the node is stopping, in which case local clients cannot start new work.

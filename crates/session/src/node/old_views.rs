@@ -13,15 +13,6 @@ use super::NodeContext;
 use super::sessions::ViewHolder;
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Transactions are tracked when the growth headroom is below this percentage of the limit.
-const TRACK_BELOW_PERCENT: u64 = 40;
-/// Below this headroom they are terminated, if their database's old views may pin at least
-/// `PINNED_PERCENT_MIN`.
-const TERMINATE_BELOW_PERCENT: u64 = 10;
-const PINNED_PERCENT_MIN: u64 = 5;
-/// Below this headroom even a single view is terminated. Otherwise a reader could cause overwrites to be
-/// rejected.
-const TERMINATE_SINGLE_BELOW_PERCENT: u64 = 5;
 
 /// The database's cumulative allocation when each transaction was first seen, by transaction number.
 type FirstSeen = HashMap<u64, u64>;
@@ -29,14 +20,13 @@ type FirstSeen = HashMap<u64, u64>;
 /// Watches the transactions of all users but administrators, until the node stops.
 pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let (memory, mut first_seen) = (&node_context.memory, FirstSeen::new());
-    let percent_of_limit = |percent: u64| memory.bytes_max / 100 * percent;
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if memory.headroom() >= percent_of_limit(TRACK_BELOW_PERCENT).cast_signed() {
+        if memory.headroom() >= memory.thresholds.old_view_tracking.cast_signed() {
             first_seen.clear();
         } else if let Some((bytes, oldest_first)) = largest_holders(&node_context, &mut first_seen)
-            && bytes >= percent_of_limit(PINNED_PERCENT_MIN)
-            && memory.measure_headroom() < percent_of_limit(TERMINATE_BELOW_PERCENT).cast_signed()
+            && bytes >= memory.thresholds.old_views_min
+            && memory.measure_headroom() < memory.thresholds.old_view_termination.cast_signed()
         {
             let victims = &oldest_first[..oldest_first.len().div_ceil(2)];
             tracing::warn!(
@@ -62,9 +52,7 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
         }
     }
     let memory = &node_context.memory;
-    let views_allowed = u64::from(
-        memory.headroom() >= (memory.bytes_max / 100 * TERMINATE_SINGLE_BELOW_PERCENT).cast_signed(),
-    );
+    let views_allowed = u64::from(memory.headroom() >= memory.thresholds.old_views_min.cast_signed());
     let estimates = node_context.databases().into_iter().filter_map(|database| {
         let (mut holders, allocated) =
             (by_database.remove(&database.name)?, database.replica.allocated_bytes());

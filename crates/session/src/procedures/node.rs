@@ -1,6 +1,7 @@
 //! Procedures that report local node state for the console's cluster page, which queries every member. At the
 //! `stale` level they work without a quorum.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::UNIX_EPOCH;
@@ -8,6 +9,7 @@ use std::time::UNIX_EPOCH;
 use samyama_base::clock::now_ns;
 use samyama_base::histogram::BOUNDS_US;
 use samyama_base::os_usage;
+use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
 use samyama_procedures::native::{OpenResult, rows};
@@ -31,6 +33,13 @@ pub const PROCEDURES: &[SessionNative] = &[
         description: "The status and resource usage of this node.",
         privileges: &[Action::ShowServer],
         ..SessionNative::dbms(|_, session, context| to_cursor(context, vec![node(&session.node_context)]))
+    },
+    SessionNative {
+        signature: "samyama.memory() :: (database :: STRING, consumer :: STRING, name :: STRING, bytes :: INTEGER)",
+        description: "The memory of this node by database and consumer, largest first. An index has its name if the \
+             user has SHOW INDEX.",
+        privileges: &[Action::ShowServer],
+        ..SessionNative::dbms(memory)
     },
     SessionNative {
         signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
@@ -119,6 +128,21 @@ fn settings(_: &[Value], session: &Arc<SessionState>, context: &mut dyn Procedur
     let settings = session.node_context.settings.flat.iter();
     let settings = settings.filter(|(name, _)| privileges.allows(Action::ShowSetting, Some(SYSTEM), name));
     rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
+}
+
+fn memory(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> OpenResult {
+    if !context.wait_limits().may_wait {
+        return Err(ExecError::budget_exceeded());
+    }
+    let mut privileges = CallerPrivileges::new(session, context)?;
+    let mut report: Vec<_> = session.node_context.memory_report().into_iter().collect();
+    report.sort_by_key(|(_, bytes)| Reverse(*bytes));
+    let text = |text: Option<Arc<str>>| text.map_or(Value::Null, Value::String);
+    let report = report.into_iter().map(|(user, bytes)| {
+        let name = user.index.filter(|_| privileges.allows(Action::ShowIndex, user.database.as_deref(), ""));
+        vec![text(user.database), user.consumer.into(), text(name), number(bytes)]
+    });
+    rows(report.collect())
 }
 
 fn slow_statements(

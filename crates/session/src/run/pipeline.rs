@@ -16,6 +16,7 @@ use futures_util::FutureExt;
 use samyama_api::{Failure, PipelinedStatement, TransactionOptions};
 use samyama_base::clock::now_ns;
 use samyama_graph::Map;
+use samyama_memory::{Consumer, Reservation};
 use samyama_replica::limits::UNRESERVED_ROWS_BYTES;
 use samyama_replica::writer::{Rejection, Reply};
 use tokio::sync::oneshot;
@@ -24,7 +25,6 @@ use tokio::sync::oneshot::error::TryRecvError;
 use super::ClientSession;
 use super::statement::Pending;
 use crate::admit::{Admitted, Execution};
-use crate::shares::memory::Charge;
 
 /// The auto-commit statements queued after the running one.
 #[derive(Default)]
@@ -34,7 +34,7 @@ pub(super) struct Pipeline {
     /// Statements already submitted. They precede the `announced` ones.
     submitted: VecDeque<Submitted>,
     /// The memory for their replies, which wait until the client has read the earlier ones.
-    charge: Option<Charge>,
+    charge: Option<Reservation>,
 }
 
 /// A statement that was submitted to the writer before its RUN.
@@ -106,9 +106,10 @@ impl ClientSession {
         }
         if self.pipeline.submitted.is_empty() && !self.pipeline.announced.is_empty() {
             self.pipeline.charge = None;
-            self.pipeline.charge = database
-                .memory
-                .try_charge((queued.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES);
+            self.pipeline.charge = database.memory.try_reserve(
+                Consumer::Transaction,
+                (queued.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES,
+            );
         }
         // No statement may overtake those whose replies are still unconsumed.
         while self.pipeline.submitted.is_empty()

@@ -7,9 +7,10 @@ use samyama_api::{OutputMemory, RecordSink};
 use samyama_base::ticks::TimeSlice;
 use samyama_bolt::Dialect;
 use samyama_bolt::packstream::write_record;
-use samyama_exec::{Batch, ExecError, Reservation};
+use samyama_exec::{Batch, ExecError};
 use samyama_graph::entity_records::{Entities, NoEntities};
 use samyama_graph::{Value, View};
+use samyama_memory::Reservation;
 use samyama_replica::engine::{self, RunOn, Statement};
 use samyama_replica::entities::GraphEntities;
 use samyama_replica::host::{Tokio, in_place};
@@ -22,7 +23,6 @@ use crate::database::Database;
 use crate::forward::RecordDigest;
 use crate::limits::{INLINE_BATCH_BYTES_MAX, INLINE_READ_ROWS_MAX};
 use crate::node::NodeContext;
-use crate::shares::memory::UnsentGuard;
 
 pub struct Rows {
     ready: VecDeque<Batch>,
@@ -33,7 +33,7 @@ pub struct Rows {
     /// The stream buffer permit for the current batch.
     capacity: Option<BufferPermit>,
     /// The memory of the rows that [`Rows::gather`] has waited for.
-    gathered: Vec<UnsentGuard>,
+    gathered: Vec<Reservation>,
     /// The reservation for a large, initially buffered result.
     pub reserved: Option<Reservation>,
     /// The error that follows the `ready` rows, if any.

@@ -11,6 +11,7 @@ use samyama_exec::{
     SecurityContext,
 };
 use samyama_graph::{Digest, Map, Value};
+use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{Leadership, LogIndex};
 use samyama_replica::engine::{Program, Statement, WriteResult};
 use samyama_replica::history::record::{Origin, OriginConnection};
@@ -35,7 +36,6 @@ use crate::failures::from_exec_error;
 use crate::forward::RecordDigest;
 use crate::limits::{COMMAND_BYTES_FREE, READY_ROWS_BYTES_FREE};
 use crate::security::principal::Principal;
-use crate::shares::memory::Charge;
 
 /// A statement between RUN and its first PULL.
 pub struct Pending {
@@ -79,7 +79,7 @@ pub struct Running {
     /// An execution warning, in addition to the plan's warnings.
     pub warning: Option<Box<Notification>>,
     /// The memory of its request, and of the rows that were ready when it started.
-    pub charges: (Arc<Charge>, Option<Charge>),
+    pub charges: (Arc<Reservation>, Option<Reservation>),
 }
 
 /// An open result.
@@ -191,11 +191,12 @@ impl Running {
         let (database, bytes) = (&self.settings.database, self.rows.ready_bytes());
         // Values that share their parts take their full size only when they are sent, so the node cannot measure them yet.
         if bytes > READY_ROWS_BYTES_FREE && (!is_committed || self.prepared.plan.is_batched()) {
-            self.rows.reserved = Some(database.memory.reserve(bytes).map_err(|error| self.failure(&error))?);
+            self.rows.reserved =
+                Some(database.memory.reserve(Consumer::Result, bytes).map_err(|error| self.failure(&error))?);
             return Ok(());
         }
         self.charges.1 =
-            Some(if is_committed { database.memory.force_charge(bytes) } else { database.charge(bytes)? });
+            Some(if is_committed { database.memory.force_reserve(bytes) } else { database.charge(bytes)? });
         Ok(())
     }
 

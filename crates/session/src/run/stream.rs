@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use futures_util::FutureExt;
 use samyama_api::{codes, gql};
-use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError, Reservation};
+use samyama_exec::{Batch, CancelFlag, ErrorKind, ExecError};
 use samyama_graph::View;
+use samyama_memory::{Consumer, Reservation};
 use samyama_replica::engine::{self, ReadDone, RunOn, Statement};
 use samyama_replica::limits::THREAD_BYTES;
 use tokio::runtime::Handle;
@@ -17,7 +18,6 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, mpsc};
 use crate::admit::databases::SessionDatabase;
 use crate::limits::{STREAM_BATCHES_MAX, STREAM_BYTES_MAX, STREAMS_WAITING_MAX};
 use crate::node::NodeContext;
-use crate::shares::memory::UnsentGuard;
 use crate::shares::quota::{Permit, Quota};
 use crate::shares::tenant::Tenant;
 
@@ -29,7 +29,7 @@ pub enum StreamItem {
 /// A batch's share of the stream buffer. Also counts it toward the node's unsent bytes.
 pub struct BufferPermit {
     _permit: OwnedSemaphorePermit,
-    pub unsent: UnsentGuard,
+    pub unsent: Reservation,
 }
 
 /// The receiving end of a stream.
@@ -123,8 +123,11 @@ impl Producer {
                 None => return false,
             },
         };
-        let Ok(unsent) =
-            self.database.memory.unsent(batch.bytes).map_err(|error| self.rejection = Some(error))
+        let Ok(unsent) = self
+            .database
+            .memory
+            .reserve(Consumer::UnsentRows, batch.bytes)
+            .map_err(|error| self.rejection = Some(error))
         else {
             return false;
         };
@@ -140,7 +143,7 @@ impl Producer {
             return None;
         };
         if self.thread_memory.is_none() {
-            let reserved = self.database.memory.reserve(THREAD_BYTES);
+            let reserved = self.database.memory.reserve(Consumer::Query, THREAD_BYTES);
             self.thread_memory = Some(reserved.map_err(|error| self.rejection = Some(error)).ok()?);
         }
         self.slot = None;

@@ -7,6 +7,7 @@ use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_exec::{Counters, PlanKind};
 use samyama_graph::ReadScope;
+use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::keys::ForwardKey;
@@ -31,7 +32,6 @@ use crate::admit::{Admitted, Execution};
 use crate::failures::{self, from_exec_error, from_read_error, from_rejection};
 use crate::forward::{Ending, Forwarder};
 use crate::node::databases::waiting::WaitTarget;
-use crate::shares::memory::Charge;
 use crate::shares::quota::{Permit, Quota};
 
 pub(super) struct ExplicitTransaction {
@@ -58,8 +58,8 @@ pub(super) struct ExplicitTransaction {
     has_scope_changed: bool,
     _permit: Permit,
     /// The memory of its options, and of its changes and reads on this node.
-    _charge: Charge,
-    changes_charge: Option<Charge>,
+    _charge: Reservation,
+    changes_charge: Option<Reservation>,
 }
 
 /// The access mode of a transaction, with its state.
@@ -425,7 +425,8 @@ async fn commit_locally(
     forward: Option<ForwardKey>,
 ) -> Result<LogIndex, Failure> {
     let bytes = held.encoding_bytes();
-    let reserved = (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(bytes)).transpose();
+    let reserved =
+        (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(Consumer::Query, bytes)).transpose();
     let _reserved = reserved.map_err(|error| from_exec_error(&error, false))?;
     let Some(transaction) = held.take() else { return Ok(database.published().index) };
     let reply = database.writer.run(JobKind::Commit { transaction, forward }).await;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 use samyama_api::{Failure, OutputMemory, ReceiveMemory, codes, gql};
 use samyama_base::log_throttle::LogThrottle;
-use samyama_exec::SharedMemory;
+use samyama_memory::{Consumer, Reservation};
 use samyama_replica::host::Boxed;
 
 use super::Shares;
@@ -48,7 +48,7 @@ pub struct ClientConnection {
 struct ConnectionUsage {
     permit: Option<Permit>,
     memory: Arc<TenantMemory>,
-    received_bytes: usize,
+    received: Reservation,
     is_revoked: Box<dyn Fn() -> bool + Send>,
 }
 
@@ -83,8 +83,8 @@ impl Connections {
             slot,
             usage: Mutex::new(ConnectionUsage {
                 permit: None,
+                received: Reservation::empty(Arc::<TenantMemory>::clone(&memory), Consumer::Request),
                 memory,
-                received_bytes: 0,
                 is_revoked: Box::new(|| false),
             }),
         })
@@ -145,7 +145,7 @@ impl ClientConnection {
     /// Returns memory for encoding results. It is charged to the current user.
     pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
         let connection = Arc::clone(self);
-        OutputMemory::new(move |bytes| connection.usage.lock().memory.reserve(bytes).ok())
+        OutputMemory::new(move |bytes| connection.usage.lock().memory.reserve(Consumer::Result, bytes).ok())
     }
 
     /// Assigns the connection to its authenticated user.
@@ -168,25 +168,19 @@ impl ClientConnection {
         usage.is_revoked = is_revoked;
         self.slot.release();
         let memory = TenantMemory::new(&self.connections.shares, tenant);
-        if usage.received_bytes > 0 && !memory.take(usage.received_bytes) {
-            return Err(Failure::out_of_memory());
-        }
-        std::mem::replace(&mut usage.memory, memory).release(usage.received_bytes);
+        let received = memory.reserve(Consumer::Request, usage.received.bytes());
+        (usage.received, usage.memory) = (received.map_err(|_| Failure::out_of_memory())?, memory);
         Ok(())
     }
 }
 
 impl ReceiveMemory for ClientConnection {
     fn hold(&self, bytes: usize) -> bool {
-        let mut usage = self.usage.lock();
-        if bytes <= usage.received_bytes {
-            usage.memory.release(usage.received_bytes - bytes);
-        } else if !usage.memory.take(bytes - usage.received_bytes) {
+        let fits = self.usage.lock().received.try_resize(bytes);
+        if !fits {
             self.connections.shares.memory.record_rejection();
-            return false;
         }
-        usage.received_bytes = bytes;
-        true
+        fits
     }
 }
 

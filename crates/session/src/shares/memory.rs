@@ -4,19 +4,19 @@
 //! writes.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 use samyama_api::OutputMemory;
-use samyama_exec::{ExecError, Growth, MemoryWaiters, Reservation, SharedMemory};
+use samyama_exec::{ExecError, Growth, SharedMemory};
 use samyama_graph::Graph;
+use samyama_memory::{Budget, Consumer, MemoryWaiters, Reservation};
 
 use super::Shares;
 use super::isolation::ClientClass;
 use super::quota::Permit;
 use super::tenant::Tenant;
 
-/// Session usage is rounded down to a multiple of this, so that small statements avoid a contended counter.
+/// The memory of open transactions is rounded down to a multiple of this, so that small statements avoid a contended counter.
 const STEP_BYTES: usize = 64 << 10;
 /// A compilation that needs no more than this reserves nothing. Only a few run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
@@ -24,34 +24,13 @@ const COMPILE_BYTES_FREE: usize = 1 << 20;
 const ADMINISTRATOR_RESERVE_BYTES: u64 = 8 << 20;
 /// Extra headroom that a large graph must leave for writing its snapshots.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
-/// The percentage of the limit by which small graphs may exceed the growth threshold.
-const SMALL_GRAPHS_PERCENT: u64 = 6;
-/// The same allowance for overwrites in a database without a share.
-const OVERWRITES_PERCENT: u64 = 2;
-/// Shares apply to at least this percentage of the limit, so that a tenant can still read and delete when the
-/// graphs are full.
-const AVAILABLE_PERCENT_MIN: u64 = 5;
 
 /// The memory of one session on one database.
 pub struct TenantMemory {
     shares: Arc<Shares>,
     tenant: Arc<Tenant>,
-    /// The sum of all [`Charge`]s.
-    charged: Mutex<usize>,
-}
-
-/// Memory that a session keeps between requests, such as parameters, rows and uncommitted changes. It is in
-/// use already, and the node measures it, so it only counts towards the shares. Released on drop.
-pub struct Charge {
-    memory: Arc<TenantMemory>,
-    bytes: usize,
-}
-
-/// Accounts for unsent rows until dropped.
-pub struct UnsentGuard {
-    _reservation: Reservation,
-    shares: Arc<Shares>,
-    bytes: usize,
+    /// What [`Consumer::Transaction`] holds, before rounding.
+    transaction_bytes: Mutex<usize>,
 }
 
 impl TenantMemory {
@@ -69,32 +48,18 @@ impl TenantMemory {
     }
 
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
-        Arc::new(Self { shares: Arc::clone(shares), tenant: Arc::clone(tenant), charged: Mutex::new(0) })
+        Arc::new(Self {
+            shares: Arc::clone(shares),
+            tenant: Arc::clone(tenant),
+            transaction_bytes: Mutex::new(0),
+        })
     }
 
-    /// # Errors
-    /// The tenant would hold more than its share.
-    pub fn charge(self: &Arc<Self>, bytes: usize) -> Result<Charge, ExecError> {
-        self.try_charge(bytes).ok_or_else(|| self.rejection())
-    }
-
-    /// Like [`TenantMemory::charge`], for optional memory.
-    pub fn try_charge(self: &Arc<Self>, bytes: usize) -> Option<Charge> {
-        let (charge, has_grown) = self.add_charge(bytes);
-        (!has_grown || self.add_usage(0)).then_some(charge)
-    }
-
-    /// Charges unconditionally, for the result of a committed write.
-    pub fn force_charge(self: &Arc<Self>, bytes: usize) -> Charge {
-        self.add_charge(bytes).0
-    }
-
-    /// # Errors
-    /// No memory is left for these rows.
-    pub fn unsent(self: &Arc<Self>, bytes: usize) -> Result<UnsentGuard, ExecError> {
-        let _reservation = self.reserve(bytes)?;
-        self.shares.unsent_bytes.fetch_add(bytes, Ordering::Relaxed);
-        Ok(UnsentGuard { _reservation, shares: Arc::clone(&self.shares), bytes })
+    /// Registers the result of a committed write, which cannot be rejected.
+    pub fn force_reserve(self: &Arc<Self>, bytes: usize) -> Reservation {
+        let mut reservation = Reservation::empty(Arc::<Self>::clone(self), Consumer::Transaction);
+        reservation.resize(bytes);
+        reservation
     }
 
     /// Returns the user if a share limits it.
@@ -120,36 +85,53 @@ impl TenantMemory {
 
     /// Reserves further memory for a compilation, as [`TenantMemory::reserve_compilation`] does.
     pub fn reserve_if_large(self: &Arc<Self>, bytes: usize) -> Result<Option<Reservation>, ExecError> {
-        (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(bytes)).transpose()
+        (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(Consumer::Compilation, bytes)).transpose()
     }
 
     /// # Errors
     /// The node is out of memory, or the tenant would exceed its share.
-    pub fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
-        Reservation::new(Arc::<Self>::clone(self), bytes)
+    pub fn reserve(self: &Arc<Self>, consumer: Consumer, bytes: usize) -> Result<Reservation, ExecError> {
+        self.try_reserve(consumer, bytes).ok_or_else(|| self.rejection())
+    }
+
+    /// Like [`TenantMemory::reserve`], for optional memory.
+    pub fn try_reserve(self: &Arc<Self>, consumer: Consumer, bytes: usize) -> Option<Reservation> {
+        Reservation::new(Arc::<Self>::clone(self), consumer, bytes)
     }
 
     /// Returns memory for encoding or copying rows.
     pub fn for_output(self: &Arc<Self>) -> OutputMemory {
         let memory = Arc::clone(self);
-        OutputMemory::new(move |bytes| memory.reserve(bytes).ok())
+        OutputMemory::new(move |bytes| memory.reserve(Consumer::Result, bytes).ok())
     }
 
-    /// Also returns whether the usage of the tenant has grown.
-    fn add_charge(self: &Arc<Self>, bytes: usize) -> (Charge, bool) {
-        let mut charged = self.charged.lock();
-        let extra = round_down(*charged + bytes) - round_down(*charged);
-        *charged += bytes;
-        if extra > 0 {
-            self.shares.memory_usage.lock().add(&self.tenant, extra);
+    fn database(&self) -> Option<&Arc<str>> {
+        self.tenant.database.as_ref().map(|database| &database.name)
+    }
+
+    /// Changes the memory of a consumer unconditionally. Returns whether the shared counters have changed.
+    fn adjust(&self, consumer: Consumer, change_bytes: isize) -> bool {
+        // Held to the end, so that the counters see the steps of a session in order.
+        let mut held = (consumer == Consumer::Transaction).then(|| self.transaction_bytes.lock());
+        let bytes = held.as_deref_mut().map_or(change_bytes.unsigned_abs(), |held| {
+            let before = std::mem::replace(held, held.saturating_add_signed(change_bytes));
+            (*held / STEP_BYTES).abs_diff(before / STEP_BYTES) * STEP_BYTES
+        });
+        let Shares { memory, memory_usage, .. } = &*self.shares;
+        if bytes > 0 && change_bytes > 0 {
+            memory.force_for(self.database(), consumer, bytes);
+            memory_usage.lock().add(&self.tenant, bytes as u64);
+        } else if bytes > 0 {
+            memory.release_for(self.database(), consumer, bytes);
+            memory_usage.lock().remove(&self.tenant, bytes as u64);
         }
-        (Charge { memory: Arc::clone(self), bytes }, extra > 0)
+        bytes > 0
     }
 
     /// Adds to the usage of the tenant. Returns false, and adds nothing, if that would be more than its share.
     fn add_usage(&self, bytes: u64) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
-        let (headroom, min) = (memory.measure_headroom(), memory.bytes_max / 100 * AVAILABLE_PERCENT_MIN);
+        let (headroom, min) = (memory.measure_headroom(), memory.thresholds.shared_min);
         let mut usage = memory_usage.lock();
         let fits = usage.allows(&self.tenant, bytes, |used| used.saturating_add_signed(headroom).max(min));
         if fits {
@@ -163,7 +145,7 @@ impl TenantMemory {
     fn allowance_for(&self, graph_bytes: u64) -> u64 {
         let has_share = self.tenant.database.as_ref().is_some_and(|database| database.percent < 100);
         if has_share {
-            (self.shares.memory.bytes_max / 100 * SMALL_GRAPHS_PERCENT).saturating_sub(2 * graph_bytes)
+            self.shares.memory.thresholds.small_graph_allowance.saturating_sub(2 * graph_bytes)
         } else {
             0
         }
@@ -179,7 +161,7 @@ impl TenantMemory {
             usage.total - usage.get(&self.tenant)[0]
         });
         excess < other_users_bytes + self.allowance_for(graph.size_bytes() + graph.index_bytes())
-            && memory.stats().used_bytes + (statement_bytes as u64) < memory.bytes_max
+            && memory.stats().used_bytes + (statement_bytes as u64) < memory.thresholds.limit
     }
 
     /// Returns the limit that the graph would exceed, if any.
@@ -193,7 +175,7 @@ impl TenantMemory {
             return Some(format!("{quota} bytes (shares.bytes_by_database)"));
         }
         // Adding up the indexes takes time, and only matters when memory runs short.
-        if memory.headroom() < (memory.bytes_max / 2).cast_signed() {
+        if memory.headroom() < (memory.thresholds.limit / 2).cast_signed() {
             size += growth.graph.index_bytes();
         }
         let headroom = memory.headroom() - (size / 4).min(SNAPSHOT_MARGIN_BYTES).cast_signed();
@@ -209,17 +191,20 @@ impl TenantMemory {
     }
 }
 
-fn round_down(bytes: usize) -> u64 {
-    (bytes - bytes % STEP_BYTES) as u64
-}
-
-impl SharedMemory for TenantMemory {
-    fn take(&self, bytes: usize) -> bool {
+impl Budget for TenantMemory {
+    fn take(&self, consumer: Consumer, bytes: usize) -> bool {
+        if consumer.is_allocated() {
+            let fits = !self.adjust(consumer, bytes.cast_signed()) || self.add_usage(0);
+            if !fits {
+                self.release(consumer, bytes);
+            }
+            return fits;
+        }
         if !self.add_usage(bytes as u64) {
             return false;
         }
         let Shares { memory, memory_usage, .. } = &*self.shares;
-        if memory.take(bytes) {
+        if memory.take_for(self.database(), consumer, bytes) {
             return true;
         }
         if memory_usage
@@ -227,26 +212,26 @@ impl SharedMemory for TenantMemory {
             .administrator_usage(&self.tenant)
             .is_some_and(|used| used <= ADMINISTRATOR_RESERVE_BYTES)
         {
-            memory.force_reserve(bytes);
+            memory.force_for(self.database(), consumer, bytes);
             return true;
         }
         memory_usage.lock().remove(&self.tenant, bytes as u64);
         false
     }
 
-    fn force_reserve(&self, bytes: usize) {
-        self.shares.memory.force_reserve(bytes);
-        self.shares.memory_usage.lock().add(&self.tenant, bytes as u64);
+    fn force(&self, consumer: Consumer, bytes: usize) {
+        self.adjust(consumer, bytes.cast_signed());
     }
 
-    fn release(&self, bytes: usize) {
-        self.shares.memory.release(bytes);
-        self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
+    fn release(&self, consumer: Consumer, bytes: usize) {
+        self.adjust(consumer, -bytes.cast_signed());
     }
+}
 
+impl SharedMemory for TenantMemory {
     fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
         let memory = &self.shares.memory;
-        let rejection = || ExecError::growth_rejected(memory.bytes_max, growth.next_bytes);
+        let rejection = || ExecError::growth_rejected(memory.thresholds.limit, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) && !self.may_exceed_threshold(growth) {
             memory.record_growth_rejection();
             return Err(rejection());
@@ -264,7 +249,7 @@ impl SharedMemory for TenantMemory {
         let Some(database) = &self.tenant.database else { return true };
         let memory = &self.shares.memory;
         let min = match database.percent.max(1) {
-            100.. => -(memory.bytes_max / 100 * OVERWRITES_PERCENT).cast_signed(),
+            100.. => -memory.thresholds.overwrite_allowance.cast_signed(),
             // Reserve half of the remaining capacity for the other databases.
             percent => {
                 ((graph.size_bytes() + graph.index_bytes()) * (100 - percent) / percent / 2).cast_signed()
@@ -275,30 +260,12 @@ impl SharedMemory for TenantMemory {
 
     fn rejection(&self) -> ExecError {
         self.shares.memory.record_rejection();
-        let mut error = ExecError::shared_memory_exhausted(self.shares.memory.bytes_max);
+        let mut error = ExecError::shared_memory_exhausted(self.shares.memory.thresholds.limit);
         error.message.extend(self.tenant.describe_shares());
         error
     }
 
     fn waiters(&self) -> &MemoryWaiters {
         &self.shares.memory.waiters
-    }
-}
-
-impl Drop for Charge {
-    fn drop(&mut self) {
-        let TenantMemory { shares, tenant, charged } = &*self.memory;
-        let mut charged = charged.lock();
-        let released = round_down(*charged) - round_down(*charged - self.bytes);
-        *charged -= self.bytes;
-        if released > 0 {
-            shares.memory_usage.lock().remove(tenant, released);
-        }
-    }
-}
-
-impl Drop for UnsentGuard {
-    fn drop(&mut self) {
-        self.shares.unsent_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

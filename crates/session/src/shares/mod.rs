@@ -18,7 +18,6 @@ pub mod quota;
 pub mod tenant;
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 
 use parking_lot::Mutex;
 use samyama_config::{Config, SharesSection};
@@ -32,7 +31,7 @@ use self::tenant::{ShareOwner, Tenant, Usage};
 use crate::limits::{
     COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX, USER_COMPILATIONS_MAX,
 };
-use crate::memory::MemoryManager;
+use samyama_memory::MemoryPool;
 
 /// A node's resources and their usage by tenant.
 pub struct Shares {
@@ -48,17 +47,15 @@ pub struct Shares {
     /// Queries submitted to the planner.
     pub compilations: Arc<Quota>,
     pub spill_bytes: Arc<Quota>,
-    /// The size of the rows produced but not yet sent.
-    pub unsent_bytes: AtomicUsize,
     python_calls: Arc<Quota>,
     pub isolation: Arc<Isolation>,
-    pub(crate) memory: Arc<MemoryManager>,
+    pub(crate) memory: Arc<MemoryPool>,
     memory_usage: Mutex<Usage>,
     cpu: CpuThrottle,
 }
 
 impl Shares {
-    pub fn new(config: &Config, memory: Arc<MemoryManager>, isolation: Arc<Isolation>) -> Arc<Self> {
+    pub fn new(config: &Config, memory: Arc<MemoryPool>, isolation: Arc<Isolation>) -> Arc<Self> {
         let quota = |capacity: usize| Quota::new(capacity as u64);
         Arc::new(Self {
             settings: config.shares.clone(),
@@ -68,7 +65,6 @@ impl Shares {
             streams_waiting: quota(STREAMS_WAITING_MAX),
             compilations: quota(USER_COMPILATIONS_MAX),
             spill_bytes: Quota::new(config.limits.spill_bytes_max),
-            unsent_bytes: AtomicUsize::new(0),
             python_calls: quota(PYTHON_CALLS_MAX),
             isolation,
             memory,

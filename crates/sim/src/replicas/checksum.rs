@@ -87,7 +87,7 @@ impl StateMachine for Checksum {
         Box::new(ChecksumSnapshot(self.value))
     }
 
-    fn decode_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
+    fn check_snapshot(&self) -> fn(&mut dyn Read) -> io::Result<StagedState> {
         decode
     }
 

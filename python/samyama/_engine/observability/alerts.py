@@ -454,7 +454,7 @@ ALERTS = (
         "The graph keeps growing, or many large queries run at the same time. Above 90 %, writes that make the graph grow"
         " are rejected.",
         (
-            "`samyama_memory_reserved_bytes`: memory held by running queries. The rest is the graph, the log and caches.",
+            "`CALL samyama.memory()` or `samyama_memory_consumer_bytes`: which database and consumer has the memory.",
             "`samyama_graph_nodes` and `samyama_graph_relationships`: how fast do they grow?",
         ),
         (

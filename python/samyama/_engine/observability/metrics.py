@@ -450,6 +450,15 @@ METRICS = (
         "bytes",
         "Memory held by statements, unread results and incoming messages.",
     ),
+    _gauge(
+        "Process",
+        "memory_consumer_bytes",
+        "bytes",
+        "Memory by consumer.",
+        "They add up to `samyama_memory_used_bytes`.",
+        consumer="see [memory](memory.md#where-the-memory-goes)",
+        database="its name, or empty for the node itself",
+    ),
     _counter(
         "Process",
         "memory_rejections_total",

@@ -139,6 +139,12 @@ def start_database(run: Run) -> None:
     database.is_stopped = False
 
 
+@operation(0.5)
+def report_memory(run: Run) -> None:
+    """The report visits every graph while the other steps change, load and free them."""
+    run.administer("CALL samyama.memory()")
+
+
 @operation()
 def change_access(run: Run) -> None:
     database = run.pick(run.model.databases.values())

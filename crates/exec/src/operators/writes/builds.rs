@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
+use samyama_graph::{ApplyError, BuildReservation, BuildRound, Effect, Graph, IndexId, SchemaBuild};
+use samyama_memory::{Consumer, Reservation};
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
 use crate::operators::schema::errors;
-use crate::{Access, ExecError, Growth, Reservation, SharedMemory};
+use crate::{Access, ExecError, Growth, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Writes do not maintain a populating index, so they can outrun its build. After this many rounds, bulk
@@ -48,8 +49,16 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
     graph.index_growth_bytes(effect).saturating_sub(freed_bytes)
 }
 
+struct BuildMemory(Reservation);
+
+impl BuildReservation for BuildMemory {
+    fn resize(&mut self, bytes: usize) {
+        self.0.resize(bytes);
+    }
+}
+
 fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
-    build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))
+    build.reserve(bytes, |bytes| memory.reserve(Consumer::IndexBuild, bytes).map(BuildMemory))
 }
 
 /// Reserves the memory that an effect will need in the populating indexes it affects.

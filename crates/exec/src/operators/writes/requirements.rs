@@ -5,11 +5,21 @@ use samyama_graph::{Direction, Effect, EntityKind};
 use crate::expression::Context;
 use crate::{AdjList, Entity, Read};
 
+/// With more labels, a node is remembered, so that changing it repeatedly is not quadratic.
+const FEW_LABELS_MAX: usize = 16;
+
 impl Context<'_> {
     /// Records the intent to change an entity, whether or not anything changes.
     pub(super) fn lock(&mut self, entity: Entity) {
         self.statement.hits += 1;
         self.require(&Read::ForUpdate(entity));
+        // Labels that the statement adds later are required by their own effects.
+        if let Entity::Node(id) = entity
+            && self.graph().labels(id).nth(FEW_LABELS_MAX).is_some()
+            && !self.statement.locked_wide_nodes.insert(id)
+        {
+            return;
+        }
         entity.kinds(self.graph()).for_each(|kind| self.require(&Read::SchemaOf(kind)));
     }
 

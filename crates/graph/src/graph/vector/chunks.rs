@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use crate::store::heap_size::{HeapSize, allocation_bytes};
+
 const CHUNK_LEN: usize = 64;
 
 #[derive(Clone)]
@@ -71,5 +73,20 @@ impl ChunkedLists {
         let slot = &mut Arc::make_mut(&mut self.chunks[chunk])[row * self.stride..][..self.stride];
         slot[0] = list.len() as u32;
         slot[1..][..list.len()].copy_from_slice(list);
+    }
+}
+
+impl<T: HeapSize> HeapSize for ChunkedVec<T> {
+    fn heap_bytes(&self) -> u64 {
+        let chunk_bytes = |chunk: &Arc<[T; CHUNK_LEN]>| {
+            allocation_bytes(size_of::<[T; CHUNK_LEN]>()) + chunk[..].heap_bytes()
+        };
+        self.chunks.iter().map(chunk_bytes).sum()
+    }
+}
+
+impl HeapSize for ChunkedLists {
+    fn heap_bytes(&self) -> u64 {
+        self.chunks.heap_bytes()
     }
 }

@@ -8,6 +8,7 @@ use imbl::OrdMap;
 use super::cache::{Cache, HnswBuilder, Vectors};
 use super::{Vector, VectorOptions};
 use crate::index::source::{IndexSource, Report};
+use crate::store::heap_size::{HeapSize, map_bytes};
 use crate::store::reclaim::reclaim;
 use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
@@ -215,5 +216,14 @@ impl Graph {
             }
         }
         builders
+    }
+}
+
+impl HeapSize for VectorIndex {
+    fn heap_bytes(&self) -> u64 {
+        let space_bytes = |space: &VectorSpace| {
+            map_bytes(&space.vectors) + space.cache.built().map_or(0, |built| built.hnsw.heap_bytes())
+        };
+        self.spaces.values().map(space_bytes).sum()
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::VectorOptions;
 use crate::Value;
 use crate::schema::Similarity;
+use crate::store::heap_size::HeapSize;
 use crate::store::prefetch::prefetch;
 
 /// A quantized distance is used if it is at least this many times its error bound.
@@ -205,6 +206,18 @@ fn with_simd(work: impl FnOnce() -> f64) -> f64 {
         return unsafe { run(work) };
     }
     work()
+}
+
+impl HeapSize for Vector {
+    fn heap_bytes(&self) -> u64 {
+        self.numbers.heap_bytes()
+    }
+}
+
+impl HeapSize for Quantized {
+    fn heap_bytes(&self) -> u64 {
+        self.vector.heap_bytes() + self.bytes.heap_bytes()
+    }
 }
 
 #[cfg(test)]

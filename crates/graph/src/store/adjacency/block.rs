@@ -6,6 +6,7 @@
 use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
+use crate::store::heap_size::HeapSize;
 use crate::store::prefetch::{RefCounted, prefetch};
 use crate::store::slots::rank;
 use crate::{Adjacent, TypeId};
@@ -199,5 +200,17 @@ impl Block {
             self.present &= !(1 << slot);
         }
         true
+    }
+}
+
+impl HeapSize for Block {
+    fn heap_bytes(&self) -> u64 {
+        self.content.heap_bytes()
+    }
+}
+
+impl HeapSize for Content {
+    fn heap_bytes(&self) -> u64 {
+        self.header.groups.heap_bytes()
     }
 }

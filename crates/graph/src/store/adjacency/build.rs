@@ -1,7 +1,8 @@
 //! Builds the adjacency of one direction from the records of all relationships.
 //!
 //! The entries are first distributed to buckets of consecutive nodes. Each bucket is then sorted within the
-//! processor's cache, turned into pages, and freed, so the peak is little more than the result.
+//! processor's cache, turned into pages, and freed. Only some buckets exist at a time, so the peak is little more
+//! than the result.
 
 use std::collections::BTreeMap;
 
@@ -14,6 +15,8 @@ use crate::store::relationships::Relationships;
 use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeId};
 
 const BUCKET_NODES: usize = 4096;
+/// Each pass reads all relationships, and fills this fraction of the buckets.
+const PASSES: u64 = 4;
 
 #[derive(Clone, Copy, Default)]
 #[repr(C, packed)]
@@ -37,45 +40,66 @@ type Buckets = BTreeMap<u64, Vec<Vec<BucketEntry>>>;
 
 impl Adjacency {
     pub(crate) fn build(relationships: &Relationships, direction: Direction, threads: usize) -> Self {
-        let found =
-            map_each((0..threads).collect(), |part| distribute(relationships, direction, (part, threads)));
-        let mut parts = vec![Buckets::new(); threads];
-        for (number, entries) in found.into_iter().flatten() {
-            parts[(number % threads as u64) as usize].entry(number).or_default().push(entries);
-        }
+        let all_parts = || (0..threads).map(|part| (part, threads));
+        // A vector that grew as it was filled would need twice the memory.
+        let counts = map_each(all_parts().collect(), |part| count(relationships, direction, part));
         let mut adjacency = Self::default();
-        for (number, page) in map_each(parts, build_pages).into_iter().flatten() {
-            *adjacency.pages.get_mut(number) = page;
+        for pass in 0..PASSES {
+            let found = map_each(all_parts().zip(&counts).collect(), |(part, counts)| {
+                distribute(relationships, direction, part, counts, pass)
+            });
+            let mut parts = vec![Buckets::new(); threads];
+            for (number, entries) in found.into_iter().flatten() {
+                parts[(number / PASSES % threads as u64) as usize].entry(number).or_default().push(entries);
+            }
+            for (number, page) in map_each(parts, build_pages).into_iter().flatten() {
+                *adjacency.pages.get_mut(number) = page;
+            }
         }
         adjacency
     }
+}
+
+/// Returns the bucket of a relationship's entry, the position of its node there, and the neighbor.
+#[inline]
+fn locate(ends: RelationshipEnds, direction: Direction) -> (u64, u16, NodeId) {
+    let (node, neighbor) = match direction {
+        Direction::Outgoing => (ends.start.0, ends.end),
+        Direction::Incoming => (ends.end.0, ends.start),
+    };
+    (node / BUCKET_NODES as u64, (node % BUCKET_NODES as u64) as u16, neighbor)
+}
+
+fn count(relationships: &Relationships, direction: Direction, part: (usize, usize)) -> FxHashMap<u64, usize> {
+    let mut counts = FxHashMap::<u64, usize>::default();
+    relationships.for_each_in_part(part, |_, ends| {
+        let number = locate(ends, direction).0;
+        match counts.get_mut(&number) {
+            Some(count) => *count += 1,
+            None => _ = counts.insert(number, 1),
+        }
+    });
+    counts
 }
 
 fn distribute(
     relationships: &Relationships,
     direction: Direction,
     part: (usize, usize),
+    counts: &FxHashMap<u64, usize>,
+    pass: u64,
 ) -> FxHashMap<u64, Vec<BucketEntry>> {
-    let locate = |ends: RelationshipEnds| -> (u64, u16, NodeId) {
-        let (node, neighbor) = match direction {
-            Direction::Outgoing => (ends.start.0, ends.end),
-            Direction::Incoming => (ends.end.0, ends.start),
-        };
-        (node / BUCKET_NODES as u64, (node % BUCKET_NODES as u64) as u16, neighbor)
-    };
-    // A vector that grew as it was filled would need twice the memory.
-    let mut counts = FxHashMap::<u64, usize>::default();
-    relationships.for_each_in_part(part, |_, ends| match counts.get_mut(&locate(ends).0) {
-        Some(count) => *count += 1,
-        None => _ = counts.insert(locate(ends).0, 1),
-    });
+    let is_due = |number: u64| number % PASSES == pass;
+    let due = counts.iter().filter(|(number, _)| is_due(**number));
     let mut buckets: FxHashMap<_, _> =
-        counts.into_iter().map(|(number, count)| (number, Vec::with_capacity(count))).collect();
+        due.map(|(number, count)| (*number, Vec::with_capacity(*count))).collect();
     relationships.for_each_in_part(part, |id, ends| {
-        let (number, offset, neighbor) = locate(ends);
-        let adjacent = Adjacent::new(neighbor, RelationshipId(id));
-        let Some(bucket) = buckets.get_mut(&number) else { unreachable!("its entries were counted") };
-        bucket.push(BucketEntry { offset, type_id: ends.type_id.0, adjacent });
+        let (number, offset, neighbor) = locate(ends, direction);
+        if is_due(number) {
+            let Some(bucket) = buckets.get_mut(&number) else { unreachable!("its entries were counted") };
+            let adjacent = Adjacent::new(neighbor, RelationshipId(id));
+            bucket.push(BucketEntry { offset, type_id: ends.type_id.0, adjacent });
+        }
     });
     buckets
 }

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use crate::Adjacent;
+use crate::store::heap_size::HeapSize;
 
 /// A group with at most this many entries is one slice.
 const SMALL_MAX: usize = 256;
@@ -217,4 +218,22 @@ fn remove_from(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
         }
     }
     removed
+}
+
+impl HeapSize for Group {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            Group::Small(entries) => entries.heap_bytes(),
+            Group::Large(tree) => tree.root.heap_bytes(),
+        }
+    }
+}
+
+impl HeapSize for Branch {
+    fn heap_bytes(&self) -> u64 {
+        match &self.child {
+            Child::Chunk(entries) => entries.heap_bytes(),
+            Child::Branches(branches) => branches.heap_bytes(),
+        }
+    }
 }

@@ -13,6 +13,7 @@ use triomphe::Arc;
 
 use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
+use super::heap_size::HeapSize;
 use super::pages::{Pages, make_slice_mut};
 use super::prefetch::{RefCounted, prefetch};
 use crate::{Adjacent, NodeId, RelationshipId, TypeId};
@@ -223,6 +224,21 @@ impl<'a> Iterator for AdjacencyChunks<'a> {
         let (entries, next) = group.chunk_at(from);
         self.unfinished = next.map(|next| (group, next));
         Some(entries)
+    }
+}
+
+impl HeapSize for Adjacency {
+    fn heap_bytes(&self) -> u64 {
+        self.pages.heap_bytes()
+    }
+}
+
+impl HeapSize for AdjacencyPage {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            AdjacencyPage::One(block) => block.heap_bytes(),
+            AdjacencyPage::Other(blocks) => blocks.heap_bytes(),
+        }
     }
 }
 

@@ -12,16 +12,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_graph::View;
+use samyama_memory::MemoryPool;
 use samyama_replica::consensus::random_uuid;
-
-use crate::memory::MemoryManager;
 
 /// An unused seed expires after this time.
 const SEED_TTL: Duration = Duration::from_secs(300);
 /// The default database's seed file in a new data directory.
 const FILE: &str = "SEED";
-/// Memory is measured after every this many bytes read.
-const MEASURE_INTERVAL_BYTES: usize = 1 << 20;
 
 /// Unclaimed seeds by id, held in memory only.
 #[derive(Clone, Default)]
@@ -54,47 +51,23 @@ impl Seeds {
 }
 
 /// Reads and verifies a seed. Aborts before the process runs out of memory.
-pub fn read(input: impl Read, memory: &MemoryManager) -> io::Result<View> {
-    let mut input = MemoryLimitedReader { input, memory, unmeasured_bytes: 0 };
-    let seed = samyama_graph::read_snapshot(&mut input)?;
-    input.measure()?;
-    Ok(seed)
+pub fn read(mut input: impl Read, memory: &MemoryPool) -> io::Result<View> {
+    samyama_graph::read_snapshot_within(&mut input, &|bytes| {
+        memory.measure_headroom();
+        if memory.seed_headroom() > bytes {
+            return Ok(());
+        }
+        memory.record_growth_rejection();
+        let reason = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
+        Err(io::Error::new(io::ErrorKind::OutOfMemory, reason))
+    })
 }
 
 /// Reads the seed in a data directory, if there is one.
-pub fn read_from_directory(directory: &str, memory: &MemoryManager) -> io::Result<Option<View>> {
+pub fn read_from_directory(directory: &str, memory: &MemoryPool) -> io::Result<Option<View>> {
     let path = Path::new(directory).join(FILE);
     if directory.is_empty() || !path.is_file() {
         return Ok(None);
     }
     read(BufReader::new(File::open(path)?), memory).map(Some)
-}
-
-struct MemoryLimitedReader<'a, R> {
-    input: R,
-    memory: &'a MemoryManager,
-    unmeasured_bytes: usize,
-}
-
-impl<R> MemoryLimitedReader<'_, R> {
-    fn measure(&mut self) -> io::Result<()> {
-        self.unmeasured_bytes = 0;
-        if self.memory.may_grow(MEASURE_INTERVAL_BYTES) && self.memory.seed_headroom() > 0 {
-            return Ok(());
-        }
-        self.memory.record_growth_rejection();
-        let reason = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
-        Err(io::Error::new(io::ErrorKind::OutOfMemory, reason))
-    }
-}
-
-impl<R: Read> Read for MemoryLimitedReader<'_, R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.unmeasured_bytes >= MEASURE_INTERVAL_BYTES {
-            self.measure()?;
-        }
-        let count = self.input.read(buffer)?;
-        self.unmeasured_bytes += count;
-        Ok(count)
-    }
 }

@@ -6,12 +6,12 @@ use samyama_api::Failure;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::{Batched, ExecError};
 use samyama_graph::{Map, Value};
+use samyama_memory::Reservation;
 
 use super::{BatchProgress, BatchRows};
 use crate::failures::from_exec_error;
 use crate::run::ClientSession;
 use crate::run::statement::Pending;
-use crate::shares::memory::Charge;
 
 /// The rows of a failed batch can become much wider when the subquery's columns are added.
 const PADDED_ROWS_PER_CHARGE: usize = 64;
@@ -24,7 +24,7 @@ pub(super) struct StageOutput {
     is_discarded: bool,
     /// The size of `rows`.
     bytes: usize,
-    pub charge: Option<Charge>,
+    pub charge: Option<Reservation>,
 }
 
 impl StageOutput {

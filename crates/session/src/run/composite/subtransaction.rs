@@ -9,9 +9,10 @@ use parking_lot::Mutex;
 use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_bolt::client::RecordReader;
 use samyama_exec::expression::{map_bytes, value_bytes};
-use samyama_exec::{Counters, ExecError, GraphRows, Reservation, WaitLimits};
+use samyama_exec::{Counters, ExecError, GraphRows, WaitLimits};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
+use samyama_memory::{Consumer, Reservation};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
@@ -22,7 +23,7 @@ use crate::forward::RecordDigest;
 use crate::forward::zones::BundledZones;
 use crate::limits::{GRAPH_PULL_ROWS, TRANSCRIPT_BYTES_MAX, TRANSCRIPT_STATEMENTS_MAX};
 use crate::run::summary::parse_counters;
-use crate::shares::memory::{Charge, TenantMemory, UnsentGuard};
+use crate::shares::memory::TenantMemory;
 
 /// How often to check for cancellation while waiting for rows.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -50,7 +51,7 @@ struct RecordedRead {
     parameters: Arc<Map>,
     seen: RecordDigest,
     is_done: bool,
-    _charge: Charge,
+    _charge: Reservation,
 }
 
 enum Command {
@@ -75,7 +76,7 @@ struct SubtxMessage {
     rows: Vec<Vec<Value>>,
     has_more: bool,
     /// Accounts for the rows until they are consumed.
-    unsent: Vec<UnsentGuard>,
+    unsent: Vec<Reservation>,
 }
 
 /// The open transaction on one constituent. Dropping it rolls back.
@@ -167,7 +168,7 @@ struct SubtxRows {
     messages: mpsc::UnboundedReceiver<Result<SubtxMessage, Failure>>,
     runtime: Handle,
     /// The memory of the rows that were returned last.
-    in_use: Vec<UnsentGuard>,
+    in_use: Vec<Reservation>,
     is_done: bool,
 }
 
@@ -215,7 +216,7 @@ struct RowCollector {
     memory: Arc<TenantMemory>,
     /// Accounts for a row while it is copied or decoded.
     output: OutputMemory,
-    unsent: Vec<UnsentGuard>,
+    unsent: Vec<Reservation>,
     /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
     /// Why no more rows are accepted.
@@ -243,7 +244,7 @@ impl RowCollector {
 
     /// Reserves memory for the newest rows.
     fn reserve(&mut self) -> Result<(), Failure> {
-        match self.memory.unsent(std::mem::take(&mut self.bytes)) {
+        match self.memory.reserve(Consumer::UnsentRows, std::mem::take(&mut self.bytes)) {
             Ok(unsent) => self.unsent.push(unsent),
             Err(error) => self.rejection = Some(failures::from_exec_error(&error, false)),
         }
@@ -397,7 +398,10 @@ impl SubtxServer {
             // It was prefetched, but its query has since finished, for example at a LIMIT.
             return;
         }
-        let charge = match is_recorded.then(|| self.memory.charge(request.memory_bytes())).transpose() {
+        let charge = match is_recorded
+            .then(|| self.memory.reserve(Consumer::Transaction, request.memory_bytes()))
+            .transpose()
+        {
             Ok(charge) => charge,
             Err(error) => return drop(response.send(Err(failures::from_exec_error(&error, false)))),
         };

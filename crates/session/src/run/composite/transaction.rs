@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use samyama_api::{Failure, TransactionOptions};
 use samyama_exec::{Constituents, Counters, ExecError, GraphQuery, GraphRows, SecurityContext, WaitLimits};
 use samyama_graph::Map;
+use samyama_memory::Consumer;
 use samyama_raft::GroupId;
 
 use super::graphs;
@@ -122,7 +123,9 @@ impl CompositeTransaction {
     fn submit(&self, query: GraphQuery) -> Result<Box<dyn GraphRows>, ExecError> {
         let graph = graphs::find(&self.client.node_context, &self.name, &query)?;
         let is_large = query.copied_bytes > GRAPH_IMPORT_BYTES_FREE;
-        let reserved = is_large.then(|| self.client.memory.reserve(query.copied_bytes)).transpose()?;
+        let reserved = is_large
+            .then(|| self.client.memory.reserve(Consumer::Request, query.copied_bytes))
+            .transpose()?;
         let request =
             SubtxQuery { reserved, text: query.text, parameters: query.parameters, writes: query.writes };
         let mut subtxs = self.subtxs.lock();

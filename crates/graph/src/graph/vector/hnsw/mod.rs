@@ -17,6 +17,7 @@ use smallvec::{SmallVec, smallvec};
 use super::VectorOptions;
 use super::chunks::{ChunkedLists, ChunkedVec};
 use super::numbers::{Quantized, Vector};
+use crate::store::heap_size::{HeapSize, allocation_bytes, map_bytes};
 use crate::store::prefetch::prefetch;
 
 /// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
@@ -269,3 +270,21 @@ fn hash(number: u32) -> u64 {
 fn top_layer(point: u32) -> usize {
     hash(point).leading_zeros() as usize / 4
 }
+
+impl HeapSize for Hnsw {
+    fn heap_bytes(&self) -> u64 {
+        self.points.heap_bytes()
+            + self.bottom.heap_bytes()
+            + self.upper.heap_bytes()
+            + self.entities.heap_bytes()
+            + map_bytes(&self.point_of)
+    }
+}
+
+impl HeapSize for Box<[Links]> {
+    fn heap_bytes(&self) -> u64 {
+        allocation_bytes(size_of_val(&**self))
+    }
+}
+
+impl HeapSize for SmallVec<[u64; 1]> {}

@@ -1,0 +1,95 @@
+//! Measures the memory of a graph by visiting its allocations.
+
+use std::sync::Arc;
+
+use crate::{FloatList, Value};
+
+pub(crate) trait HeapSize {
+    /// Returns the memory behind this value's pointers, as the allocator rounds it.
+    fn heap_bytes(&self) -> u64 {
+        0
+    }
+}
+
+/// Returns the size class of an allocation. There are four for each power of two, and large blocks take whole pages.
+pub(crate) fn allocation_bytes(bytes: usize) -> u64 {
+    let step = (bytes.next_power_of_two() / 8).clamp(16, 64 << 10);
+    bytes.next_multiple_of(step) as u64
+}
+
+/// Returns a reference's part of a property value. Entities and indexes share values, and each counts once in total.
+fn share_of<T: ?Sized>(value: &Arc<T>, content_bytes: u64) -> u64 {
+    (allocation_bytes(2 * size_of::<usize>() + size_of_val(&**value)) + content_bytes)
+        / Arc::strong_count(value) as u64
+}
+
+/// The nodes of such a map are private. They are about half full.
+pub(crate) fn map_bytes<V: HeapSize>(map: &imbl::OrdMap<u64, V>) -> u64 {
+    (2 * map.len() * size_of::<(u64, V)>()) as u64 + map.values().map(V::heap_bytes).sum::<u64>()
+}
+
+impl HeapSize for u8 {}
+impl HeapSize for i8 {}
+impl HeapSize for u32 {}
+impl HeapSize for u64 {}
+impl HeapSize for i64 {}
+impl HeapSize for f32 {}
+impl HeapSize for f64 {}
+impl HeapSize for str {}
+impl HeapSize for [u64; 2] {}
+impl HeapSize for crate::Adjacent {}
+
+impl<T: HeapSize> HeapSize for Option<T> {
+    fn heap_bytes(&self) -> u64 {
+        self.as_ref().map_or(0, T::heap_bytes)
+    }
+}
+
+impl<T: HeapSize> HeapSize for [T] {
+    fn heap_bytes(&self) -> u64 {
+        self.iter().map(T::heap_bytes).sum()
+    }
+}
+
+impl<T: HeapSize> HeapSize for Vec<T> {
+    fn heap_bytes(&self) -> u64 {
+        allocation_bytes(self.capacity() * size_of::<T>()) + self[..].heap_bytes()
+    }
+}
+
+/// Only versions of a graph share its pages, so each version counts them in full.
+impl<T: HeapSize + ?Sized> HeapSize for triomphe::Arc<T> {
+    fn heap_bytes(&self) -> u64 {
+        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + T::heap_bytes(self)
+    }
+}
+
+impl<T: HeapSize + ?Sized> HeapSize for Arc<T> {
+    fn heap_bytes(&self) -> u64 {
+        share_of(self, T::heap_bytes(self))
+    }
+}
+
+impl HeapSize for FloatList {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            FloatList::Single(numbers) => numbers.heap_bytes(),
+            FloatList::Double(numbers) => numbers.heap_bytes(),
+        }
+    }
+}
+
+impl HeapSize for Value {
+    fn heap_bytes(&self) -> u64 {
+        match self {
+            Value::String(text) => text.heap_bytes(),
+            Value::Bytes(bytes) => bytes.heap_bytes(),
+            Value::List(items) => items.heap_bytes(),
+            Value::DateTime(value) => share_of(value, 0),
+            Value::Duration(value) => share_of(value, 0),
+            Value::Point(value) => share_of(value, 0),
+            Value::Vector(vector) => share_of(vector, allocation_bytes(vector.bytes().len())),
+            _ => 0,
+        }
+    }
+}

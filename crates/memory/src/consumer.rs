@@ -1,0 +1,46 @@
+//! The purposes for which memory is reserved.
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Consumer {
+    /// A running statement, its thread, and the entry that commits it.
+    Query,
+    Compilation,
+    /// Messages that have not been processed.
+    Request,
+    /// Rows that a client has not read.
+    UnsentRows,
+    /// Rows that are being encoded, or are complete.
+    Result,
+    /// Index entries that a build has yet to allocate.
+    IndexBuild,
+    /// Records that are being written to the history or read from it.
+    History,
+    /// What a session keeps between requests, such as parameters and uncommitted changes.
+    Transaction,
+    Projection,
+    /// Graphs reconstructed for a query of the past.
+    TimeTravel,
+}
+
+impl Consumer {
+    /// Returns whether the consumer registers memory after allocating it. The pool has measured that already, so
+    /// it only counts towards a tenant's share.
+    pub fn is_allocated(self) -> bool {
+        matches!(self, Self::Transaction | Self::Projection | Self::TimeTravel)
+    }
+
+    /// Returns its name in metrics and procedures.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Query => "queries",
+            Self::Compilation => "compilations",
+            Self::Request => "requests",
+            Self::UnsentRows | Self::Result => "results",
+            Self::IndexBuild => "index builds",
+            Self::History => "history",
+            Self::Transaction => "transactions",
+            Self::Projection => "projections",
+            Self::TimeTravel => "time travel",
+        }
+    }
+}

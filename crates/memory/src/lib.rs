@@ -1,0 +1,19 @@
+//! The memory ledger of a node, modeled on DataFusion's `MemoryPool`.
+//!
+//! A [`Consumer`] holds a [`Reservation`] from the [`MemoryPool`]. [`Thresholds`] derives every level at which the
+//! node rejects or evicts something from the one limit. See `docs/architecture/resource_limits.md`.
+
+mod consumer;
+mod loading;
+pub mod meter;
+mod pool;
+mod reservation;
+mod thresholds;
+mod waiters;
+
+pub use consumer::Consumer;
+pub use loading::Load;
+pub use pool::{MemoryPool, MemoryStats, run_measurements, track_entity_count};
+pub use reservation::{Budget, Reservation};
+pub use thresholds::{Thresholds, limit_bytes};
+pub use waiters::{MemoryWaiter, MemoryWaiters};

@@ -1,0 +1,130 @@
+"""A node reports where its memory is, and keeps a database closed that does not fit."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+MIB = 1 << 20
+TIMEOUT_S = 60
+#: Adds about 10 MB.
+GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
+
+
+def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
+    with BoltConnection(node.bolt) as connection:
+        return connection.run(query, {"text": "x" * 1_000}, db=database).rows
+
+
+def consumers(node: Node) -> dict[tuple[str, ...], int]:
+    rows = run(node, "CALL samyama.memory()", "system")
+    return {tuple(filter(None, names)): size_bytes for *names, size_bytes in rows}
+
+
+def is_rejected_for_memory(node: Node) -> bool:
+    try:
+        run(node, "RETURN 1")
+    except BoltFailure as failure:
+        return "does not fit in memory" in failure.message
+    return False
+
+
+def set_limit(cluster: Cluster, node: Node, limit_bytes: int) -> None:
+    cluster.settings["limits"] = {"memory_bytes_max": limit_bytes}
+    cluster.write_config(node)
+
+
+def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        empty_bytes = sum(consumers(node).values())
+        run(node, "CREATE INDEX by_name FOR (p:P) ON p.name")
+        run(
+            node,
+            """UNWIND range(1, 400000) AS i CALL (i) {
+                CREATE (a:P {name: 'person ' + i, age: i})-[:K]->(b:P {is_new: true}), (a)<-[:K]-(b)
+            } IN TRANSACTIONS OF 10000 ROWS""",
+        )
+        node.restart()
+        run(node, "CALL gds.graph.project('g', 'P', 'K')")
+        expected = {"nodes", "relationships", "properties", "projections", "index"}
+        assert {names[1] for names in consumers(node) if names[0] == "neo4j"} >= expected
+
+        def is_attributed() -> bool:
+            report = consumers(node)
+            other_bytes = report.pop(("other",))
+            return abs(other_bytes - empty_bytes) < 0.3 * sum(report.values())
+
+        wait_until("the consumers to explain the growth", is_attributed, TIMEOUT_S)
+        index_bytes = consumers(node)["neo4j", "index", "by_name"]
+        assert 40 < index_bytes / 400_000 < 150
+        assert node.metrics()['samyama_memory_consumer_bytes{consumer="index"}'] > index_bytes / 2
+
+        run(node, "DROP INDEX by_name")
+        run(node, "CALL gds.graph.drop('g')")
+        dropped = {("neo4j", "index", "by_name"), ("neo4j", "projections")}
+        wait_until("both to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
+
+
+@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int) -> None:
+    settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(1, settings=settings) as cluster:
+        [node] = cluster.nodes
+        run(node, "CREATE DATABASE later WAIT", "system")
+        for database in 20 * ["neo4j"] + 20 * ["later"]:
+            run(node, GROW, database)
+        run(node, "STOP DATABASE neo4j WAIT", "system")
+        # Each database has 200 MiB, and the program less than 100.
+        set_limit(cluster, node, 440 * MIB)
+        node.restart()
+        run(node, "START DATABASE neo4j", "system")
+        wait_until("the rejection", lambda: is_rejected_for_memory(node), TIMEOUT_S)
+        assert run(node, "MATCH (n) RETURN count(n)", "later") == [[200_000]]
+
+        run(node, "STOP DATABASE later WAIT", "system")
+        wait_until("the retry", lambda: not is_rejected_for_memory(node), TIMEOUT_S)
+        node.wait_ready()
+        assert run(node, "MATCH (n) RETURN count(n)") == [[200_000]]
+
+
+@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> None:
+    settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(3, settings=settings) as cluster:
+        run(cluster.nodes[0], "CREATE DATABASE small WAIT", "system")
+        cluster.wait_converged()
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        set_limit(cluster, follower, 200 * MIB)
+        follower.stop()
+        for _ in range(25):
+            run(leader, GROW)
+        follower.start()
+        wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
+        assert run(follower, "CREATE () RETURN 1", "small") == [[1]]
+
+        set_limit(cluster, follower, 0)
+        follower.restart()
+        cluster.wait_converged(TIMEOUT_S)
+        # A small database opens before one with a large snapshot, although it was created later.
+        log = follower.log_text().rpartition("the node has stopped")[2]
+        assert log_bytes > MIB or log.index("database=small") < log.index("database=neo4j")
+
+
+def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
+    with Cluster(1, settings={"raft": {"snapshot_log_bytes": 4 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        for other in "abcdefghij":
+            run(node, f"CREATE INDEX FOR (n:{other}) ON n.key")
+        run(node, "UNWIND range(1, 5000) AS i CREATE (:a:b:c:d:e:f:g:h:i:j {key: i})")
+        assert not node.status().snapshot_index
+        run(node, "MATCH (n) SET n.key = 0")
+        run(node, "MATCH (n) SET n.key = 1")
+        assert node.metrics()["samyama_log_bytes"] < MIB
+        wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)
