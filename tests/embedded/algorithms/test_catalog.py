@@ -157,6 +157,7 @@ def test_rows_that_begin_inside_a_pipeline_also_run_one_by_one(db: samyama.Datab
         f"{WRITE} RETURN COUNT {{ CALL gds.degree.stream('g') YIELD score RETURN score }}",
         "WITH t ORDER BY t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",
         "WITH collect(t) AS ts UNWIND ts AS t CALL gds.graph.list('g') YIELD nodeCount RETURN t",
+        "WITH t ORDER BY t CALL gds.graph.list() YIELD relationshipCount RETURN t",
         "WITH t ORDER BY t WHERE COUNT { CALL gds.degree.stream('g') YIELD score RETURN score } > t RETURN t",
         "RETURN t, count(*) + COUNT { CALL gds.degree.stream('g') YIELD score RETURN score }",
         "CREATE () WITH t CALL gds.wcc.stats('g') YIELD componentCount RETURN t",

@@ -262,10 +262,9 @@ def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
     """Projections of this database that belong to you, or to users whose transactions you may terminate."""
     owned, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
     has_degrees = caller.engine.is_yielded("degreeDistribution")
-    if owned:
-        caller.check_current(owned.name)
     for entry in [owned] if owned else caller.entries():
         if not name or entry.name == name:
+            caller.check_current(entry.name)
             degrees = None
             if has_degrees and caller.may_read(entry):
                 graph = Subgraph(caller.engine, entry.projection, "*", "*").topology()
