@@ -9,6 +9,7 @@ import os
 import signal
 import socket
 import sys
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
@@ -34,6 +35,8 @@ __all__ = ["command"]
 
 #: Signals do not interrupt native code, so the main thread polls for them.
 POLL_INTERVAL_S = 0.1
+#: A node that is about to serve still shuts down gracefully.
+STARTUP_GRACE_S = 5
 DISK_FAILED = (
     "No write was acknowledged after the failure. Free space or replace the disk, then restart; "
     "if the node does not start, replace it or restore a backup. "
@@ -172,6 +175,35 @@ def _invalid_settings() -> Iterator[None]:
         raise ConfigError(str(error)) from None
 
 
+@contextmanager
+def _exit_on_signal() -> Iterator[None]:
+    """Exit if the block outlasts a signal by `STARTUP_GRACE_S`. Recovery is safe to abort at any point."""
+    from samyama._core import flush_stderr
+
+    signals, wakeup = socket.socketpair()
+    wakeup.setblocking(False)
+    done = threading.Event()
+
+    def watch() -> None:
+        if signals.recv(1) and not done.wait(STARTUP_GRACE_S):
+            echo("the node was stopped during startup", err=True)
+            flush_stderr()
+            os._exit(Exit.OK)
+
+    watcher = threading.Thread(target=watch, name="startup signals")
+    watcher.start()
+    # Python's handlers wait for the main thread, which is in native code. This socket is written at once.
+    signal.set_wakeup_fd(wakeup.fileno())
+    try:
+        yield
+    finally:
+        signal.set_wakeup_fd(-1)
+        done.set()
+        wakeup.close()
+        watcher.join()
+        signals.close()
+
+
 def run(settings: Settings, procedures: Definitions) -> None:
     """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
@@ -189,9 +221,9 @@ def run(settings: Settings, procedures: Definitions) -> None:
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
         # Under nohup, SIGHUP stays ignored.
         numbers.append(signal.SIGHUP)
-    for number in numbers:
-        signal.signal(number, stop)
-    with _invalid_settings():
+    with _exit_on_signal(), _invalid_settings():
+        for number in numbers:
+            signal.signal(number, stop)
         compilers = CompilerPool(meter_process)
         node = start_node(settings, procedures, compilers)
     # A collection that visited all modules would make a quick compilation look slow.

@@ -28,6 +28,7 @@ from tests.cluster.steady import STEADY
 
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
+from samyama.errors import Unreachable
 from samyama.testing import Cluster, wait_until
 from samyama.testing.faults import (
     StuckThreads,
@@ -179,3 +180,23 @@ def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None
             )
             wait_until("silence", lambda: not receive(1.5), TIMEOUT_S)
         assert receive(TIMEOUT_S) == b"READY=1\nWATCHDOG=1"
+
+
+def test_a_signal_stops_a_node_whose_startup_takes_long() -> None:
+    with Cluster(1) as cluster:
+        [node] = cluster.nodes
+        node.stop()
+        disk = FailingDisk(node)
+        disk.delay("fdatasync", 3_600_000)
+        node.start()
+
+        def is_starting() -> bool:
+            with suppress(Unreachable):
+                return "is starting" in Admin(node.http).get("/health/ready")[1]
+            return False
+
+        wait_until("HTTP to respond", is_starting, TIMEOUT_S)
+        assert node.stop(TIMEOUT_S) == 0
+        assert "stopped during startup" in node.log_tail(1)
+        disk.remove()
+        node.restart()
