@@ -29,7 +29,7 @@ def draw(results: dict[int, dict[str, float]]) -> str:
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_COLUMNS * _WIDTH} {height}"',
         ' font-family="sans-serif" font-size="11" text-anchor="middle">',
         '<title>Cost against size</title><rect width="100%" height="100%" fill="white"/>',
-        f'<text x="450" y="{height - 6}">Relationships. Both axes are logarithmic; the dashed slope is linear growth.</text>',
+        f'<text x="450" y="{height - 6}">Relationships, log-log. The dashed slope is linear growth.</text>',
     ]
     for i, name in enumerate(_FIGURES):
         row, column = divmod(i, _COLUMNS)

@@ -133,7 +133,7 @@ def add_member(cluster: Cluster) -> Figures:
     resident_mb = memory_mb(node, "VmRSS")
     with cluster.driver() as driver:
         consumers = driver.execute_query("CALL samyama.memory()").records
-    named_bytes = sum(row["bytes"] for row in consumers if row["consumer"] != "other")
-    yield "named consumers, % of resident", named_bytes / 1e4 / resident_mb
+    named_bytes = sum(row["bytes"] for row in consumers if row["consumer"] != "slack")
+    yield "consumers without slack, % of resident", named_bytes / 1e4 / resident_mb
     if 1.3e6 * resident_mb < psutil.virtual_memory().available:
         yield "add a member, s", timed(lambda: cluster.join(timeout_s=TIMEOUT_S))

@@ -257,9 +257,9 @@ groups:
     annotations:
       summary: The replica of {{ $labels.database }} on {{ $labels.instance }} is
         quarantined.
-      description: Its graph differs from the majority's, or its files cannot be read.
-        The node does not serve this database and keeps its files. Its other databases
-        are unaffected.
+      description: Its graph differs from the majority's, its files cannot be read,
+        or it does not fit in memory. The node does not serve this database and keeps
+        its files. Its other databases are unaffected.
       runbook: docs/operations/alerts/replica_quarantined.md
   - alert: SamyamaCorruptionFound
     expr: increase(samyama_scrub_problems_total[2h]) + increase(samyama_quarantines_total[2h])

@@ -5,6 +5,8 @@
 
 use std::sync::Arc;
 
+use samyama_memory::Reservation;
+
 use crate::Failure;
 
 /// A buffer and temporary values may each take this much without a charge, so that small results touch no shared counter.
@@ -12,9 +14,7 @@ const UNCHARGED_BYTES: usize = 256 << 10;
 /// Spare capacity for the messages that follow a large row, which would otherwise double its buffer.
 const SPARE_BYTES: usize = 4 << 10;
 
-/// Releases its memory when it is dropped.
-type Guard = Box<dyn Send + Sync>;
-type Reserve = Arc<dyn Fn(usize) -> Option<Guard> + Send + Sync>;
+type Reserve = Arc<dyn Fn(usize) -> Option<Reservation> + Send + Sync>;
 
 /// No memory is left to encode a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,8 +31,8 @@ impl From<OutOfMemory> for Failure {
 #[derive(Default)]
 pub struct OutputMemory {
     reserve: Option<Reserve>,
-    buffer: Option<Guard>,
-    temporaries: Vec<Guard>,
+    buffer: Option<Reservation>,
+    temporaries: Vec<Reservation>,
     temporary_bytes: usize,
     /// The bytes covered by `temporaries`.
     reserved_bytes: usize,
@@ -41,14 +41,11 @@ pub struct OutputMemory {
 
 impl OutputMemory {
     /// `reserve` returns a guard for a number of bytes, or None if they are not available.
-    pub fn new<G: Send + Sync + 'static>(
-        reserve: impl Fn(usize) -> Option<G> + Send + Sync + 'static,
-    ) -> Self {
-        let reserve: Reserve = Arc::new(move |bytes| reserve(bytes).map(|guard| Box::new(guard) as Guard));
-        Self { reserve: Some(reserve), ..Self::default() }
+    pub fn new(reserve: impl Fn(usize) -> Option<Reservation> + Send + Sync + 'static) -> Self {
+        Self { reserve: Some(Arc::new(reserve)), ..Self::default() }
     }
 
-    fn take(&mut self, bytes: usize) -> Result<Option<Guard>, OutOfMemory> {
+    fn take(&mut self, bytes: usize) -> Result<Option<Reservation>, OutOfMemory> {
         let Some(reserve) = &self.reserve else { return Ok(None) };
         let guard = if self.is_exhausted { None } else { reserve(bytes) };
         self.is_exhausted = guard.is_none();

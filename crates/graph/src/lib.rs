@@ -36,7 +36,7 @@ pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
 pub use graph::builds::{BuildReservation, BuildRound, SchemaBuild};
 pub use graph::diff::Difference;
-pub use graph::draft::{Draft, View};
+pub use graph::draft::{Draft, Versions, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};
 pub use graph::memory_usage::MemoryUsage;
 pub use graph::readers::{LabelReader, PropertyReader};

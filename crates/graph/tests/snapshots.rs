@@ -116,7 +116,7 @@ fn a_load_stops_when_it_is_not_admitted_and_never_overestimates() {
         Ok(())
     };
     let view = read_snapshot_within(&mut &bytes[..], &record).expect("everything is admitted");
-    let (remaining, actual) = (remaining.into_inner(), view.memory_usage().relationships);
+    let (remaining, actual) = (remaining.into_inner(), view.memory_usage(&[]).relationships);
     assert!(
         remaining.is_sorted_by(|a, b| a >= b) && (actual / 2..actual).contains(&remaining[0]),
         "{remaining:?}"

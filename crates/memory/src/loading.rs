@@ -1,7 +1,11 @@
 //! Keeps a database that is being loaded within the memory limit.
+//!
+//! A load passes through the database's past, when it may have been larger and the others smaller. A database that
+//! shrinks takes a snapshot, which bounds that excess. So only the final size must be within the limit itself.
 
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::{MemoryPool, meter};
@@ -13,51 +17,90 @@ const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MIB: u64 = 1 << 20;
 
+/// What a load still needs, in bytes.
+#[derive(Clone, Copy)]
+pub enum Demand {
+    /// A lower bound on what it will keep.
+    Stored(u64),
+    /// An estimate of what the next step takes briefly. Only the machine must have that much.
+    Transient(u64),
+    /// Nothing: it is complete.
+    None,
+}
+
 /// The loading of one database.
-#[derive(Clone)]
 pub struct Load {
     pool: Arc<MemoryPool>,
-    used_before_bytes: u64,
+    /// How far the node may exceed its limit until the load is complete.
+    allowance_bytes: u64,
+    /// The node's usage without the database.
+    others_bytes: AtomicU64,
+    /// A lower bound on the size of the database if it did not fit, and otherwise 0.
+    needed_bytes: AtomicU64,
 }
 
 impl Load {
-    pub fn begin(pool: &Arc<MemoryPool>) -> Self {
-        Self { pool: Arc::clone(pool), used_before_bytes: stored_bytes(pool) }
+    /// `shrink_bytes` is how far a small database may shrink without taking a snapshot.
+    pub fn begin(pool: &Arc<MemoryPool>, shrink_bytes: u64) -> Self {
+        Self {
+            pool: Arc::clone(pool),
+            allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
+            others_bytes: stored_bytes(pool).into(),
+            needed_bytes: 0.into(),
+        }
     }
 
-    #[must_use]
-    pub fn restart(self) -> Self {
-        Self::begin(&self.pool)
+    /// Starts again, after the previous state of the database was dropped.
+    pub fn restart(&self) {
+        self.others_bytes.store(stored_bytes(&self.pool), Ordering::Relaxed);
     }
 
-    /// Checks that `remaining_bytes` fit beside what has been loaded. Blocks briefly if they do not.
+    /// Checks that the load may continue. Blocks briefly if it may not.
     ///
     /// # Errors
     /// `OutOfMemory`, with what to do about it.
-    pub fn admit(&self, remaining_bytes: u64) -> io::Result<()> {
+    pub fn admit(&self, demand: Demand) -> io::Result<()> {
         let deadline = Instant::now() + WAIT_MAX;
-        while let Some(reason) = self.shortage(remaining_bytes) {
+        let (remaining_bytes, allowance_bytes) = match demand {
+            Demand::Stored(bytes) => (bytes, self.allowance_bytes),
+            Demand::Transient(bytes) => (bytes, self.allowance_bytes.saturating_add(bytes)),
+            Demand::None => (0, 0),
+        };
+        loop {
+            let total_bytes = stored_bytes(&self.pool).saturating_add(remaining_bytes);
+            let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
+            let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
+                .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
+            let Some(limit) = exceeded.flatten() else { return Ok(()) };
             if Instant::now() >= deadline {
-                let advice = "Add memory, or stop another database. No data was lost";
-                let message = format!("the database does not fit in memory: {reason}. {advice}");
+                self.needed_bytes.store(own_bytes, Ordering::Relaxed);
+                let message = format!(
+                    "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
+                     memory, or stop another database. No data was lost",
+                    total_bytes / MIB
+                );
                 return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
-        Ok(())
     }
 
-    fn shortage(&self, remaining_bytes: u64) -> Option<String> {
-        let total_bytes = stored_bytes(&self.pool).saturating_add(remaining_bytes);
+    /// Returns whether another attempt could succeed, or None unless this one ran out of memory. A futile attempt
+    /// would make the other databases reject writes while it lasts.
+    pub fn may_fit_now(&self) -> Option<bool> {
+        let needed_bytes = Some(self.needed_bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)?;
+        Some(
+            self.exceeded_limit(stored_bytes(&self.pool).saturating_add(needed_bytes), needed_bytes)
+                .is_none(),
+        )
+    }
+
+    fn exceeded_limit(&self, total_bytes: u64, remaining_bytes: u64) -> Option<String> {
         let limit_bytes = self.pool.thresholds.limit;
-        if total_bytes <= self.used_before_bytes + SMALL_DATABASE_BYTES {
-            return None;
+        if total_bytes > limit_bytes {
+            return Some(format!("limits.memory_bytes_max is {} MiB", limit_bytes / MIB));
         }
-        let limit = match total_bytes > limit_bytes {
-            true => format!("limits.memory_bytes_max is {} MiB", limit_bytes / MIB),
-            false => meter::exceeded_limit(remaining_bytes)?.to_string(),
-        };
-        Some(format!("this node needs more than {} MiB, and {limit}", total_bytes / MIB))
+        meter::exceeded_limit(remaining_bytes).map(|limit| limit.to_string())
     }
 }
 

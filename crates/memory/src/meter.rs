@@ -152,8 +152,16 @@ impl Meter {
 
     /// Returns the process's unreclaimable memory, excluding file-backed pages, or 0 if unknown.
     pub fn bytes(&self) -> u64 {
+        self.own_bytes() + self.worker_bytes()
+    }
+
+    pub(crate) fn own_bytes(&self) -> u64 {
+        self.statm.as_ref().map_or(0, anonymous_pages) * self.page_bytes
+    }
+
+    pub(crate) fn worker_bytes(&self) -> u64 {
         let workers = WORKERS.read().unwrap_or_else(PoisonError::into_inner);
-        self.statm.iter().chain(&*workers).map(anonymous_pages).sum::<u64>() * self.page_bytes
+        workers.iter().map(anonymous_pages).sum::<u64>() * self.page_bytes
     }
 }
 

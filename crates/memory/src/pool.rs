@@ -78,6 +78,8 @@ pub struct MemoryPool {
     pub thresholds: Thresholds,
     holdings: Mutex<BTreeMap<Holder, u64>>,
     meter: Meter,
+    /// The usage of the process before it loaded any data.
+    initial_bytes: u64,
     stats: Mutex<Accounting>,
     purged_at: Mutex<Instant>,
     /// See [`MemoryPool::headroom`].
@@ -106,10 +108,12 @@ pub struct MemoryStats {
 impl MemoryPool {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
+        let meter = Meter::new();
         let pool = Self {
             thresholds: Thresholds::new(limit_bytes(bytes_max)),
             holdings: Mutex::default(),
-            meter: Meter::new(),
+            initial_bytes: meter.own_bytes(),
+            meter,
             stats: Mutex::default(),
             purged_at: Mutex::new(Instant::now()),
             headroom: AtomicI64::new(0),
@@ -224,6 +228,11 @@ impl MemoryPool {
             0 => holdings.remove(&holder),
             bytes => holdings.insert(holder, bytes),
         };
+    }
+
+    /// Returns the memory of the interpreter and the engine, and of the worker processes.
+    pub fn program_bytes(&self) -> u64 {
+        self.initial_bytes + self.meter.worker_bytes()
     }
 
     /// Returns the bytes that each consumer holds.

@@ -18,6 +18,8 @@ pub struct Thresholds {
     pub overwrite_allowance: u64,
     /// How far small graphs may exceed it on a shared node.
     pub small_graph_allowance: u64,
+    /// How far a database that is loading may briefly take the node beyond the limit.
+    pub load_allowance: u64,
     /// The headroom that a restore or import leaves.
     pub seed_reserve: u64,
     /// Shares apply to at least this much, so that a tenant can still read and delete when the graphs are full.
@@ -45,6 +47,7 @@ impl Thresholds {
             pressure: percent(70),
             overwrite_allowance: percent(2),
             small_graph_allowance: percent(6),
+            load_allowance: percent(25),
             seed_reserve: percent(5),
             shared_min: percent(5),
             old_view_tracking: percent(40),

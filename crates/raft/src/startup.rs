@@ -83,6 +83,11 @@ impl StartupProgress {
         }
     }
 
+    /// Like [`Self::advance`], for a read from disk. A replay reads too, but is counted in entries.
+    pub(crate) fn record_read(&self, bytes: u64) -> io::Result<()> {
+        self.advance(if self.state().step == StartupStep::ReplayLog { 0 } else { bytes }, bytes)
+    }
+
     /// Installs a guard that can abort startup. Pass None when startup is complete.
     pub fn guard(&self, guard: Option<StartupGuard>) {
         *self.guard.lock() = guard;
@@ -113,6 +118,9 @@ mod tests {
         assert!(progress.advance(1, GUARD_INTERVAL_BYTES).is_ok());
         assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_err());
         progress.guard(None);
+        progress.begin(StartupStep::ReplayLog, 10);
+        assert!(progress.record_read(7).is_ok());
+        assert_eq!(progress.state().done, 0);
         assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_ok(), "startup is complete");
     }
 }

@@ -82,16 +82,17 @@ pub trait StateMachine: Send + 'static {
     /// changed in place, and has to be published only afterwards.
     fn set_recovering(&mut self, _is_recovering: bool) {}
 
-    /// Called during recovery and catch-up, before each batch that is not quick. It may block.
+    /// Called during recovery and catch-up, and with `is_complete` at their end. It may block.
     ///
     /// # Errors
     /// The state does not fit in memory.
-    fn check_memory(&self) -> io::Result<()> {
+    fn check_memory(&self, _is_complete: bool) -> io::Result<()> {
         Ok(())
     }
 
     /// Returns the cost of replaying the entries applied since the last call, as a log size in bytes. Short entries
-    /// can take long to replay, for example if they update many indexes.
+    /// can take long to replay, for example if they update many indexes. Freed memory counts too, because a replay
+    /// needs it again.
     fn take_replay_cost(&mut self) -> u64 {
         0
     }

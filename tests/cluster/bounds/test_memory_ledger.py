@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from samyama.testing import Cluster, Node, wait_until
+from samyama.testing import Cluster, Node, Timeout, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
@@ -43,7 +43,6 @@ def set_limit(cluster: Cluster, node: Node, limit_bytes: int) -> None:
 def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
     with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
         [node] = cluster.nodes
-        empty_bytes = sum(consumers(node).values())
         run(node, "CREATE INDEX by_name FOR (p:P) ON p.name")
         run(
             node,
@@ -58,18 +57,23 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
 
         def is_attributed() -> bool:
             report = consumers(node)
-            other_bytes = report.pop(("other",))
-            return abs(other_bytes - empty_bytes) < 0.3 * sum(report.values())
+            return 0 < report["slack",] < 0.25 * sum(report.values())
 
         wait_until("the consumers to explain the growth", is_attributed, TIMEOUT_S)
         index_bytes = consumers(node)["neo4j", "index", "by_name"]
         assert 40 < index_bytes / 400_000 < 150
         assert node.metrics()['samyama_memory_consumer_bytes{consumer="index"}'] > index_bytes / 2
 
-        run(node, "DROP INDEX by_name")
+        with BoltConnection(node.bolt) as reader:
+            reader.begin(mode="r")
+            reader.run("MATCH (p:P) RETURN count(p)")
+            run(node, "DROP INDEX by_name")
+            old_views = ("neo4j", "old views")
+            wait_until("the old view", lambda: old_views in consumers(node), TIMEOUT_S)
+            assert consumers(node)[old_views] == pytest.approx(index_bytes, rel=0.1)
         run(node, "CALL gds.graph.drop('g')")
-        dropped = {("neo4j", "index", "by_name"), ("neo4j", "projections")}
-        wait_until("both to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
+        dropped = {("neo4j", "index", "by_name"), ("neo4j", "projections"), old_views}
+        wait_until("them to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
 
 
 @pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
@@ -82,11 +86,14 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int)
             run(node, GROW, database)
         run(node, "STOP DATABASE neo4j WAIT", "system")
         # Each database has 200 MiB, and the program less than 100.
-        set_limit(cluster, node, 440 * MIB)
+        set_limit(cluster, node, 360 * MIB)
         node.restart()
         run(node, "START DATABASE neo4j", "system")
         wait_until("the rejection", lambda: is_rejected_for_memory(node), TIMEOUT_S)
         assert run(node, "MATCH (n) RETURN count(n)", "later") == [[200_000]]
+        # A retry would be futile, and would take the memory that the other database needs.
+        with pytest.raises(Timeout):
+            wait_until("a retry", lambda: node.metrics()["samyama_quarantines_total"] > 1, 4)
 
         run(node, "STOP DATABASE later WAIT", "system")
         wait_until("the retry", lambda: not is_rejected_for_memory(node), TIMEOUT_S)
@@ -103,7 +110,7 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         leader, follower = cluster.leader(), cluster.followers()[0]
         set_limit(cluster, follower, 200 * MIB)
         follower.stop()
-        for _ in range(25):
+        for _ in range(30):
             run(leader, GROW)
         follower.start()
         wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
@@ -127,4 +134,20 @@ def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
         run(node, "MATCH (n) SET n.key = 0")
         run(node, "MATCH (n) SET n.key = 1")
         assert node.metrics()["samyama_log_bytes"] < MIB
+        wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)
+
+
+@pytest.mark.parametrize("shrink", ["DROP INDEX texts", "MATCH (n) DELETE n"])
+def test_a_database_that_shrinks_takes_a_snapshot(shrink: str) -> None:
+    """Otherwise a restart would need its former size, which other databases may have taken."""
+    with Cluster(1, settings={"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        run(
+            node,
+            "UNWIND range(1, 3000) AS i CREATE (:T {text: reduce(s = '', j IN range(1, 20) | s + randomUUID())})",
+        )
+        run(node, "CREATE TEXT INDEX texts FOR (n:T) ON n.text")
+        run(node, "CALL db.awaitIndexes()")
+        assert not node.status().snapshot_index
+        run(node, shrink)
         wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)

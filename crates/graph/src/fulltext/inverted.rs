@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, norm_of_length, term_prefix};
 use super::{Analyzer, texts};
 use crate::Value;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::{Items, SortedSet};
 
 /// A sentinel term that no analyzer produces. Every indexed entity has it, with the field length as its only
@@ -180,8 +180,8 @@ impl PartialEq for InvertedIndex {
 }
 
 impl HeapSize for InvertedIndex {
-    fn heap_bytes(&self) -> u64 {
-        self.blocks.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.blocks.heap_bytes(seen)
     }
 }
 

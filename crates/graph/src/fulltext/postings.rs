@@ -5,7 +5,7 @@
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 
 use samyama_bytes::{ReadBytes, WriteBytes};
 
@@ -240,7 +240,7 @@ impl BlockWriter {
 }
 
 impl HeapSize for PostingBlock {
-    fn heap_bytes(&self) -> u64 {
-        self.data.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.data.heap_bytes(seen)
     }
 }

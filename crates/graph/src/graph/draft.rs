@@ -9,7 +9,7 @@
 
 use std::mem::take;
 use std::ops::Deref;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use super::access_filter::AccessFilter;
 use super::size::ENTITY_BYTES;
@@ -31,6 +31,26 @@ impl Deref for View {
     type Target = Graph;
     fn deref(&self) -> &Graph {
         &self.0
+    }
+}
+
+/// The versions of a graph that may still be in use. It does not keep them alive.
+#[derive(Default)]
+pub struct Versions(Vec<Weak<Graph>>);
+
+impl Versions {
+    pub fn add(&mut self, view: &View) {
+        if self.0.len() == self.0.capacity() {
+            self.0.retain(|version| version.strong_count() > 0);
+            self.0.reserve(self.0.len());
+        }
+        self.0.push(Arc::downgrade(&view.0));
+    }
+
+    pub fn in_use(&self) -> Vec<View> {
+        let mut views: Vec<_> = self.0.iter().filter_map(Weak::upgrade).collect();
+        views.dedup_by(|a, b| Arc::ptr_eq(a, b));
+        views.into_iter().map(View).collect()
     }
 }
 

@@ -7,7 +7,7 @@ use crate::fulltext::{Analyzer, texts};
 use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
 use crate::index::trigrams::TEXT_BYTES_MAX;
-use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexKind, KeyId, Value};
+use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexId, IndexKind, KeyId, Value};
 
 /// Memory per indexed value, doubled because entries are collected and sorted before moving into the tree.
 const ENTRY_BYTES: usize = 2 * 40;
@@ -73,6 +73,17 @@ impl Graph {
             }
             _ => 0,
         }
+    }
+
+    /// Estimates the size of an index as a number of ordinary entries, without visiting them.
+    pub(super) fn estimate_entries(&self, id: IndexId) -> u64 {
+        let Some(index) = self.indexes.get(id.0) else { return 0 };
+        let vector_bytes = self.vectors.get(id).map_or(0, |vectors| {
+            vectors.sizes().map(|(dimension, len)| len * (VECTOR_BYTES + dimension)).sum()
+        });
+        let bytes = (vector_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
+            + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>();
+        index.statistics().0 + bytes / (ENTRY_BYTES / 2) as u64
     }
 
     fn definitions<'a>(&'a self, indexes: &'a Numbers) -> impl Iterator<Item = &'a IndexDefinition> {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::draft::{constraint_fact, index_fact};
+use super::size::property_bytes;
 use crate::index::schema_catalog::Numbers;
 use crate::index::{IndexKey, index_keys};
 use crate::store::properties::PropertyStore;
@@ -44,6 +45,12 @@ impl UniqueKeys {
     fn has_hash(&self, hash: u64) -> bool {
         self.0.after(|other| *other < hash).next() == Some(&hash)
     }
+}
+
+/// Returns the work of changing one entry. A text has a trigram or a term for every few bytes.
+fn updates_for(index: &IndexDefinition, key: &IndexKey) -> u64 {
+    let text = key.last().filter(|_| index.kind.has_terms());
+    1 + text.map_or(0, |text| property_bytes(&text.0) / 2)
 }
 
 impl Graph {
@@ -127,6 +134,7 @@ impl Graph {
     }
 
     fn remove_index(&mut self, id: IndexId) {
+        self.updates += self.estimate_entries(id);
         self.vectors.remove(id);
         self.builds.populating.remove(&id.0);
         if let Some(index) = self.indexes.remove(id.0) {
@@ -218,21 +226,21 @@ impl Graph {
     }
 
     pub(crate) fn insert_entries(&mut self, entries: IndexEntryKeys, id: u64) {
-        self.updates += entries.len() as u64;
         for (number, key) in entries {
             if let Some(index) = self.indexes.get_mut(number) {
+                self.updates += updates_for(&index.definition, &key);
                 index.insert(key, id);
             }
         }
     }
 
     pub(crate) fn remove_entries(&mut self, entries: IndexEntryKeys, id: u64) {
-        self.updates += entries.len() as u64;
         for entry in entries {
             if let Some(index) = self.indexes.get_mut(entry.0) {
                 if index.definition.owner.is_some() {
                     self.removed_keys.insert(&entry);
                 }
+                self.updates += updates_for(&index.definition, &entry.1);
                 index.remove(entry.1, id);
             }
         }

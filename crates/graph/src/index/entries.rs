@@ -9,7 +9,7 @@ use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
 use crate::compare::{Equivalent, order};
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
 use crate::{NodeId, Value};
 
@@ -296,31 +296,31 @@ impl BulkLoader {
 }
 
 impl HeapSize for Entries {
-    fn heap_bytes(&self) -> u64 {
-        self.integers.heap_bytes() + self.strings.heap_bytes() + self.others.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.integers.heap_bytes(seen) + self.strings.heap_bytes(seen) + self.others.heap_bytes(seen)
     }
 }
 
 impl HeapSize for IntegerEntry {}
 
 impl HeapSize for StringEntry {
-    fn heap_bytes(&self) -> u64 {
-        self.key.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.key.heap_bytes(seen)
     }
 }
 
 impl HeapSize for OtherEntry {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match &self.key {
-            EntryKey::One(value) => value.heap_bytes(),
-            EntryKey::Composite(values) => values.heap_bytes(),
+            EntryKey::One(value) => value.heap_bytes(seen),
+            EntryKey::Composite(values) => values.heap_bytes(seen),
         }
     }
 }
 
 impl HeapSize for Equivalent {
-    fn heap_bytes(&self) -> u64 {
-        self.0.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.0.heap_bytes(seen)
     }
 }
 

@@ -23,7 +23,7 @@ use self::source::{IndexSource, Report};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
 use crate::fulltext::{self, Analyzer, InvertedIndex};
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::reclaim::reclaim;
 use crate::store::record::{Properties, property};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
@@ -65,7 +65,7 @@ pub(crate) struct Index {
     /// The inverted index of each property key of a full-text index. Empty for other kinds of index.
     pub(crate) fields: Vec<InvertedIndex>,
     /// Empty unless this is a text index.
-    trigrams: Trigrams,
+    pub(crate) trigrams: Trigrams,
     points: PointSet,
     /// Shared by all versions of the index.
     versions: Arc<()>,
@@ -388,10 +388,10 @@ fn never_equal(value: &Value) -> bool {
 }
 
 impl HeapSize for Index {
-    fn heap_bytes(&self) -> u64 {
-        self.entries.heap_bytes()
-            + self.fields.heap_bytes()
-            + self.trigrams.heap_bytes()
-            + self.points.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.entries.heap_bytes(seen)
+            + self.fields.heap_bytes(seen)
+            + self.trigrams.heap_bytes(seen)
+            + self.points.heap_bytes(seen)
     }
 }

@@ -4,7 +4,7 @@
 //! reading one takes two indirections, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
 use crate::{Equivalent, Point, Value};
 
@@ -78,8 +78,8 @@ impl PartialEq for PointSet {
 }
 
 impl HeapSize for PointSet {
-    fn heap_bytes(&self) -> u64 {
-        self.0.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.0.heap_bytes(seen)
     }
 }
 

@@ -5,7 +5,7 @@
 //! lists can match. The query rechecks each candidate.
 
 use super::source::Report;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
@@ -49,6 +49,10 @@ pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = TrigramEnt
 }
 
 impl Trigrams {
+    pub(crate) fn len_max(&self) -> usize {
+        self.0.capacity()
+    }
+
     /// Builds the lists from the results of [`entries_of`], in any order.
     pub(crate) fn from_entries(mut entries: Vec<TrigramEntry>, report: Report<'_>) -> Self {
         let (len, mut done) = (entries.len().max(1), 0);
@@ -122,8 +126,8 @@ impl PartialEq for Trigrams {
 }
 
 impl HeapSize for Trigrams {
-    fn heap_bytes(&self) -> u64 {
-        self.0.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.0.heap_bytes(seen)
     }
 }
 

@@ -4,7 +4,7 @@
 
 use triomphe::Arc;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::prefetch::RefCounted;
 use super::slots::{SLOTS, clear, get_or_insert, item, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
@@ -186,23 +186,23 @@ impl PropertyColumn {
 }
 
 impl HeapSize for PropertyColumn {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match &self.values {
             Values::Booleans(_) => 0,
-            Values::Integers(all) => all.heap_bytes(),
-            Values::Floats(all) => all.heap_bytes(),
-            Values::Strings(all) => all.heap_bytes(),
-            Values::FloatLists(all) => all.heap_bytes(),
-            Values::Any(all) => all.heap_bytes(),
+            Values::Integers(all) => all.heap_bytes(seen),
+            Values::Floats(all) => all.heap_bytes(seen),
+            Values::Strings(all) => all.heap_bytes(seen),
+            Values::FloatLists(all) => all.heap_bytes(seen),
+            Values::Any(all) => all.heap_bytes(seen),
         }
     }
 }
 
 impl HeapSize for Tagged {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
-            Self::Plain(value) => value.heap_bytes(),
-            Self::Packed(list) => list.heap_bytes(),
+            Self::Plain(value) => value.heap_bytes(seen),
+            Self::Packed(list) => list.heap_bytes(seen),
         }
     }
 }

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use crate::{FloatList, Value};
 
+/// The addresses of the shared pages that have been counted.
+pub(crate) type SeenPages = rustc_hash::FxHashSet<usize>;
+
 pub(crate) trait HeapSize {
     /// Returns the memory behind this value's pointers, as the allocator rounds it.
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, _seen: &mut SeenPages) -> u64 {
         0
     }
 }
@@ -24,8 +27,9 @@ fn share_of<T: ?Sized>(value: &Arc<T>, content_bytes: u64) -> u64 {
 }
 
 /// The nodes of such a map are private. They are about half full.
-pub(crate) fn map_bytes<V: HeapSize>(map: &imbl::OrdMap<u64, V>) -> u64 {
-    (2 * map.len() * size_of::<(u64, V)>()) as u64 + map.values().map(V::heap_bytes).sum::<u64>()
+pub(crate) fn map_bytes<V: HeapSize>(map: &imbl::OrdMap<u64, V>, seen: &mut SeenPages) -> u64 {
+    (2 * map.len() * size_of::<(u64, V)>()) as u64
+        + map.values().map(|item| item.heap_bytes(seen)).sum::<u64>()
 }
 
 impl HeapSize for u8 {}
@@ -40,51 +44,54 @@ impl HeapSize for [u64; 2] {}
 impl HeapSize for crate::Adjacent {}
 
 impl<T: HeapSize> HeapSize for Option<T> {
-    fn heap_bytes(&self) -> u64 {
-        self.as_ref().map_or(0, T::heap_bytes)
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.as_ref().map_or(0, |item| item.heap_bytes(seen))
     }
 }
 
 impl<T: HeapSize> HeapSize for [T] {
-    fn heap_bytes(&self) -> u64 {
-        self.iter().map(T::heap_bytes).sum()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.iter().map(|item| item.heap_bytes(seen)).sum()
     }
 }
 
 impl<T: HeapSize> HeapSize for Vec<T> {
-    fn heap_bytes(&self) -> u64 {
-        allocation_bytes(self.capacity() * size_of::<T>()) + self[..].heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        allocation_bytes(self.capacity() * size_of::<T>()) + self[..].heap_bytes(seen)
     }
 }
 
-/// Only versions of a graph share its pages, so each version counts them in full.
+/// Versions of a graph share pages. The first one that is measured counts them.
 impl<T: HeapSize + ?Sized> HeapSize for triomphe::Arc<T> {
-    fn heap_bytes(&self) -> u64 {
-        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + T::heap_bytes(self)
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        if !self.is_unique() && !seen.insert(self.heap_ptr().addr()) {
+            return 0;
+        }
+        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + T::heap_bytes(self, seen)
     }
 }
 
 impl<T: HeapSize + ?Sized> HeapSize for Arc<T> {
-    fn heap_bytes(&self) -> u64 {
-        share_of(self, T::heap_bytes(self))
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        share_of(self, T::heap_bytes(self, seen))
     }
 }
 
 impl HeapSize for FloatList {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
-            FloatList::Single(numbers) => numbers.heap_bytes(),
-            FloatList::Double(numbers) => numbers.heap_bytes(),
+            FloatList::Single(numbers) => numbers.heap_bytes(seen),
+            FloatList::Double(numbers) => numbers.heap_bytes(seen),
         }
     }
 }
 
 impl HeapSize for Value {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
-            Value::String(text) => text.heap_bytes(),
-            Value::Bytes(bytes) => bytes.heap_bytes(),
-            Value::List(items) => items.heap_bytes(),
+            Value::String(text) => text.heap_bytes(seen),
+            Value::Bytes(bytes) => bytes.heap_bytes(seen),
+            Value::List(items) => items.heap_bytes(seen),
             Value::DateTime(value) => share_of(value, 0),
             Value::Duration(value) => share_of(value, 0),
             Value::Point(value) => share_of(value, 0),

@@ -1,7 +1,7 @@
 //! A persistent set of ids, stored as a sparse bitmap: for example the nodes that have a label, or the
 //! relationships of a type.
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::slots::slots_of;
 
@@ -134,8 +134,8 @@ impl IdSet {
 }
 
 impl HeapSize for IdSet {
-    fn heap_bytes(&self) -> u64 {
-        self.words.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.words.heap_bytes(seen)
     }
 }
 

@@ -4,7 +4,7 @@
 
 use triomphe::Arc;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::prefetch::{RefCounted, prefetch};
 use super::record::{Labels, NodeRecord};
@@ -122,20 +122,20 @@ impl Nodes {
 }
 
 impl HeapSize for Nodes {
-    fn heap_bytes(&self) -> u64 {
-        self.pages.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.pages.heap_bytes(seen)
     }
 }
 
 impl HeapSize for NodePage {
-    fn heap_bytes(&self) -> u64 {
-        self.common.heap_bytes() + self.records.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.common.heap_bytes(seen) + self.records.heap_bytes(seen)
     }
 }
 
 impl HeapSize for NodeRecord {
-    fn heap_bytes(&self) -> u64 {
-        if let Labels::Many(ids) = &self.labels { ids.heap_bytes() } else { 0 }
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        if let Labels::Many(ids) = &self.labels { ids.heap_bytes(seen) } else { 0 }
     }
 }
 

@@ -10,7 +10,7 @@
 
 use triomphe::Arc;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::prefetch::{RefCounted, prefetch_counts};
 use super::slots::{clear, get_or_insert, item, slots_of};
 
@@ -232,18 +232,18 @@ impl<T: Clone + Default + RefCounted> Pages<T> {
 }
 
 impl<T: HeapSize> HeapSize for Pages<T> {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
             Pages::Empty => 0,
-            Pages::Leaf { items, .. } => items.heap_bytes(),
-            Pages::Inner { children, .. } => children.heap_bytes(),
+            Pages::Leaf { items, .. } => items.heap_bytes(seen),
+            Pages::Inner { children, .. } => children.heap_bytes(seen),
         }
     }
 }
 
 impl<T: HeapSize> HeapSize for Children<T> {
-    fn heap_bytes(&self) -> u64 {
-        self.0.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.0.heap_bytes(seen)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::prefetch::RefCounted;
 use crate::{Direction, LabelId, TypeId};
@@ -72,13 +72,13 @@ impl PatternCounts {
 }
 
 impl HeapSize for PatternCounts {
-    fn heap_bytes(&self) -> u64 {
-        self.by_label.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.by_label.heap_bytes(seen)
     }
 }
 
 impl HeapSize for LabelCounts {
-    fn heap_bytes(&self) -> u64 {
-        self.by_type.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.by_type.heap_bytes(seen)
     }
 }

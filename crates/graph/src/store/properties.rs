@@ -7,7 +7,7 @@
 use triomphe::Arc;
 
 use super::column::PropertyColumn;
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::{Pages, make_slice_mut};
 use super::record::PropertyList;
 use super::slots::{locate, slots_of};
@@ -180,8 +180,8 @@ impl PropertyStore {
 }
 
 impl HeapSize for PropertyStore {
-    fn heap_bytes(&self) -> u64 {
-        self.pages.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.pages.heap_bytes(seen)
     }
 }
 

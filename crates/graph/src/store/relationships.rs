@@ -2,7 +2,7 @@
 
 use triomphe::Arc;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::prefetch::RefCounted;
 use super::record::IdPair;
@@ -117,14 +117,14 @@ impl Relationships {
 }
 
 impl HeapSize for Relationships {
-    fn heap_bytes(&self) -> u64 {
-        self.pages.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.pages.heap_bytes(seen)
     }
 }
 
 impl HeapSize for RelationshipPage {
-    fn heap_bytes(&self) -> u64 {
-        self.records.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.records.heap_bytes(seen)
     }
 }
 

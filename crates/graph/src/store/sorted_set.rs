@@ -5,7 +5,7 @@
 
 use triomphe::Arc;
 
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::make_mut;
 use super::prefetch::{RefCounted, prefetch, prefetch_counts};
 
@@ -318,31 +318,45 @@ impl<'a, T: Ord + Clone + Default, const N: usize> Iterator for Items<'a, T, N> 
     }
 }
 
+impl<T, const N: usize> SortedSet<T, N> {
+    /// Returns how many items its leaves can hold, without reading them.
+    pub(crate) fn capacity(&self) -> usize {
+        fn leaves<T, const N: usize>(tree: &Tree<T, N>) -> usize {
+            match tree {
+                Tree::Empty => 0,
+                Tree::Leaf(_) => 1,
+                Tree::Inner(inner) => inner.children.items.iter().map(leaves).sum(),
+            }
+        }
+        N * leaves(&self.root)
+    }
+}
+
 impl<T: HeapSize, const N: usize> HeapSize for SortedSet<T, N> {
-    fn heap_bytes(&self) -> u64 {
-        self.root.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.root.heap_bytes(seen)
     }
 }
 
 impl<T: HeapSize, const N: usize> HeapSize for Tree<T, N> {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
             Tree::Empty => 0,
-            Tree::Leaf(items) => items.heap_bytes(),
-            Tree::Inner(inner) => inner.heap_bytes(),
+            Tree::Leaf(items) => items.heap_bytes(seen),
+            Tree::Inner(inner) => inner.heap_bytes(seen),
         }
     }
 }
 
 impl<T: HeapSize, const N: usize> HeapSize for InnerNode<T, N> {
-    fn heap_bytes(&self) -> u64 {
-        self.bounds.heap_bytes() + self.children.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.bounds.heap_bytes(seen) + self.children.heap_bytes(seen)
     }
 }
 
 impl<T: HeapSize, const N: usize> HeapSize for NodeItems<T, N> {
-    fn heap_bytes(&self) -> u64 {
-        self.items[..self.len].heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.items[..self.len].heap_bytes(seen)
     }
 }
 

@@ -48,8 +48,9 @@ const PANIC_RETRY: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(crate) struct SharedMachine {
     machine: Arc<Mutex<Option<Box<dyn StateMachine>>>>,
-    /// The leader's commit index when it first sent entries. Up to there, this member is catching up.
-    pub(super) catch_up_index: Arc<OnceLock<LogIndex>>,
+    /// The leader's commit index when it first sent entries after the last snapshot was loaded, or 0. Up to there,
+    /// this member is catching up.
+    pub(super) catch_up_index: Arc<AtomicU64>,
 }
 
 impl SharedMachine {
@@ -186,11 +187,9 @@ impl<T: Runtime> Machine<T> {
 
     /// Closes this replica if it outgrows the memory before it has caught up. Afterwards it applies every entry,
     /// because a spike on several members must not cost the group its quorum.
-    async fn check_memory(&self, index: LogIndex) -> io::Result<()> {
-        if !self.is_recovering && self.inner.catch_up_index.get().is_none_or(|until| index > *until) {
-            return Ok(());
-        }
-        let checked = self.inner.with_pooled::<T, _>(|machine| machine.check_memory()).await?;
+    pub(super) async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
+        let checked =
+            self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(is_complete)).await?;
         checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
     }
 
@@ -199,6 +198,7 @@ impl<T: Runtime> Machine<T> {
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.replay_cost.store(0, Ordering::Relaxed);
+        self.inner.catch_up_index.store(0, Ordering::Relaxed);
         self.current.advance(meta, file);
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index()));
     }
@@ -260,6 +260,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 let is_full = batch.len() >= BATCH_MAX || batch_bytes >= BATCH_BYTES_MAX;
                 next = if is_full { None } else { entries.next().now_or_never().flatten() };
             }
+            let first = batch.first().map_or(0, |entry| entry.index);
             let last = batch.last().map_or(0, |entry| entry.index);
             self.startup.advance(batch.len() as u64, batch_bytes as u64)?;
             let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
@@ -270,7 +271,6 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let (outcomes, pinned) = if is_quick {
                 self.inner.with(apply)??
             } else {
-                self.check_memory(last).await?;
                 self.inner.with_pooled::<T, _>(apply).await??
             };
             assert!(
@@ -290,6 +290,11 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             }
             if !is_quick {
                 T::run_on_pool(Box::new(move || drop(pinned)));
+            }
+            let catch_up_index = self.inner.catch_up_index.load(Ordering::Relaxed);
+            let is_complete = (first..=last).contains(&catch_up_index) && catch_up_index > 0;
+            if is_complete || !is_quick && (self.is_recovering || last < catch_up_index) {
+                self.check_memory(is_complete).await?;
             }
         }
     }

@@ -4,11 +4,14 @@
 //! that covers the start of the log. Every later member therefore gets it as a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::ready;
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 
-use openraft::Membership;
-use openraft::storage::StorageHelper;
+use futures_util::TryStreamExt;
+use openraft::storage::{RaftStateMachine, StorageHelper};
+use openraft::{LogIdOptionExt, Membership, RaftLogReader};
 
 use super::apply::Machine;
 use super::convert::encode_membership;
@@ -74,14 +77,33 @@ pub(crate) async fn replay_log<T: Runtime>(
     node: MemberId,
 ) -> io::Result<()> {
     machine.is_recovering = true;
-    let replayed = StorageHelper::new(&mut store, machine).with_id(node).get_initial_state().await;
+    let replayed = async {
+        apply_committed(store.clone(), machine).await?;
+        // This fails if the log lacks a committed entry.
+        StorageHelper::new(&mut store, machine)
+            .with_id(node)
+            .get_initial_state()
+            .await
+            .map_err(io::Error::other)
+    }
+    .await;
     machine.is_recovering = false;
     replayed.map_err(|error| match (store.corruption.get(), machine.corruption.get()) {
         (Some(reason), _) => io::Error::new(io::ErrorKind::InvalidData, reason.clone()),
         (None, Some(reason)) => io::Error::other(reason.clone()),
-        (None, None) => io::Error::other(error),
+        (None, None) => error,
     })?;
-    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await
+    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await?;
+    machine.check_memory(true).await
+}
+
+/// Streams the committed entries into the machine. openraft would read 64 at once, however large they are.
+async fn apply_committed<T: Runtime>(mut store: LogStore<T>, machine: &mut Machine<T>) -> io::Result<()> {
+    let first = machine.applied_state().await?.0.next_index();
+    let mut indexes = first..store.log.committed().map_or(0, |id| id.index + 1);
+    let entries = store.entries_stream(indexes.clone()).await;
+    let contiguous = entries.try_take_while(|entry| ready(Ok(indexes.next() == Some(entry.log_id.index()))));
+    machine.apply(pin!(contiguous.map_ok(|entry| (entry, None)))).await
 }
 
 /// Checks that a snapshot up to `covered` contains every entry that the log has purged.

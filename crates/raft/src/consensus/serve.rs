@@ -3,6 +3,7 @@
 use std::io;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use openraft::raft::{
@@ -104,7 +105,7 @@ impl<T: Runtime> Server<T> {
                     return Err(reason.to_string());
                 }
                 if let Some(committed) = committed.filter(|_| !entries.is_empty()) {
-                    self.machine.catch_up_index.get_or_init(|| committed.index);
+                    _ = self.machine.catch_up_index.compare_exchange(0, committed.index, Relaxed, Relaxed);
                 }
                 let entries: io::Result<Vec<_>> = entries.into_iter().map(to_openraft_entry::<T>).collect();
                 let request = AppendEntriesRequest {

@@ -120,6 +120,11 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
         0
     }
 
+    /// Returns whether a replica that ran out of memory could open now, or None if it has not run out.
+    fn may_fit_now(&self, _group: GroupId) -> Option<bool> {
+        None
+    }
+
     /// Lets clients use an open replica, because it has become a member of its group.
     fn serve(&self, group: GroupId, member: Member<T>);
 

@@ -248,7 +248,10 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
     async fn open_with_backoff(&mut self, group: GroupId, desired: &DesiredGroup) {
-        let is_waiting = self.failures.get(&group).is_some_and(|failure| failure.retry_at > T::now());
+        let is_waiting = !self.open.contains_key(&group)
+            && self.failures.get(&group).is_some_and(|failure| {
+                failure.retry_at > T::now() || self.node.host.may_fit_now(group) == Some(false)
+            });
         let failure = match self.open.get(&group) {
             Some(open) => open.failure().map(|reason| (reason, false)),
             None if is_waiting => return,

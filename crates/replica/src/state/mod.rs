@@ -20,7 +20,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
 use samyama_base::directory::Directory;
 use samyama_base::watch;
-use samyama_graph::View;
+use samyama_graph::{MemoryUsage, Versions, View};
 use samyama_raft::{Leadership, LogIndex};
 
 use self::vector_files::VectorFiles;
@@ -185,6 +185,7 @@ pub struct ReplicaState {
     changed: watch::Sender<LogIndex>,
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
+    versions: Mutex<Versions>,
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
     pub apply_progress: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
@@ -217,6 +218,7 @@ impl ReplicaState {
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
             allocated_bytes: AtomicU64::new(0),
+            versions: Mutex::default(),
             apply_progress: AtomicU64::new(0),
         })
     }
@@ -229,6 +231,12 @@ impl ReplicaState {
     /// published bounds the memory that the view pins.
     pub fn allocated_bytes(&self) -> u64 {
         self.allocated_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Measures the published graph, and its older versions that are in use. It visits all of the graph.
+    pub fn memory_usage(&self) -> MemoryUsage {
+        let old_views = self.versions.lock().in_use();
+        self.published().view.memory_usage(&old_views)
     }
 
     pub(crate) fn record_allocation(&self, bytes: isize) {
@@ -263,6 +271,7 @@ impl ReplicaState {
     /// Publishes a view and the record of outcomes. Only the state machine calls this, after each batch.
     pub fn publish(self: &Arc<Self>, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
+        self.versions.lock().add(&view);
         self.replace_published(|_| Published { view, index, leader: outcomes.last_leader, is_closed: false });
         self.changed.send_replace(index);
     }

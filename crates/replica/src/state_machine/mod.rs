@@ -26,7 +26,7 @@ use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
-use samyama_memory::{Load, MemoryPool};
+use samyama_memory::{Demand, Load};
 use samyama_raft::disk::{Disk, is_corruption};
 use samyama_raft::{
     Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles,
@@ -67,7 +67,7 @@ pub struct Machine {
     /// None unless this is the database `system`.
     catalog: Option<Arc<SharedCatalog>>,
     /// Limits what is loaded. None for `system`, which must always open.
-    load: Option<Load>,
+    load: Option<Arc<Load>>,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
 }
@@ -109,10 +109,10 @@ impl Machine {
         Self { catalog: Some(catalog), ..self }
     }
 
-    /// Makes loading fail if the database does not fit in the pool.
+    /// Makes loading fail if the database does not fit in memory.
     #[must_use]
-    pub fn with_memory(self, memory: &Arc<MemoryPool>) -> Self {
-        Self { load: Some(Load::begin(memory)), ..self }
+    pub fn with_load(self, load: Arc<Load>) -> Self {
+        Self { load: Some(load), ..self }
     }
 
     /// Sets the initial graph of a new database, if any.
@@ -430,7 +430,7 @@ impl StateMachine for Machine {
         self.replica.history.throttle();
         let view =
             if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
-        let updates = view.updates();
+        let (updates, size_bytes) = (view.updates(), view.size_bytes());
         let mut work = ApplyWork::View(view.with_ready_indexes());
         let mut results = Vec::with_capacity(entries.len());
         let mut fingerprints = Vec::with_capacity(entries.len());
@@ -448,7 +448,8 @@ impl StateMachine for Machine {
             fingerprints.push((entry.index, work.fingerprint()));
         }
         self.state.view = work.freeze();
-        self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates);
+        self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
+            + size_bytes.saturating_sub(self.state.view.size_bytes());
         self.replica.record_fingerprints(&fingerprints);
         self.publish();
         results
@@ -464,8 +465,12 @@ impl StateMachine for Machine {
         self.publish();
     }
 
-    fn check_memory(&self) -> io::Result<()> {
-        self.load.as_ref().map_or(Ok(()), |load| load.admit(0))
+    fn check_memory(&self, is_complete: bool) -> io::Result<()> {
+        // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
+        let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
+        let transient_bytes = 2 * parts.map(|body| body.len() as u64).sum::<u64>();
+        let demand = if is_complete { Demand::None } else { Demand::Transient(transient_bytes) };
+        self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
 
     fn take_replay_cost(&mut self) -> u64 {
@@ -518,8 +523,8 @@ impl StateMachine for Machine {
     fn decode_snapshot(&self) -> LoadSnapshot {
         let load = self.load.clone();
         Box::new(move |input| {
-            let load = load.map(Load::restart);
-            let admit = |bytes| load.as_ref().map_or(Ok(()), |load| load.admit(bytes));
+            load.iter().for_each(|load| load.restart());
+            let admit = |bytes| load.as_ref().map_or(Ok(()), |load| load.admit(Demand::Stored(bytes)));
             Ok(Box::new(snapshot::read(input, &admit)?) as StagedState)
         })
     }

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use samyama_base::watch;
 use samyama_config::Config;
-use samyama_memory::MemoryPool;
+use samyama_memory::{Load, MemoryPool};
 use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost, SeedReport};
 use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
@@ -29,6 +29,8 @@ pub struct DatabaseHost {
     memory: Arc<MemoryPool>,
     serving: Handle,
     stored_bytes: BTreeMap<GroupId, u64>,
+    /// The last attempt to load each replica, while it is open or lacks memory.
+    loads: Mutex<BTreeMap<GroupId, Arc<Load>>>,
     /// The state of each open replica, whether clients can use it or not.
     states: Mutex<BTreeMap<GroupId, Arc<ReplicaState>>>,
 }
@@ -56,6 +58,7 @@ impl DatabaseHost {
             memory: Arc::clone(&node_context.memory),
             serving: Handle::current(),
             states: Mutex::default(),
+            loads: Mutex::default(),
         }
     }
 }
@@ -90,11 +93,17 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.states.lock().insert(group, Arc::clone(&replica));
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
-        Box::new(reconciler::machine(replica).with_memory(&self.memory).with_seed(seed))
+        let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes));
+        self.loads.lock().insert(group, Arc::clone(&load));
+        Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }
 
     fn stored_bytes(&self, group: GroupId) -> u64 {
         self.stored_bytes.get(&group).copied().unwrap_or(0)
+    }
+
+    fn may_fit_now(&self, group: GroupId) -> Option<bool> {
+        self.loads.lock().get(&group)?.may_fit_now()
     }
 
     fn serve(&self, group: GroupId, member: Member<Tokio>) {
@@ -129,6 +138,9 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     }
 
     fn free(&self, group: GroupId) {
+        if self.may_fit_now(group).is_none() {
+            self.loads.lock().remove(&group);
+        }
         if let Some(replica) = self.states.lock().remove(&group) {
             // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());

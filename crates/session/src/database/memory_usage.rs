@@ -3,7 +3,8 @@
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use samyama_graph::{Graph, MemoryUsage};
+use samyama_graph::MemoryUsage;
+use samyama_replica::state::ReplicaState;
 
 /// A measurement is reused for this many times as long as it took, which limits the cost of polling to 2 % of a core.
 const REUSE_FACTOR: u32 = 50;
@@ -13,12 +14,12 @@ const REUSE_FACTOR: u32 = 50;
 pub(crate) struct MemoryUsageCache(Mutex<Option<(MemoryUsage, Instant)>>);
 
 impl MemoryUsageCache {
-    pub(crate) fn get(&self, graph: &Graph) -> MemoryUsage {
+    pub(crate) fn get(&self, replica: &ReplicaState) -> MemoryUsage {
         let mut last = self.0.lock();
         last.take_if(|(_, expires)| *expires <= Instant::now());
         let measure = || {
-            let (began, memory_usage) = (Instant::now(), graph.memory_usage());
-            (memory_usage, Instant::now() + began.elapsed() * REUSE_FACTOR)
+            let (began, usage) = (Instant::now(), replica.memory_usage());
+            (usage, Instant::now() + began.elapsed() * REUSE_FACTOR)
         };
         last.get_or_insert_with(measure).0.clone()
     }

@@ -18,13 +18,14 @@ pub struct MemoryUser {
 }
 
 fn database_usage(database: &Database) -> impl Iterator<Item = (MemoryUser, u64)> {
-    let MemoryUsage { nodes, relationships, properties, indexes } =
-        database.memory_usage.get(&database.published().view);
+    let MemoryUsage { nodes, relationships, properties, old_views, indexes } =
+        database.memory_usage.get(&database.replica);
     let user = |consumer, index| MemoryUser { database: Some(Arc::clone(&database.name)), consumer, index };
     let unnamed = [
         ("nodes", nodes),
         ("relationships", relationships),
         ("properties", properties),
+        ("old views", old_views),
         ("log", database.raft.member().map_or(0, |member| member.log_memory_bytes())),
         ("history", database.replica.history.usage().memory_bytes),
         ("plans", database.plans.bytes() as u64),
@@ -36,7 +37,7 @@ fn database_usage(database: &Database) -> impl Iterator<Item = (MemoryUser, u64)
 impl NodeContext {
     /// Returns the bytes of each consumer that has any. It may visit every graph, so it blocks.
     ///
-    /// `other` is the measured usage that no consumer accounts for: the program, old views and allocator slack.
+    /// `slack` is the measured usage that no consumer accounts for. Most of it is free space in the allocator's pages.
     pub fn memory_report(&self) -> BTreeMap<MemoryUser, u64> {
         let (databases, mut report) = (self.databases(), BTreeMap::new());
         let stored: Vec<_> = databases.iter().flat_map(|database| database_usage(database)).collect();
@@ -46,8 +47,10 @@ impl NodeContext {
         for (user, bytes) in stored.into_iter().chain(held).filter(|(_, bytes)| *bytes > 0) {
             *report.entry(user).or_default() += bytes;
         }
-        let other = self.memory.stats().used_bytes.saturating_sub(report.values().sum());
-        report.insert(MemoryUser { database: None, consumer: "other", index: None }, other);
+        let node = |consumer| MemoryUser { database: None, consumer, index: None };
+        report.insert(node("program"), self.memory.program_bytes());
+        let slack_bytes = self.memory.stats().used_bytes.saturating_sub(report.values().sum());
+        report.insert(node("slack"), slack_bytes);
         report
     }
 }

@@ -216,7 +216,10 @@ class Raft(_Section, frozen=True):
         ),
     ] = 2_000
     snapshot_log_bytes: Annotated[
-        Bytes, Meta(description="Log growth that triggers a snapshot.")
+        Bytes,
+        Meta(
+            description="Log growth that triggers a snapshot. Each change and index update counts at least 24 bytes."
+        ),
     ] = 64 * 1024 * 1024
     snapshot_log_entries: Annotated[
         int, Meta(ge=1, description="Number of new log entries that triggers a snapshot.")

@@ -361,13 +361,14 @@ ALERTS = (
         5,
         "samyama_database_is_quarantined == 1",
         "The replica of {{ $labels.database }} on {{ $labels.instance }} is quarantined.",
-        "Its graph differs from the majority's, or its files cannot be read. The node does not serve "
-        "this database and keeps its files. Its other databases are unaffected.",
+        "Its graph differs from the majority's, its files cannot be read, or it does not fit in memory. The node does "
+        "not serve this database and keeps its files. Its other databases are unaffected.",
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
             "It is rebuilt automatically once a majority of the other primaries is up. After three rebuilds, use "
             "`samyama cluster rebuild DATABASE NODE` ([quarantine](../replicas.md#quarantine)).",
             "If the database is `system`, [replace the node](../membership.md) instead.",
+            "If it [does not fit](../memory.md#when-a-database-does-not-fit), add memory or stop another database.",
         ),
     ),
     Alert(

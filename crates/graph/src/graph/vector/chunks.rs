@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use crate::store::heap_size::{HeapSize, allocation_bytes};
+use crate::store::heap_size::{HeapSize, SeenPages, allocation_bytes};
 
 const CHUNK_LEN: usize = 64;
 
@@ -77,16 +77,16 @@ impl ChunkedLists {
 }
 
 impl<T: HeapSize> HeapSize for ChunkedVec<T> {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         let chunk_bytes = |chunk: &Arc<[T; CHUNK_LEN]>| {
-            allocation_bytes(size_of::<[T; CHUNK_LEN]>()) + chunk[..].heap_bytes()
+            allocation_bytes(size_of::<[T; CHUNK_LEN]>()) + chunk[..].heap_bytes(seen)
         };
         self.chunks.iter().map(chunk_bytes).sum()
     }
 }
 
 impl HeapSize for ChunkedLists {
-    fn heap_bytes(&self) -> u64 {
-        self.chunks.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.chunks.heap_bytes(seen)
     }
 }

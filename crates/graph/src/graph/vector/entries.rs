@@ -8,7 +8,7 @@ use imbl::OrdMap;
 use super::cache::{Cache, HnswBuilder, Vectors};
 use super::{Vector, VectorOptions};
 use crate::index::source::{IndexSource, Report};
-use crate::store::heap_size::{HeapSize, map_bytes};
+use crate::store::heap_size::{HeapSize, SeenPages, map_bytes};
 use crate::store::reclaim::reclaim;
 use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
@@ -70,6 +70,11 @@ impl VectorIndexes {
 }
 
 impl VectorIndex {
+    /// Yields each dimension with its number of vectors.
+    pub(crate) fn sizes(&self) -> impl Iterator<Item = (usize, usize)> {
+        self.spaces.iter().map(|(dimension, space)| (*dimension, space.vectors.len()))
+    }
+
     /// Collects the vectors of a graph. Returns None if the index is of another kind.
     pub(crate) fn collect(
         definition: &IndexDefinition,
@@ -220,9 +225,10 @@ impl Graph {
 }
 
 impl HeapSize for VectorIndex {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         let space_bytes = |space: &VectorSpace| {
-            map_bytes(&space.vectors) + space.cache.built().map_or(0, |built| built.hnsw.heap_bytes())
+            map_bytes(&space.vectors, seen)
+                + space.cache.built().map_or(0, |built| built.hnsw.heap_bytes(seen))
         };
         self.spaces.values().map(space_bytes).sum()
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::VectorOptions;
 use crate::Value;
 use crate::schema::Similarity;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::prefetch::prefetch;
 
 /// A quantized distance is used if it is at least this many times its error bound.
@@ -209,14 +209,14 @@ fn with_simd(work: impl FnOnce() -> f64) -> f64 {
 }
 
 impl HeapSize for Vector {
-    fn heap_bytes(&self) -> u64 {
-        self.numbers.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.numbers.heap_bytes(seen)
     }
 }
 
 impl HeapSize for Quantized {
-    fn heap_bytes(&self) -> u64 {
-        self.vector.heap_bytes() + self.bytes.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.vector.heap_bytes(seen) + self.bytes.heap_bytes(seen)
     }
 }
 

@@ -6,7 +6,7 @@
 use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::prefetch::{RefCounted, prefetch};
 use crate::store::slots::rank;
 use crate::{Adjacent, TypeId};
@@ -204,13 +204,13 @@ impl Block {
 }
 
 impl HeapSize for Block {
-    fn heap_bytes(&self) -> u64 {
-        self.content.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.content.heap_bytes(seen)
     }
 }
 
 impl HeapSize for Content {
-    fn heap_bytes(&self) -> u64 {
-        self.header.groups.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.header.groups.heap_bytes(seen)
     }
 }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use crate::Adjacent;
-use crate::store::heap_size::HeapSize;
+use crate::store::heap_size::{HeapSize, SeenPages};
 
 /// A group with at most this many entries is one slice.
 const SMALL_MAX: usize = 256;
@@ -221,19 +221,19 @@ fn remove_from(branches: &mut Vec<Branch>, entry: Adjacent) -> bool {
 }
 
 impl HeapSize for Group {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
-            Group::Small(entries) => entries.heap_bytes(),
-            Group::Large(tree) => tree.root.heap_bytes(),
+            Group::Small(entries) => entries.heap_bytes(seen),
+            Group::Large(tree) => tree.root.heap_bytes(seen),
         }
     }
 }
 
 impl HeapSize for Branch {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match &self.child {
-            Child::Chunk(entries) => entries.heap_bytes(),
-            Child::Branches(branches) => branches.heap_bytes(),
+            Child::Chunk(entries) => entries.heap_bytes(seen),
+            Child::Branches(branches) => branches.heap_bytes(seen),
         }
     }
 }

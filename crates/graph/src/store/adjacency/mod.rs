@@ -13,7 +13,7 @@ use triomphe::Arc;
 
 use self::block::{Block, Entries, SLOTS};
 use self::group::Group;
-use super::heap_size::HeapSize;
+use super::heap_size::{HeapSize, SeenPages};
 use super::pages::{Pages, make_slice_mut};
 use super::prefetch::{RefCounted, prefetch};
 use crate::{Adjacent, NodeId, RelationshipId, TypeId};
@@ -228,16 +228,16 @@ impl<'a> Iterator for AdjacencyChunks<'a> {
 }
 
 impl HeapSize for Adjacency {
-    fn heap_bytes(&self) -> u64 {
-        self.pages.heap_bytes()
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.pages.heap_bytes(seen)
     }
 }
 
 impl HeapSize for AdjacencyPage {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         match self {
-            AdjacencyPage::One(block) => block.heap_bytes(),
-            AdjacencyPage::Other(blocks) => blocks.heap_bytes(),
+            AdjacencyPage::One(block) => block.heap_bytes(seen),
+            AdjacencyPage::Other(blocks) => blocks.heap_bytes(seen),
         }
     }
 }

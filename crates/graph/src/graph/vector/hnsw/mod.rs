@@ -17,7 +17,7 @@ use smallvec::{SmallVec, smallvec};
 use super::VectorOptions;
 use super::chunks::{ChunkedLists, ChunkedVec};
 use super::numbers::{Quantized, Vector};
-use crate::store::heap_size::{HeapSize, allocation_bytes, map_bytes};
+use crate::store::heap_size::{HeapSize, SeenPages, allocation_bytes, map_bytes};
 use crate::store::prefetch::prefetch;
 
 /// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
@@ -272,17 +272,17 @@ fn top_layer(point: u32) -> usize {
 }
 
 impl HeapSize for Hnsw {
-    fn heap_bytes(&self) -> u64 {
-        self.points.heap_bytes()
-            + self.bottom.heap_bytes()
-            + self.upper.heap_bytes()
-            + self.entities.heap_bytes()
-            + map_bytes(&self.point_of)
+    fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
+        self.points.heap_bytes(seen)
+            + self.bottom.heap_bytes(seen)
+            + self.upper.heap_bytes(seen)
+            + self.entities.heap_bytes(seen)
+            + map_bytes(&self.point_of, seen)
     }
 }
 
 impl HeapSize for Box<[Links]> {
-    fn heap_bytes(&self) -> u64 {
+    fn heap_bytes(&self, _seen: &mut SeenPages) -> u64 {
         allocation_bytes(size_of_val(&**self))
     }
 }
