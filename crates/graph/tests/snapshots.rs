@@ -124,3 +124,23 @@ fn a_load_stops_when_it_is_not_admitted_and_never_overestimates() {
     let rejected = read_snapshot_within(&mut &bytes[..], &|_| Err(std::io::ErrorKind::OutOfMemory.into()));
     assert_eq!(rejected.err().map(|error| error.kind()), Some(std::io::ErrorKind::OutOfMemory));
 }
+
+#[test]
+fn a_hub_is_loaded_with_frequent_memory_checks() {
+    const NODES: u64 = 10_000;
+    let mut builder = SnapshotBuilder::default();
+    (0..NODES).for_each(|_| builder.add_node(&[], &[]));
+    for id in 0..300_000 {
+        builder.add_relationship(NodeId(id * 7 % NODES), NodeId(5_000 + id % 2), TypeId(0), &[]);
+    }
+    let sections = builder.take_sections();
+    let (start, _) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
+    let (bytes, checks) = ([start, sections, SnapshotBuilder::end()].concat(), std::cell::Cell::new(0));
+    let admit = |_| {
+        checks.set(checks.get() + 1);
+        Ok(())
+    };
+    let view = read_snapshot_within(&mut &bytes[..], &admit).expect("the snapshot is intact");
+    assert_eq!(view.verify(), Ok(()));
+    assert!(checks.get() > 70, "{} checks", checks.get());
+}

@@ -12,7 +12,7 @@ mod thresholds;
 mod waiters;
 
 pub use consumer::Consumer;
-pub use loading::{Demand, Load};
+pub use loading::{Demand, Load, SMALL_DATABASE_BYTES};
 pub use pool::{MemoryPool, MemoryStats, run_measurements, track_entity_count};
 pub use reservation::{Budget, Reservation};
 pub use thresholds::{Thresholds, limit_bytes};

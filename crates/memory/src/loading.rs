@@ -4,17 +4,21 @@
 //! shrinks takes a snapshot, which bounds that excess. So only the final size must be within the limit itself.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
 
 use crate::{MemoryPool, meter};
 
 /// A database of this size always opens, so that a full node keeps serving its small ones.
-const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
+pub const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
 /// How long a load waits for memory to be freed, such as the graph that it replaces.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A measurement reads several files, and a load allocates only a few megabytes in this time.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(4);
 const MIB: u64 = 1 << 20;
 
 /// What a load still needs, in bytes.
@@ -35,8 +39,11 @@ pub struct Load {
     allowance_bytes: u64,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
-    /// A lower bound on the size of the database if it did not fit, and otherwise 0.
-    needed_bytes: AtomicU64,
+    /// The node's usage and the demand, if that did not fit.
+    rejected_bytes: OnceLock<u64>,
+    /// The part of that which was the database's.
+    needed_bytes: OnceLock<u64>,
+    admitted_at: Mutex<Option<Instant>>,
 }
 
 impl Load {
@@ -46,7 +53,9 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             others_bytes: stored_bytes(pool).into(),
-            needed_bytes: 0.into(),
+            rejected_bytes: OnceLock::new(),
+            needed_bytes: OnceLock::new(),
+            admitted_at: Mutex::default(),
         }
     }
 
@@ -60,6 +69,12 @@ impl Load {
     /// # Errors
     /// `OutOfMemory`, with what to do about it.
     pub fn admit(&self, demand: Demand) -> io::Result<()> {
+        let mut admitted_at = self.admitted_at.lock();
+        if matches!(demand, Demand::Stored(_))
+            && admitted_at.is_some_and(|at| at.elapsed() < MEASURE_INTERVAL)
+        {
+            return Ok(());
+        }
         let deadline = Instant::now() + WAIT_MAX;
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
@@ -71,9 +86,12 @@ impl Load {
             let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
                 .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
-            let Some(limit) = exceeded.flatten() else { return Ok(()) };
+            let Some(limit) = exceeded.flatten() else {
+                *admitted_at = Some(Instant::now());
+                return Ok(());
+            };
             if Instant::now() >= deadline {
-                self.needed_bytes.store(own_bytes, Ordering::Relaxed);
+                self.rejected_bytes.get_or_init(|| total_bytes);
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
                      memory, or stop another database. No data was lost",
@@ -85,14 +103,22 @@ impl Load {
         }
     }
 
-    /// Returns whether another attempt could succeed, or None unless this one ran out of memory. A futile attempt
-    /// would make the other databases reject writes while it lasts.
-    pub fn may_fit_now(&self) -> Option<bool> {
-        let needed_bytes = Some(self.needed_bytes.load(Ordering::Relaxed)).filter(|bytes| *bytes > 0)?;
-        Some(
-            self.exceeded_limit(stored_bytes(&self.pool).saturating_add(needed_bytes), needed_bytes)
-                .is_none(),
-        )
+    pub fn is_rejected(&self) -> bool {
+        self.rejected_bytes.get().is_some()
+    }
+
+    /// Returns whether another attempt could succeed. A futile one would make the other databases reject writes
+    /// while it lasts.
+    ///
+    /// The first call should come soon after the database was freed. That shows its size, even if others grew while
+    /// it loaded.
+    pub fn may_fit_now(&self) -> bool {
+        let Some(rejected_bytes) = self.rejected_bytes.get() else { return true };
+        let others_bytes = stored_bytes(&self.pool);
+        let needed_bytes = *self.needed_bytes.get_or_init(|| {
+            rejected_bytes.saturating_sub(others_bytes.max(self.others_bytes.load(Ordering::Relaxed)))
+        });
+        self.exceeded_limit(others_bytes.saturating_add(needed_bytes), needed_bytes).is_none()
     }
 
     fn exceeded_limit(&self, total_bytes: u64, remaining_bytes: u64) -> Option<String> {

@@ -33,6 +33,9 @@ pub(super) enum Phase {
     Discarded(String),
     /// The replica has committed entries that its leader has lost. It is quarantined until an operator decides.
     SoleCopy,
+    /// Like `Member`, but its database is stopped or it has failed. It opens last, so that it cannot take the memory
+    /// of a replica that was serving.
+    Closed,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

@@ -80,9 +80,14 @@ pub trait StateMachine: Send + 'static {
 
     /// Sets whether the state is being rebuilt from the disk. There are no readers meanwhile, so it can be
     /// changed in place, and has to be published only afterwards.
-    fn set_recovering(&mut self, _is_recovering: bool) {}
+    ///
+    /// # Errors
+    /// The recovered state does not fit in memory.
+    fn set_recovering(&mut self, _is_recovering: bool) -> io::Result<()> {
+        Ok(())
+    }
 
-    /// Called during recovery and catch-up, and with `is_complete` at their end. It may block.
+    /// Called during recovery and catch-up, and with `is_complete` at the end of a catch-up. It may block.
     ///
     /// # Errors
     /// The state does not fit in memory.

@@ -110,10 +110,11 @@ impl StateMachine for ObservedMachine {
         outcomes
     }
 
-    fn set_recovering(&mut self, is_recovering: bool) {
-        self.inner.set_recovering(is_recovering);
+    fn set_recovering(&mut self, is_recovering: bool) -> std::io::Result<()> {
+        self.inner.set_recovering(is_recovering)?;
         self.is_recovering = is_recovering;
         self.report_state(true);
+        Ok(())
     }
 
     /// Some small batches go to another thread too, because the simulation has few large ones.

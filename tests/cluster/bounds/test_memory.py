@@ -26,7 +26,7 @@ pytestmark = pytest.mark.cluster
 MIB = 1 << 20
 GRAPH_IS_FULL = "Neo.TransientError.General.OutOfMemoryError"
 POOL_EXHAUSTED = "Neo.TransientError.General.MemoryPoolOutOfMemoryError"
-GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
+GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + rand()})"
 #: Briefly holds about 130 MB, which is within the per-query limit.
 LARGE_QUERY = "UNWIND range(1, 1500000) AS i WITH collect($text + toString(i)) AS l RETURN size(l)"
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -14,7 +15,12 @@ pytestmark = pytest.mark.cluster
 MIB = 1 << 20
 TIMEOUT_S = 60
 #: Adds about 10 MB.
-GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
+GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + rand()})"
+TEXT_INDEX = "CREATE TEXT INDEX texts FOR (n:Text) ON n.text"
+#: Adds about 10 MB, almost all of it to that index.
+GROW_INDEX = (
+    "UNWIND range(1, 7000) AS i CREATE (:Text {text: randomUUID() + randomUUID() + randomUUID()})"
+)
 
 
 def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
@@ -71,25 +77,51 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
             old_views = ("neo4j", "old views")
             wait_until("the old view", lambda: old_views in consumers(node), TIMEOUT_S)
             assert consumers(node)[old_views] == pytest.approx(index_bytes, rel=0.1)
+            # The writer's view shares this index with the published one.
+            run(node, "CREATE INDEX again FOR (p:P) ON p.name")
+            wait_until(
+                "the new index", lambda: ("neo4j", "index", "again") in consumers(node), TIMEOUT_S
+            )
+            wait_until("it to count once", is_attributed, TIMEOUT_S)
         run(node, "CALL gds.graph.drop('g')")
         dropped = {("neo4j", "index", "by_name"), ("neo4j", "projections"), old_views}
         wait_until("them to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
-def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int) -> None:
+def peak_bytes(node: Node) -> int:
+    status = Path(f"/proc/{node.pid}/status").read_text()
+    return 1_024 * int(status.partition("VmHWM:")[2].split()[0])
+
+
+@pytest.mark.parametrize(
+    ("log_bytes", "has_index"), [(MIB, True), (1_024 * MIB, False)], ids=["snapshot", "log"]
+)
+def test_a_database_that_does_not_fit_stays_closed_until_it_does(
+    log_bytes: int, has_index: bool
+) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:
         [node] = cluster.nodes
         run(node, "CREATE DATABASE later WAIT", "system")
-        for database in 20 * ["neo4j"] + 20 * ["later"]:
-            run(node, GROW, database)
+        for _ in range(20):
+            run(node, GROW_INDEX if has_index else GROW)
+            run(node, GROW, "later")
+        run(node, TEXT_INDEX)
+        run(node, "CALL db.awaitIndexes()")
+        count = run(node, "MATCH (n) RETURN count(n)")
         run(node, "STOP DATABASE neo4j WAIT", "system")
         # Each database has 200 MiB, and the program less than 100.
         set_limit(cluster, node, 360 * MIB)
         node.restart()
         run(node, "START DATABASE neo4j", "system")
         wait_until("the rejection", lambda: is_rejected_for_memory(node), TIMEOUT_S)
+        assert peak_bytes(node) < 540 * MIB + log_bytes, "an index build ignored the limit"
+
+        # The database that was serving opens first, although the other one has smaller files.
+        node.stop()
+        node.start()
+        wait_until("startup", lambda: "node started" in node.log_tail(3), TIMEOUT_S)
+        assert is_rejected_for_memory(node)
         assert run(node, "MATCH (n) RETURN count(n)", "later") == [[200_000]]
         # A retry would be futile, and would take the memory that the other database needs.
         with pytest.raises(Timeout):
@@ -98,7 +130,7 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int)
         run(node, "STOP DATABASE later WAIT", "system")
         wait_until("the retry", lambda: not is_rejected_for_memory(node), TIMEOUT_S)
         node.wait_ready()
-        assert run(node, "MATCH (n) RETURN count(n)") == [[200_000]]
+        assert run(node, "MATCH (n) RETURN count(n)") == count
 
 
 @pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
@@ -137,16 +169,33 @@ def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
         wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)
 
 
-@pytest.mark.parametrize("shrink", ["DROP INDEX texts", "MATCH (n) DELETE n"])
+def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        run(leader, "CREATE DATABASE later WAIT", "system")
+        for _ in range(20):
+            run(leader, GROW_INDEX)
+        run(leader, TEXT_INDEX)
+        cluster.wait_converged(TIMEOUT_S)
+        follower.stop()
+        run(leader, "DROP INDEX texts")
+        for _ in range(20):
+            run(leader, GROW, "later")
+        set_limit(cluster, follower, 430 * MIB)
+        follower.restart()
+        cluster.wait_converged(TIMEOUT_S)
+
+
+@pytest.mark.parametrize("shrink", ["DROP INDEX texts", "DROP INDEX wide", "MATCH (n) DELETE n"])
 def test_a_database_that_shrinks_takes_a_snapshot(shrink: str) -> None:
     """Otherwise a restart would need its former size, which other databases may have taken."""
     with Cluster(1, settings={"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:
         [node] = cluster.nodes
-        run(
-            node,
-            "UNWIND range(1, 3000) AS i CREATE (:T {text: reduce(s = '', j IN range(1, 20) | s + randomUUID())})",
-        )
-        run(node, "CREATE TEXT INDEX texts FOR (n:T) ON n.text")
+        for _ in range(5):
+            run(node, GROW_INDEX)
+        run(node, "MATCH (n) SET n += {a: 1, b: 1, c: 1, d: 1}")
+        run(node, TEXT_INDEX)
+        run(node, "CREATE INDEX wide FOR (n:Text) ON (n.a, n.b, n.c, n.d, n.text)")
         run(node, "CALL db.awaitIndexes()")
         assert not node.status().snapshot_index
         run(node, shrink)

@@ -1,10 +1,12 @@
 //! Builds a graph from the decoded sections of a snapshot.
 
-use std::collections::VecDeque;
+use std::io;
 use std::ops::Range;
 
 use super::section::{Records, Section};
+use super::snapshot::from_apply_error;
 use crate::store::slots::locate;
+use crate::value::interned::BulkInterner;
 use crate::{Adjacent, ApplyError, Effect, Graph};
 
 /// A graph that is being loaded. It has no adjacency and no indexes yet.
@@ -12,7 +14,8 @@ use crate::{Adjacent, ApplyError, Effect, Graph};
 pub(super) struct Loader {
     graph: Graph,
     /// The effects that create indexes and constraints. They are applied last.
-    schema: VecDeque<Effect>,
+    schema: Vec<Effect>,
+    strings: BulkInterner,
 }
 
 impl Loader {
@@ -45,7 +48,7 @@ impl Loader {
         self.graph.track_fact(records.fingerprint, true);
         if records.has_properties() {
             for (record, id) in records.ids.iter().enumerate() {
-                self.graph.append_properties(is_node, *id, records.properties(record))?;
+                self.graph.append_properties(is_node, *id, records.properties(record), &mut self.strings)?;
             }
         }
         Ok(())
@@ -57,14 +60,17 @@ impl Loader {
         missing.saturating_add(relationships.saturating_mul(2)).saturating_mul(size_of::<Adjacent>() as u64)
     }
 
-    /// Creates one index or constraint. Returns false if none is left.
-    pub(super) fn build_next_index(&mut self) -> Result<bool, ApplyError> {
-        self.schema.pop_front().map_or(Ok(false), |effect| self.graph.change(&effect).map(|()| true))
-    }
-
-    pub(super) fn finish(mut self, threads: usize) -> Graph {
-        self.graph.build_adjacency(threads);
-        self.graph
+    /// Builds the indexes and the adjacency. See [`super::read_snapshot_within`] for `admit`.
+    pub(super) fn finish(self, threads: usize, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<Graph> {
+        let adjacency_bytes = self.remaining_bytes_min(self.graph.relationship_count());
+        let Loader { mut graph, schema, strings } = self;
+        drop(strings);
+        // The indexes come first, so that the adjacency reuses the memory for sorting them.
+        for effect in &schema {
+            graph.load_schema(effect, &|| admit(adjacency_bytes))?.map_err(from_apply_error)?;
+        }
+        graph.build_adjacency(threads, &|| admit(0))?;
+        Ok(graph)
     }
 }
 

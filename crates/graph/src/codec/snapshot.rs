@@ -178,11 +178,7 @@ pub fn read_snapshot_within(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Res
             loader.load(section?).map_err(from_apply_error)
         })
     })?;
-    // The indexes come first: the memory for sorting them is not needed for the adjacency yet.
-    while loader.build_next_index().map_err(from_apply_error)? {
-        admit(loader.remaining_bytes_min(header.relationships))?;
-    }
-    let view = header.finish(loader.finish(threads))?;
+    let view = header.finish(loader.finish(threads, admit)?)?;
     admit(0).map(|()| view)
 }
 
@@ -203,7 +199,7 @@ pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     borsh::from_slice(bytes).map_err(|error| corrupt(format!("header: {error}")))
 }
 
-fn from_apply_error(error: ApplyError) -> io::Error {
+pub(super) fn from_apply_error(error: ApplyError) -> io::Error {
     corrupt(error.to_string())
 }
 

@@ -1,5 +1,5 @@
 //! Fills a graph from a snapshot, a page of ids at a time. It checks the same rules as `entities.rs`, but leaves
-//! the fingerprint to the caller, and the adjacency, its counts and the indexes to [`Graph::finish_loading`].
+//! the fingerprint to the caller, and the indexes too. [`Graph::build_adjacency`] comes last.
 
 use super::entities::{DIRECTIONS, check_id};
 use super::size::VALUE_BYTES;
@@ -7,7 +7,7 @@ use crate::store::adjacency::Adjacency;
 use crate::store::pattern_counts::PatternCounts;
 use crate::store::record::{Labels, NodeRecord, Properties};
 use crate::store::slots::locate;
-use crate::value::interned::intern;
+use crate::value::interned::BulkInterner;
 use crate::{ApplyError, Graph, LabelId, NodeId, RelationshipEnds};
 
 impl Graph {
@@ -52,21 +52,29 @@ impl Graph {
         is_node: bool,
         id: u64,
         properties: &Properties,
+        strings: &mut BulkInterner,
     ) -> Result<(), ApplyError> {
         self.check_sorted_properties(properties)?;
         for (key, value) in properties {
             self.track_property_size((is_node, id, *key), value, true);
         }
         let store = if is_node { &mut self.node_properties } else { &mut self.relationship_properties };
-        store.insert(id, properties.iter().map(|(key, value)| (*key, intern(value))));
+        store.insert(id, properties.iter().map(|(key, value)| (*key, strings.intern(value))));
         Ok(())
     }
 
     /// Builds the adjacency, and the counts that derive from it.
-    pub(crate) fn build_adjacency(&mut self, threads: usize) {
-        self.adjacency =
-            DIRECTIONS.map(|direction| Adjacency::build(&self.relationships, direction, threads));
+    pub(crate) fn build_adjacency<E>(
+        &mut self,
+        threads: usize,
+        check: &dyn Fn() -> Result<(), E>,
+    ) -> Result<(), E> {
+        for direction in DIRECTIONS {
+            self.adjacency[direction as usize] =
+                Adjacency::build(&self.relationships, direction, threads, check)?;
+        }
         self.pattern_counts = self.count_patterns();
+        Ok(())
     }
 
     fn count_patterns(&self) -> PatternCounts {

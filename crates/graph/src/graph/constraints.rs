@@ -59,8 +59,7 @@ impl Graph {
     /// Returns the first existence or type constraint that this node violates.
     pub fn node_violation(&self, id: NodeId) -> Option<Violation> {
         let node = self.node(id)?;
-        let applicable =
-            self.constraints.covering(node.labels.as_slice().iter().map(|label| EntityKind::Node(*label)));
+        let applicable = self.constraints.covering_node(&node.labels);
         let mut applicable = applicable.into_iter().filter_map(|number| self.constraints.get(number));
         applicable.find_map(|constraint| {
             constraint.violation(id.0, |key| self.node_properties.get(id.0, key).to_value())

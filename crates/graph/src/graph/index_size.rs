@@ -40,6 +40,11 @@ impl Graph {
         self.indexes.iter().map(bytes).sum()
     }
 
+    /// Estimates the size of the graph with its indexes.
+    pub fn total_bytes(&self) -> u64 {
+        self.size_bytes() + self.index_bytes()
+    }
+
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
         let type_indexes =
@@ -75,15 +80,16 @@ impl Graph {
         }
     }
 
-    /// Estimates the size of an index as a number of ordinary entries, without visiting them.
-    pub(super) fn estimate_entries(&self, id: IndexId) -> u64 {
+    /// Estimates the size of an index without visiting its entries.
+    pub(super) fn estimate_bytes(&self, id: IndexId) -> u64 {
         let Some(index) = self.indexes.get(id.0) else { return 0 };
         let vector_bytes = self.vectors.get(id).map_or(0, |vectors| {
             vectors.sizes().map(|(dimension, len)| len * (VECTOR_BYTES + dimension)).sum()
         });
-        let bytes = (vector_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
-            + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>();
-        index.statistics().0 + bytes / (ENTRY_BYTES / 2) as u64
+        let key_bytes = index.definition.keys.len() * ENTRY_BYTES / 2;
+        (vector_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
+            + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
+            + index.statistics().0 * key_bytes as u64
     }
 
     fn definitions<'a>(&'a self, indexes: &'a Numbers) -> impl Iterator<Item = &'a IndexDefinition> {

@@ -17,6 +17,9 @@ use crate::{
     TypeId,
 };
 
+/// A replay would build a dropped index again, so its size counts as updates.
+const DROPPED_BYTES_PER_UPDATE: u64 = 16;
+
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
 /// One entity's entries, usually one or two.
@@ -134,7 +137,7 @@ impl Graph {
     }
 
     fn remove_index(&mut self, id: IndexId) {
-        self.updates += self.estimate_entries(id);
+        self.updates += self.estimate_bytes(id) / DROPPED_BYTES_PER_UPDATE;
         self.vectors.remove(id);
         self.builds.populating.remove(&id.0);
         if let Some(index) = self.indexes.remove(id.0) {
@@ -196,7 +199,7 @@ impl Graph {
     }
 
     pub(crate) fn indexes_of(&self, labels: &Labels) -> Numbers {
-        self.indexes.covering(labels.as_slice().iter().map(|label| EntityKind::Node(*label)))
+        self.indexes.covering_node(labels)
     }
 
     pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {

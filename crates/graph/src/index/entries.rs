@@ -8,9 +8,12 @@ use std::cmp::Ordering;
 use std::ops::{Deref, RangeInclusive};
 use std::sync::Arc;
 
+use itertools::Itertools;
+
 use crate::compare::{Equivalent, order};
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
+use crate::store::sorter::Sorter;
 use crate::{NodeId, Value};
 
 /// Leaves are sized to fill 1,024-byte allocations.
@@ -247,9 +250,9 @@ impl Entries {
 /// Collects unsorted entries for bulk loading.
 #[derive(Default)]
 pub(crate) struct BulkLoader {
-    integers: Vec<IntegerEntry>,
-    strings: Vec<StringEntry>,
-    others: Vec<OtherEntry>,
+    integers: Sorter<IntegerEntry>,
+    strings: Sorter<StringEntry>,
+    others: Sorter<OtherEntry>,
 }
 
 /// Duplicate keys found while sorting.
@@ -262,13 +265,19 @@ pub(crate) struct Duplicates {
 
 impl Duplicates {
     /// Sorts entries and records duplicates.
-    fn sort<T: Ord>(&mut self, entries: &mut [T], same_key: impl Fn(&T, &T) -> bool, id: impl Fn(&T) -> u64) {
-        entries.sort_unstable();
-        for pair in entries.windows(2).filter(|pair| same_key(&pair[0], &pair[1])) {
-            let ids = (id(&pair[1]), id(&pair[0]));
+    fn sort<T: Ord + Clone + Default, const N: usize>(
+        &mut self,
+        entries: Sorter<T>,
+        same_key: impl Fn(&T, &T) -> bool,
+        id: impl Fn(&T) -> u64,
+    ) -> SortedSet<T, N> {
+        let sorted = entries.into_set(&|_| true);
+        for (before, entry) in sorted.after(|_| false).tuple_windows().filter(|(a, b)| same_key(a, b)) {
+            let ids = (id(entry), id(before));
             self.count += 1;
             self.first = Some(self.first.map_or(ids, |first| first.min(ids)));
         }
+        sorted
     }
 }
 
@@ -281,15 +290,16 @@ impl BulkLoader {
         }
     }
 
-    pub(crate) fn sort(mut self) -> (Entries, Duplicates) {
+    pub(crate) fn sort(self) -> (Entries, Duplicates) {
         let mut duplicates = Duplicates::default();
-        duplicates.sort(&mut self.integers, |a, b| a.key == b.key, |entry| entry.id);
-        duplicates.sort(&mut self.strings, |a, b| a.prefix == b.prefix && a.key == b.key, |entry| entry.id);
-        duplicates.sort(&mut self.others, |a, b| a.key == b.key, |entry| entry.id);
         let entries = Entries {
-            integers: SortedSet::from_sorted(self.integers),
-            strings: SortedSet::from_sorted(self.strings),
-            others: SortedSet::from_sorted(self.others),
+            integers: duplicates.sort(self.integers, |a, b| a.key == b.key, |entry| entry.id),
+            strings: duplicates.sort(
+                self.strings,
+                |a, b| a.prefix == b.prefix && a.key == b.key,
+                |entry| entry.id,
+            ),
+            others: duplicates.sort(self.others, |a, b| a.key == b.key, |entry| entry.id),
         };
         (entries, duplicates)
     }

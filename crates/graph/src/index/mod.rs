@@ -19,13 +19,14 @@ use smallvec::SmallVec;
 
 use self::entries::{BulkLoader, Entries};
 use self::points::PointSet;
-use self::source::{IndexSource, Report};
+use self::source::{IndexSource, REPORT_INTERVAL, Report};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
 use crate::fulltext::{self, Analyzer, InvertedIndex};
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::reclaim::reclaim;
 use crate::store::record::{Properties, property};
+use crate::store::sorter::Sorter;
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
 
 /// The values of one entry, in the order of the index's property keys.
@@ -109,13 +110,16 @@ impl Index {
 
     /// Computes the trigrams from the keys.
     fn build_trigrams(&self, report: Report<'_>) -> Trigrams {
-        let mut entries = Vec::new();
+        let (mut entries, mut done) = (Sorter::default(), 0);
         if self.has_trigrams() {
-            self.for_each(|key, id| {
-                entries.extend(trigrams::entries_of(self.text_of(key).unwrap_or(""), id))
+            self.entries.scan(&[], |key, id| {
+                trigrams::entries_of(self.text_of(key).unwrap_or(""), id)
+                    .for_each(|entry| entries.push(entry));
+                done += 1;
+                done % REPORT_INTERVAL != 0 || report(done as f64 / self.len as f64 / 2.0)
             });
         }
-        Trigrams::from_entries(entries, report)
+        Trigrams::from_entries(entries, &|done| report(0.5 + done / 2.0))
     }
 
     pub(crate) fn derived_sets_match_keys(&self) -> bool {

@@ -6,6 +6,7 @@
 use super::entries::Entries;
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
+use crate::store::sorter::Sorter;
 use crate::{Equivalent, Point, Value};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,9 +33,9 @@ fn entry(key: &[Equivalent], id: u64) -> Option<PointEntry> {
 
 impl PointSet {
     pub(super) fn build(entries: &Entries) -> Self {
-        let mut points: Vec<_> = entries.others_from(&[]).filter_map(|(key, id)| entry(key, id)).collect();
-        points.sort_unstable();
-        Self(SortedSet::from_sorted(points))
+        let mut points = Sorter::default();
+        entries.others_from(&[]).filter_map(|(key, id)| entry(key, id)).for_each(|point| points.push(point));
+        Self(points.into_set(&|_| true))
     }
 
     /// Does nothing unless the key is a point.

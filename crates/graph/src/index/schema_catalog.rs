@@ -11,6 +11,7 @@ use imbl::OrdMap;
 use smallvec::SmallVec;
 
 use super::Index;
+use crate::store::record::Labels;
 use crate::{ConstraintDefinition, EntityKind};
 
 /// Implemented by indexes and by constraints.
@@ -95,6 +96,15 @@ impl<T: SchemaObject> SchemaCatalog<T> {
         found.sort_unstable();
         found.dedup();
         found
+    }
+
+    /// Like `covering`, for a node. The time does not grow with its labels, which may be thousands.
+    pub fn covering_node(&self, labels: &Labels) -> Numbers {
+        if labels.as_slice().len() <= self.by_entity.len() + 1 {
+            return self.covering(labels.as_slice().iter().map(|label| EntityKind::Node(*label)));
+        }
+        let has = |entity: &EntityKind| matches!(entity, EntityKind::Node(label) if labels.contains(*label));
+        self.covering(self.by_entity.keys().copied().filter(has))
     }
 
     /// Adds an index or a constraint. `number` must be above all that are in use, which keeps the lists in

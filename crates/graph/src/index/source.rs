@@ -7,7 +7,7 @@ use crate::store::slots::ids_in;
 use crate::{KeyId, ValueRef};
 
 /// A scan reports progress once per this many entities.
-const REPORT_INTERVAL: usize = 64;
+pub(super) const REPORT_INTERVAL: usize = 64;
 
 /// Receives the completed fraction of some work, and returns whether to continue. After one false, it always returns false.
 pub(crate) type Report<'a> = &'a dyn Fn(f64) -> bool;

@@ -7,6 +7,7 @@
 use super::source::Report;
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
+use crate::store::sorter::Sorter;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
 /// every search.
@@ -17,8 +18,6 @@ const LONG: u32 = 1 << 24;
 const LISTS_MAX: usize = 8;
 /// Skipping this many entries costs about as much as a search from the root of the set.
 const LINEAR_SKIP_MAX: usize = 32;
-/// A build reports its progress after sorting this many entries.
-const SORT_STEP_ENTRIES: usize = 1 << 16;
 
 #[derive(Clone, Default)]
 pub(crate) struct Trigrams(SortedSet<TrigramEntry, 84>);
@@ -53,23 +52,9 @@ impl Trigrams {
         self.0.capacity()
     }
 
-    /// Builds the lists from the results of [`entries_of`], in any order.
-    pub(crate) fn from_entries(mut entries: Vec<TrigramEntry>, report: Report<'_>) -> Self {
-        let (len, mut done) = (entries.len().max(1), 0);
-        let mut partitions = vec![&mut entries[..]];
-        while let Some(partition) = partitions.pop() {
-            if !report(done as f64 / len as f64) {
-                return Trigrams::default();
-            }
-            if partition.len() > SORT_STEP_ENTRIES {
-                let (lower, _, upper) = partition.select_nth_unstable(partition.len() / 2);
-                partitions.extend([lower, upper]);
-            } else {
-                partition.sort_unstable();
-                done += partition.len();
-            }
-        }
-        Trigrams(SortedSet::from_sorted(entries))
+    /// Builds the lists from the results of [`entries_of`].
+    pub(crate) fn from_entries(entries: Sorter<TrigramEntry>, report: Report<'_>) -> Self {
+        Trigrams(entries.into_set(report))
     }
 
     pub(crate) fn insert(&mut self, text: &str, id: u64) {

@@ -4,8 +4,12 @@ use std::sync::Arc;
 
 use crate::{FloatList, Value};
 
-/// The addresses of the shared pages that have been counted.
-pub(crate) type SeenPages = rustc_hash::FxHashSet<usize>;
+/// The pages that have been counted, and that another version of the graph may reach as well.
+#[derive(Default)]
+pub(crate) struct SeenPages {
+    addresses: rustc_hash::FxHashSet<usize>,
+    is_below_root: bool,
+}
 
 pub(crate) trait HeapSize {
     /// Returns the memory behind this value's pointers, as the allocator rounds it.
@@ -64,10 +68,15 @@ impl<T: HeapSize> HeapSize for Vec<T> {
 /// Versions of a graph share pages. The first one that is measured counts them.
 impl<T: HeapSize + ?Sized> HeapSize for triomphe::Arc<T> {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
-        if !self.is_unique() && !seen.insert(self.heap_ptr().addr()) {
+        // A root may have a single owner that is itself shared.
+        let may_be_shared = !seen.is_below_root || !self.is_unique();
+        if may_be_shared && !seen.addresses.insert(self.heap_ptr().addr()) {
             return 0;
         }
-        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + T::heap_bytes(self, seen)
+        let is_below_root = std::mem::replace(&mut seen.is_below_root, true);
+        let content_bytes = T::heap_bytes(self, seen);
+        seen.is_below_root = is_below_root;
+        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + content_bytes
     }
 }
 

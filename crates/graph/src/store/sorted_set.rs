@@ -219,10 +219,11 @@ impl<T: Ord + Clone + Default, const N: usize> Tree<T, N> {
 
 impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
     /// Builds a set from items in strictly ascending order.
-    pub(crate) fn from_sorted(items: Vec<T>) -> Self {
-        let mut items = items.into_iter();
-        let mut level: Vec<_> =
-            (0..items.len().div_ceil(N)).map(|_| Tree::leaf(NodeItems::new(&mut items))).collect();
+    pub(crate) fn from_sorted(items: impl IntoIterator<Item = T>) -> Self {
+        let (mut items, mut level) = (items.into_iter().peekable(), Vec::new());
+        while items.peek().is_some() {
+            level.push(Tree::leaf(NodeItems::new(&mut items)));
+        }
         while level.len() > 1 {
             let parents = level.chunks(N).map(|all| {
                 Tree::inner(
@@ -369,7 +370,7 @@ mod tests {
     use super::*;
 
     fn check<const N: usize>(mut model: BTreeSet<u16>, runs: &[(u16, u16, bool)]) {
-        let mut set = SortedSet::<u16, N>::from_sorted(model.iter().copied().collect());
+        let mut set = SortedSet::<u16, N>::from_sorted(model.iter().copied());
         for &(from, count, is_insert) in runs {
             let (old, old_model) = (set.clone(), model.clone());
             for item in from..from + count {

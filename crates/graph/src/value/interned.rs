@@ -4,10 +4,11 @@
 //! unique strings evict nothing. The second occurrence interns it. Interning affects memory usage, never
 //! content.
 
+use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
 use std::sync::{Arc, LazyLock, Mutex};
 
-use rustc_hash::FxBuildHasher;
+use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 
 use crate::Value;
 
@@ -30,6 +31,33 @@ pub(crate) fn intern(value: &Value) -> Value {
         return Value::String(table.intern(text));
     }
     value.clone()
+}
+
+/// Interns the strings of a snapshot. It has no size limit: repeats that were written together may be far apart in a
+/// snapshot, and the loaded graph must not be larger than the one that was saved.
+#[derive(Default)]
+pub(crate) struct BulkInterner {
+    hasher: foldhash::quality::RandomState,
+    /// Partial hashes, so that a unique string costs few bytes.
+    seen: FxHashSet<u32>,
+    repeated: FxHashMap<u64, Arc<str>>,
+}
+
+impl BulkInterner {
+    #[inline]
+    pub(crate) fn intern(&mut self, value: &Value) -> Value {
+        let Value::String(text) = value else { return value.clone() };
+        let hash = self.hasher.hash_one(text);
+        if !self.seen.insert(hash as u32) {
+            match self.repeated.entry(hash) {
+                Entry::Occupied(known) if known.get() == text => {
+                    return Value::String(Arc::clone(known.get()));
+                }
+                entry => drop(entry.insert_entry(Arc::clone(text))),
+            }
+        }
+        value.clone()
+    }
 }
 
 struct Table {
@@ -76,6 +104,17 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
+
+    #[test]
+    fn a_load_shares_repeats_however_far_apart_they_are() {
+        let (mut strings, distinct) = (BulkInterner::default(), 4 * SETS * WAYS);
+        let texts = || (0..5 * distinct).map(|at| Value::from((at % distinct).to_string()));
+        let loaded: Vec<_> = texts().map(|text| strings.intern(&text)).collect();
+        assert!(texts().eq(loaded.iter().cloned()));
+        let address =
+            |value: &Value| if let Value::String(text) = value { Some(text.as_ptr()) } else { None };
+        assert!(loaded.iter().map(address).collect::<BTreeSet<_>>().len() <= 2 * distinct);
+    }
 
     #[test]
     fn repeated_strings_are_interned_among_unique_ones() {

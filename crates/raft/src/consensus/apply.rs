@@ -38,6 +38,8 @@ use crate::{Applied, CommittedEntry, Decode, LogIndex, SnapshotSource, StateMach
 const BATCH_MAX: usize = 1_024;
 /// A batch ends once it reaches this size, so that startup can abort before memory runs out.
 const BATCH_BYTES_MAX: usize = 1 << 20;
+/// How far a replica catches up while its node still loads others.
+const EARLY_CATCH_UP_BYTES_MAX: u64 = 16 << 20;
 /// How often shutdown checks whether the last batch has been applied.
 const CLOSE_RETRY: Duration = Duration::from_millis(2);
 /// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
@@ -118,6 +120,10 @@ pub(crate) struct Machine<T: Runtime> {
     /// The sum of [`StateMachine::take_replay_cost`] since the last snapshot.
     pub(crate) replay_cost: Arc<AtomicU64>,
     pub(super) is_recovering: bool,
+    /// See [`Machine::wait_for_other_replicas`].
+    pub(crate) is_node_loaded: Option<watch::Receiver<bool>>,
+    /// The size and the replay cost of the entries with which it has caught up.
+    catch_up_bytes: u64,
     check: Decode,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
@@ -168,6 +174,8 @@ impl<T: Runtime> Machine<T> {
                 catch_up_index: Arc::default(),
             },
             is_recovering: false,
+            is_node_loaded: None,
+            catch_up_bytes: 0,
             panicked: None,
             corruption: Arc::default(),
             applying: Arc::default(),
@@ -187,10 +195,19 @@ impl<T: Runtime> Machine<T> {
 
     /// Closes this replica if it outgrows the memory before it has caught up. Afterwards it applies every entry,
     /// because a spike on several members must not cost the group its quorum.
-    pub(super) async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
+    async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
         let checked =
             self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(is_complete)).await?;
         checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
+    }
+
+    /// Delays a large catch-up during startup. The stored replicas fit in memory together, but one that must still
+    /// load, in order to shrink, might not fit beside another that has grown.
+    async fn wait_for_other_replicas(&mut self) {
+        if let Some(mut is_loaded) = self.is_node_loaded.take() {
+            // An error means that the node is stopping.
+            _ = is_loaded.wait_for(|is_loaded| *is_loaded).await;
+        }
     }
 
     fn record_installed(&mut self, meta: &Meta, file: Option<SnapshotFile>, ids_max: u64) {
@@ -279,8 +296,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 outcomes.len(),
                 responders.len()
             );
-            self.replay_cost
-                .fetch_add(self.inner.with(|machine| machine.take_replay_cost())?, Ordering::Relaxed);
+            let replay_cost = self.inner.with(|machine| machine.take_replay_cost())?;
+            self.replay_cost.fetch_add(replay_cost, Ordering::Relaxed);
             self.traces.record_applied(last);
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
@@ -292,6 +309,12 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 T::run_on_pool(Box::new(move || drop(pinned)));
             }
             let catch_up_index = self.inner.catch_up_index.load(Ordering::Relaxed);
+            if last < catch_up_index {
+                self.catch_up_bytes += replay_cost.max(batch_bytes as u64);
+                if self.catch_up_bytes > EARLY_CATCH_UP_BYTES_MAX {
+                    self.wait_for_other_replicas().await;
+                }
+            }
             let is_complete = (first..=last).contains(&catch_up_index) && catch_up_index > 0;
             if is_complete || !is_quick && (self.is_recovering || last < catch_up_index) {
                 self.check_memory(is_complete).await?;
@@ -328,6 +351,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         };
         // The old state is dropped first, so that the node never needs memory for both. From here on an error
         // stops the node.
+        self.wait_for_other_replicas().await;
         drop(self.build_lock.lock().await);
         self.inner.with_pooled::<T, _>(|machine| machine.release()).await?;
         let source = file.clone();

@@ -93,8 +93,7 @@ pub(crate) async fn replay_log<T: Runtime>(
         (None, Some(reason)) => io::Error::other(reason.clone()),
         (None, None) => error,
     })?;
-    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await?;
-    machine.check_memory(true).await
+    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await?
 }
 
 /// Streams the committed entries into the machine. openraft would read 64 at once, however large they are.

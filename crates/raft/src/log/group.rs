@@ -73,6 +73,10 @@ impl GroupState {
         GroupState { entry_index, tail, tail_bytes, vote, committed, ..GroupState::default() }
     }
 
+    pub(super) fn bytes(&self) -> u64 {
+        self.entry_index.bytes()
+    }
+
     pub(super) fn tail_bytes(&self) -> usize {
         self.tail_bytes
     }

@@ -161,6 +161,11 @@ impl NodeLog {
         }
     }
 
+    /// Returns the size of a group's entries, or 0 if its log is open.
+    pub(crate) fn closed_bytes(&self, group: GroupId) -> u64 {
+        self.shared.groups.lock().get(&group).and_then(Option::as_ref).map_or(0, GroupState::bytes)
+    }
+
     /// Returns the groups that have data in the log.
     pub fn groups(&self) -> Vec<GroupId> {
         self.shared.groups()

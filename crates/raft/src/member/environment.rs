@@ -8,6 +8,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use samyama_base::watch;
+
 use super::quiescence::CoalescedHeartbeats;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::health::NodeHealth;
@@ -48,6 +50,8 @@ pub struct MemberEnvironment {
     pub(crate) initial_members: Option<InitialMembers>,
     /// The entry by which this node's last replica of the group was removed, if it had one.
     pub(crate) removed_by: Option<LogId>,
+    /// Whether the node has opened its stored replicas. None for `system`.
+    pub(crate) is_node_loaded: Option<watch::Receiver<bool>>,
 }
 
 impl MemberEnvironment {
@@ -72,6 +76,7 @@ impl MemberEnvironment {
             reporter: Arc::default(),
             initial_members: None,
             removed_by: None,
+            is_node_loaded: None,
         }
     }
 

@@ -121,7 +121,7 @@ impl<T: Runtime> Member<T> {
         };
         let startup = Arc::clone(&environment.startup);
         startup.begin(StartupStep::ReadSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
-        machine.set_recovering(true);
+        machine.set_recovering(true)?;
         let machine = initial_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
         let (machine, history) = open_history::<T>(machine, environment.history).await?;
         let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;
@@ -146,6 +146,7 @@ impl<T: Runtime> Member<T> {
         machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
         (machine.corruption, machine.applying) =
             (Arc::clone(&watched.corruption), Arc::clone(&watched.applying));
+        machine.is_node_loaded = environment.is_node_loaded;
         machine.replay_cost = Arc::clone(&watched.replay_cost);
         let committed = log.committed().map_or(0, |id| id.index);
         startup.begin(StartupStep::ReplayLog, committed.saturating_sub(*watched.applied.borrow()));

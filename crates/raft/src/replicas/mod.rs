@@ -115,14 +115,14 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
 
-    /// Returns the size of a replica's files at startup. Small replicas open first.
+    /// Returns the size of a replica's snapshot at startup. Small replicas open first.
     fn stored_bytes(&self, _group: GroupId) -> u64 {
         0
     }
 
-    /// Returns whether a replica that ran out of memory could open now, or None if it has not run out.
-    fn may_fit_now(&self, _group: GroupId) -> Option<bool> {
-        None
+    /// Returns false if a replica ran out of memory, and too little has been freed since.
+    fn may_fit_now(&self, _group: GroupId) -> bool {
+        true
     }
 
     /// Lets clients use an open replica, because it has become a member of its group.

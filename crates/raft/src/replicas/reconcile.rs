@@ -129,7 +129,11 @@ impl<T: Runtime> Reconciler<T> {
             tracing::warn!("could not open new databases yet: {error}");
         }
         let mut groups: Vec<_> = desired.groups.iter().collect();
-        groups.sort_by_key(|(group, _)| self.node.host.stored_bytes(**group));
+        groups.sort_by_cached_key(|(group, _)| {
+            let bytes =
+                self.node.host.stored_bytes(**group) + self.node.environment.log.closed_bytes(**group);
+            (self.phase(**group) == Some(&Phase::Closed), bytes)
+        });
         for (group, database) in groups {
             if let Err(error) = self.open_or_close(*group, database).instrument(span(database)).await {
                 tracing::warn!(database = %database.name, "could not record the replica state yet: {error}");
@@ -235,23 +239,30 @@ impl<T: Runtime> Reconciler<T> {
         }
         self.record_divergence(group).await?;
         match self.phase(group) {
-            Some(Phase::InitialMember | Phase::Member) if desired.is_stopped => {
+            Some(Phase::InitialMember | Phase::Member | Phase::Closed) if desired.is_stopped => {
                 self.failures.remove(&group);
                 self.close(group).await;
             }
-            Some(Phase::InitialMember | Phase::Member) => self.open_with_backoff(group, desired).await,
+            Some(Phase::InitialMember | Phase::Member | Phase::Closed) => {
+                self.open_with_backoff(group, desired).await
+            }
             Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
             Some(Phase::Quarantined(_) | Phase::SoleCopy) | None => {}
         }
-        Ok(())
+        match (self.phase(group), self.open.contains_key(&group)) {
+            (Some(Phase::Member), false) => self.set_phase(group, Phase::Closed).await,
+            (Some(Phase::Closed), true) => self.set_phase(group, Phase::Member).await,
+            _ => Ok(()),
+        }
     }
 
     /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
     async fn open_with_backoff(&mut self, group: GroupId, desired: &DesiredGroup) {
         let is_waiting = !self.open.contains_key(&group)
-            && self.failures.get(&group).is_some_and(|failure| {
-                failure.retry_at > T::now() || self.node.host.may_fit_now(group) == Some(false)
-            });
+            && self
+                .failures
+                .get(&group)
+                .is_some_and(|failure| !self.node.host.may_fit_now(group) || failure.retry_at > T::now());
         let failure = match self.open.get(&group) {
             Some(open) => open.failure().map(|reason| (reason, false)),
             None if is_waiting => return,
@@ -297,6 +308,7 @@ impl<T: Runtime> Reconciler<T> {
         environment.initial_members =
             (is_initial_member && is_listed).then(|| desired.initial_members.clone());
         environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);
+        environment.is_node_loaded = Some(node.is_loaded.subscribe());
         let member = Member::open(config, group, machine, environment).await?;
         node.open.lock().insert(group, member.clone());
         node.router.add(&member);

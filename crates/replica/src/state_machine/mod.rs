@@ -26,7 +26,7 @@ use bytes::Bytes;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
-use samyama_memory::{Demand, Load};
+use samyama_memory::{Demand, Load, SMALL_DATABASE_BYTES};
 use samyama_raft::disk::{Disk, is_corruption};
 use samyama_raft::{
     Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles,
@@ -68,6 +68,8 @@ pub struct Machine {
     catalog: Option<Arc<SharedCatalog>>,
     /// Limits what is loaded. None for `system`, which must always open.
     load: Option<Arc<Load>>,
+    /// The estimated size of the graph and its indexes when recovery ended.
+    recovered_bytes: u64,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
 }
@@ -99,6 +101,7 @@ impl Machine {
             is_recovering: false,
             catalog: None,
             load: None,
+            recovered_bytes: 0,
             replay_cost: 0,
         }
     }
@@ -260,6 +263,10 @@ impl Machine {
         }
         let commit_us = self.records.last().map_or(0, |records| records.last.commit_us);
         self.state.outcomes.record_applied(header, index, commit_us);
+    }
+
+    fn admit(&self, demand: Demand) -> io::Result<()> {
+        self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
 
     fn drop_parts(&mut self) {
@@ -455,22 +462,34 @@ impl StateMachine for Machine {
         results
     }
 
-    fn set_recovering(&mut self, is_recovering: bool) {
-        self.is_recovering = is_recovering;
+    fn set_recovering(&mut self, is_recovering: bool) -> io::Result<()> {
         // At startup, build the indexes created by the log as well as those in the snapshot. They may have
         // been online for days.
-        let view = std::mem::take(&mut self.state.view);
-        view.populations().for_each(|(_, build)| build.set_ready(&view));
-        self.state.view = view.with_ready_indexes();
+        for (_, build) in self.state.view.populations() {
+            // A violated constraint is reported when its index is installed.
+            drop(build.run_checked_round(&self.state.view, &|| self.admit(Demand::Stored(0)))?);
+            build.set_ready(&self.state.view);
+        }
+        self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
+        if self.is_recovering {
+            self.admit(Demand::None)?;
+        }
+        (self.is_recovering, self.recovered_bytes) = (is_recovering, self.state.view.total_bytes());
         self.publish();
+        Ok(())
     }
 
     fn check_memory(&self, is_complete: bool) -> io::Result<()> {
-        // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
         let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
-        let transient_bytes = 2 * parts.map(|body| body.len() as u64).sum::<u64>();
-        let demand = if is_complete { Demand::None } else { Demand::Transient(transient_bytes) };
-        self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
+        let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
+        // A replica that has not grown is not to blame, and may be about to free memory.
+        if !self.is_recovering
+            && self.state.view.total_bytes() + parts_bytes <= self.recovered_bytes + SMALL_DATABASE_BYTES
+        {
+            return Ok(());
+        }
+        // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
+        self.admit(if is_complete { Demand::None } else { Demand::Transient(2 * parts_bytes) })
     }
 
     fn take_replay_cost(&mut self) -> u64 {

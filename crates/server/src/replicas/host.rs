@@ -102,8 +102,8 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.stored_bytes.get(&group).copied().unwrap_or(0)
     }
 
-    fn may_fit_now(&self, group: GroupId) -> Option<bool> {
-        self.loads.lock().get(&group)?.may_fit_now()
+    fn may_fit_now(&self, group: GroupId) -> bool {
+        self.loads.lock().get(&group).is_none_or(|load| load.may_fit_now())
     }
 
     fn serve(&self, group: GroupId, member: Member<Tokio>) {
@@ -138,9 +138,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     }
 
     fn free(&self, group: GroupId) {
-        if self.may_fit_now(group).is_none() {
-            self.loads.lock().remove(&group);
-        }
+        self.loads.lock().retain(|other, load| *other != group || load.is_rejected());
         if let Some(replica) = self.states.lock().remove(&group) {
             // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());

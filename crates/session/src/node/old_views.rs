@@ -64,7 +64,7 @@ fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Op
         let replaced_bytes = allocated - earlier[&holders.first()?.number];
         let view = &database.published().view;
         let views = holders.iter().map(|holder| holder.views).sum::<u64>() - views_allowed;
-        Some((replaced_bytes.min(views * 2 * (view.size_bytes() + view.index_bytes())), holders))
+        Some((replaced_bytes.min(views * 2 * view.total_bytes()), holders))
     });
     estimates.max_by_key(|(bytes, _)| *bytes)
 }

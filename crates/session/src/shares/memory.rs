@@ -160,7 +160,7 @@ impl TenantMemory {
             let usage = memory_usage.lock();
             usage.total - usage.get(&self.tenant)[0]
         });
-        excess < other_users_bytes + self.allowance_for(graph.size_bytes() + graph.index_bytes())
+        excess < other_users_bytes + self.allowance_for(graph.total_bytes())
             && memory.stats().used_bytes + (statement_bytes as u64) < memory.thresholds.limit
     }
 
@@ -251,9 +251,7 @@ impl SharedMemory for TenantMemory {
         let min = match database.percent.max(1) {
             100.. => -memory.thresholds.overwrite_allowance.cast_signed(),
             // Reserve half of the remaining capacity for the other databases.
-            percent => {
-                ((graph.size_bytes() + graph.index_bytes()) * (100 - percent) / percent / 2).cast_signed()
-            }
+            percent => (graph.total_bytes() * (100 - percent) / percent / 2).cast_signed(),
         };
         memory.measure_headroom() > min
     }

@@ -25,7 +25,7 @@ __all__ = [
 
 IDENTITY_VERSION = 8
 _TOMBSTONE_BYTES = 40
-_PHASES = ("initial_member", "member", "removed", "quarantined", "discarded", "sole_copy")
+_PHASES = ("initial_member", "member", "removed", "quarantined", "discarded", "sole_copy", "closed")
 
 
 class Identity(msgspec.Struct, frozen=True):

@@ -135,6 +135,17 @@ impl SchemaBuild {
         self.run_in(&self.shared, graph, proceed)
     }
 
+    /// Like [`SchemaBuild::run_round`], but stops at the first error of `check`, which is called often.
+    pub fn run_checked_round<E>(
+        &self,
+        graph: &Graph,
+        check: &dyn Fn() -> Result<(), E>,
+    ) -> Result<Result<(), ApplyError>, E> {
+        let failure = Cell::new(None);
+        let round = self.run_round(graph, &|| check().map_err(|error| failure.set(Some(error))).is_ok());
+        failure.into_inner().map_or(Ok(round.map(drop)), Err)
+    }
+
     /// Like [`SchemaBuild::run_round`], for a statement. It never blocks, and an old version does not regress
     /// the build.
     pub fn run_private_round(

@@ -222,6 +222,22 @@ impl Graph {
         Ok(Some(move |graph: &mut Graph| graph.install(*content)))
     }
 
+    /// Creates an index or a constraint of a snapshot, and validates it. Stops at the first error of `check`.
+    pub(crate) fn load_schema<E>(
+        &mut self,
+        effect: &Effect,
+        check: &dyn Fn() -> Result<(), E>,
+    ) -> Result<Result<(), ApplyError>, E> {
+        self.builds.registry = Some(Arc::default());
+        let mut loaded = self.change(effect);
+        if let Some(build) = loaded.is_ok().then(|| self.build_for(effect)).flatten() {
+            let content = build.run_checked_round(self, check)?.and_then(|()| build.content_for(self));
+            loaded = content.map(|content| self.install(content));
+        }
+        self.builds.registry = None;
+        Ok(loaded)
+    }
+
     pub(super) fn finish_population(&mut self, index: IndexId) {
         match self.population(index).map(|build| build.content_for(self)) {
             Some(Ok(content)) => self.install(content),

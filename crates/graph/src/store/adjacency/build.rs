@@ -2,11 +2,11 @@
 //!
 //! The entries are first distributed to buckets of consecutive nodes. Each bucket is then sorted within the
 //! processor's cache, turned into pages, and freed. Only some buckets exist at a time, so the peak is little more
-//! than the result.
+//! than the result. Sorting copies a bucket twice, so the entries of a crowded one are inserted one by one.
 
 use std::collections::BTreeMap;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::block::{Block, SLOTS};
 use super::{Adjacency, AdjacencyPage};
@@ -17,6 +17,11 @@ use crate::{Adjacent, Direction, NodeId, RelationshipEnds, RelationshipId, TypeI
 const BUCKET_NODES: usize = 4096;
 /// Each pass reads all relationships, and fills this fraction of the buckets.
 const PASSES: u64 = 4;
+/// A bucket is crowded if it has more than this many entries, and more than this fraction of all.
+const CROWDED_ENTRIES_MIN: usize = 1 << 18;
+const CROWDED_DIVISOR: usize = 32;
+/// Inserting into crowded buckets checks whether to continue once per this many entries.
+const CHECK_INTERVAL: u64 = 4096;
 
 #[derive(Clone, Copy, Default)]
 #[repr(C, packed)]
@@ -39,12 +44,20 @@ impl BucketEntry {
 type Buckets = BTreeMap<u64, Vec<Vec<BucketEntry>>>;
 
 impl Adjacency {
-    pub(crate) fn build(relationships: &Relationships, direction: Direction, threads: usize) -> Self {
+    /// Stops at the first error of `check`, which is called between steps.
+    pub(crate) fn build<E>(
+        relationships: &Relationships,
+        direction: Direction,
+        threads: usize,
+        check: &dyn Fn() -> Result<(), E>,
+    ) -> Result<Self, E> {
         let all_parts = || (0..threads).map(|part| (part, threads));
         // A vector that grew as it was filled would need twice the memory.
-        let counts = map_each(all_parts().collect(), |part| count(relationships, direction, part));
+        let mut counts = map_each(all_parts().collect(), |part| count(relationships, direction, part));
+        let crowded = remove_crowded(&mut counts);
         let mut adjacency = Self::default();
         for pass in 0..PASSES {
+            check()?;
             let found = map_each(all_parts().zip(&counts).collect(), |(part, counts)| {
                 distribute(relationships, direction, part, counts, pass)
             });
@@ -56,8 +69,32 @@ impl Adjacency {
                 *adjacency.pages.get_mut(number) = page;
             }
         }
-        adjacency
+        let (mut checked, mut inserted) = (Ok(()), 0_u64);
+        if !crowded.is_empty() {
+            relationships.for_each(|id, ends| {
+                let (number, offset, neighbor) = locate(ends, direction);
+                if checked.is_ok() && crowded.contains(&number) {
+                    let node = NodeId(number * BUCKET_NODES as u64 + u64::from(offset));
+                    adjacency.insert(node, ends.type_id, Adjacent::new(neighbor, RelationshipId(id)));
+                    inserted += 1;
+                    if inserted.is_multiple_of(CHECK_INTERVAL) {
+                        checked = check();
+                    }
+                }
+            });
+        }
+        checked.map(|()| adjacency)
     }
+}
+
+/// Removes the crowded buckets from the counts of each thread, and returns their numbers.
+fn remove_crowded(counts: &mut [FxHashMap<u64, usize>]) -> FxHashSet<u64> {
+    let mut totals = FxHashMap::<u64, usize>::default();
+    counts.iter().flatten().for_each(|(number, count)| *totals.entry(*number).or_default() += count);
+    let limit = CROWDED_ENTRIES_MIN.max(totals.values().sum::<usize>() / CROWDED_DIVISOR);
+    totals.retain(|_, total| *total > limit);
+    counts.iter_mut().for_each(|part| part.retain(|number, _| !totals.contains_key(number)));
+    totals.into_keys().collect()
 }
 
 /// Returns the bucket of a relationship's entry, the position of its node there, and the neighbor.
@@ -95,8 +132,9 @@ fn distribute(
         due.map(|(number, count)| (*number, Vec::with_capacity(*count))).collect();
     relationships.for_each_in_part(part, |id, ends| {
         let (number, offset, neighbor) = locate(ends, direction);
-        if is_due(number) {
-            let Some(bucket) = buckets.get_mut(&number) else { unreachable!("its entries were counted") };
+        if is_due(number)
+            && let Some(bucket) = buckets.get_mut(&number)
+        {
             let adjacent = Adjacent::new(neighbor, RelationshipId(id));
             bucket.push(BucketEntry { offset, type_id: ends.type_id.0, adjacent });
         }

@@ -290,7 +290,10 @@ mod tests {
                 RelationshipEnds { start: node, end: entry.neighbor(), type_id },
             );
         }
-        let built = |threads| Adjacency::build(&records, Direction::Outgoing, threads);
+        let built = |threads| {
+            Adjacency::build(&records, Direction::Outgoing, threads, &|| Ok::<_, ()>(()))
+                .expect("nothing stops it")
+        };
         assert_contents(&built(1), 0..COUNT);
         for old in [inserted, built(3)] {
             let mut new = old.clone();
