@@ -390,10 +390,11 @@ fn no_read_method_exposes_hidden_data() {
 /// Each new read method must be compared above or listed here as exposing no content.
 #[test]
 fn every_public_read_method_is_compared() {
-    const METADATA_METHODS: [&str; 14] = [
+    const METADATA_METHODS: [&str; 15] = [
         "prefetch_adjacency",
         "prefetch_nodes_by_key",
         "transaction_number",
+        "updates",
         "schema_epoch",
         "fingerprint",
         "verify",

@@ -39,7 +39,9 @@ pub struct Load {
     allowance_bytes: u64,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
-    /// The node's usage and the demand, if that did not fit.
+    /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
+    checks_if_alone: AtomicU64,
+    /// The node's usage and the demand, if that did not fit. It is 0 if the usage included another load.
     rejected_bytes: OnceLock<u64>,
     /// The part of that which was the database's.
     needed_bytes: OnceLock<u64>,
@@ -53,6 +55,7 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             others_bytes: stored_bytes(pool).into(),
+            checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
             rejected_bytes: OnceLock::new(),
             needed_bytes: OnceLock::new(),
             admitted_at: Mutex::default(),
@@ -82,6 +85,8 @@ impl Load {
             Demand::None => (0, 0),
         };
         loop {
+            let checks = self.pool.load_checks.fetch_add(1, Ordering::Relaxed);
+            let is_alone = self.checks_if_alone.fetch_add(1, Ordering::Relaxed) == checks;
             let total_bytes = stored_bytes(&self.pool).saturating_add(remaining_bytes);
             let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
@@ -91,7 +96,7 @@ impl Load {
                 return Ok(());
             };
             if Instant::now() >= deadline {
-                self.rejected_bytes.get_or_init(|| total_bytes);
+                self.rejected_bytes.get_or_init(|| if is_alone { total_bytes } else { 0 });
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
                      memory, or stop another database. No data was lost",
@@ -134,4 +139,23 @@ impl Load {
 fn stored_bytes(pool: &MemoryPool) -> u64 {
     let stats = pool.stats();
     stats.used_bytes - stats.reserved_bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_load_is_retried_at_once_only_if_it_overlapped_with_another() {
+        let pool = MemoryPool::new(1 << 40);
+        let may_retry = |is_overlapping: bool| {
+            let load = Load::begin(&pool, 0);
+            if is_overlapping {
+                Load::begin(&pool, 0).admit(Demand::None).expect("it is empty");
+            }
+            assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.is_rejected());
+            load.may_fit_now()
+        };
+        assert_eq!([false, true].map(may_retry), [false, true]);
+    }
 }

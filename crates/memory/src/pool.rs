@@ -91,6 +91,8 @@ pub struct MemoryPool {
     /// Whether there are fewer now.
     may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
+    /// Counts the measurements of all loads.
+    pub(crate) load_checks: AtomicU64,
     rejected: AtomicU64,
     growth_rejected: AtomicU64,
 }
@@ -121,6 +123,7 @@ impl MemoryPool {
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
+            load_checks: AtomicU64::new(0),
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
         };
