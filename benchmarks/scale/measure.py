@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from pathlib import Path
 
 import numpy as np
@@ -17,6 +18,8 @@ import pyarrow.parquet as pq
 
 from samyama._ops.load_generator import Generator, Load, Random, run_load
 from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import ConnectionLost
 
 __all__ = ["DEGREE", "add_member", "measure", "write_files"]
 
@@ -57,16 +60,33 @@ def memory_mb(node: Node, field: str) -> float:
     return next(int(line.split()[1]) for line in lines if line.startswith(field)) * 1_024 / 1e6
 
 
+def start_and_query(node: Node) -> None:
+    """Wait for a query instead of the readiness probe, which a baseline may lack."""
+
+    def is_serving() -> bool:
+        node.check_alive()
+        with (
+            suppress(OSError, BoltFailure, ConnectionLost),
+            BoltConnection(node.bolt) as connection,
+        ):
+            return bool(connection.run("MATCH (n) RETURN count(n)").value)
+        return False
+
+    node.start()
+    wait_until("a query to succeed", is_serving, TIMEOUT_S)
+
+
 def start(name: str, cluster: Cluster) -> Figures:
     node = cluster.nodes[0]
-    yield f"{name}, s", timed(lambda: (node.restart(TIMEOUT_S), run(cluster, "RETURN 1")))
+    if node.alive:
+        node.stop(TIMEOUT_S)
+    yield f"{name}, s", timed(lambda: start_and_query(node))
     time.sleep(SETTLE_S)
     yield f"{name}: resident, MB", memory_mb(node, "VmRSS")
     yield f"{name}: peak, MB", memory_mb(node, "VmHWM")
 
 
 def run(cluster: Cluster, *statements: str) -> None:
-    cluster.leader(TIMEOUT_S)
     with cluster.driver() as driver, driver.session() as session:
         for statement in statements:
             session.run(statement).consume()
@@ -89,7 +109,8 @@ def snapshot(cluster: Cluster) -> Figures:
     entries = applied - node.status().snapshot_index + 3
     cluster.settings["raft"] = {"snapshot_log_entries": entries, "snapshot_log_percent": 0}
     cluster.write_config(node)
-    node.restart(TIMEOUT_S)
+    node.stop(TIMEOUT_S)
+    start_and_query(node)
     run(cluster, *2 * ["CREATE (n) DELETE n"])
     yield "snapshot, s", timed(write_and_wait)
     del cluster.settings["raft"]
