@@ -105,6 +105,7 @@ def snapshot(cluster: Cluster) -> Figures:
         run(cluster, "CREATE (n) DELETE n")
         wait_until("a snapshot", lambda: node.status().snapshot_index > applied, TIMEOUT_S)
 
+    wait_until("a running snapshot", lambda: not any(node.directory.rglob("snap-*.tmp")), TIMEOUT_S)
     applied = node.status().applied_index
     entries = applied - node.status().snapshot_index + 3
     cluster.settings["raft"] = {"snapshot_log_entries": entries, "snapshot_log_percent": 0}
