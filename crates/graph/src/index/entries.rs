@@ -10,10 +10,10 @@ use std::sync::Arc;
 
 use itertools::Itertools;
 
+use super::sorter::Sorter;
 use crate::compare::{Equivalent, order};
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
-use crate::store::sorter::Sorter;
 use crate::{NodeId, Value};
 
 /// Leaves are sized to fill 1,024-byte allocations.

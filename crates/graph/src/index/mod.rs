@@ -8,6 +8,7 @@
 pub(crate) mod entries;
 mod points;
 pub(crate) mod schema_catalog;
+pub(crate) mod sorter;
 pub(crate) mod source;
 pub(crate) mod trigrams;
 
@@ -19,6 +20,7 @@ use smallvec::SmallVec;
 
 use self::entries::{BulkLoader, Entries};
 use self::points::PointSet;
+use self::sorter::Sorter;
 use self::source::{IndexSource, REPORT_INTERVAL, Report};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
@@ -26,7 +28,6 @@ use crate::fulltext::{self, Analyzer, InvertedIndex};
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::reclaim::reclaim;
 use crate::store::record::{Properties, property};
-use crate::store::sorter::Sorter;
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
 
 /// The values of one entry, in the order of the index's property keys.

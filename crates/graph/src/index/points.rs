@@ -4,9 +4,9 @@
 //! reading one takes two indirections, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
+use super::sorter::Sorter;
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
-use crate::store::sorter::Sorter;
 use crate::{Equivalent, Point, Value};
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]

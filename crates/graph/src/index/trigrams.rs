@@ -4,10 +4,10 @@
 //! it. A string that contains "graph" contains "gra", "rap" and "aph", so only the entities in all three
 //! lists can match. The query rechecks each candidate.
 
+use super::sorter::Sorter;
 use super::source::Report;
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::SortedSet;
-use crate::store::sorter::Sorter;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
 /// every search.

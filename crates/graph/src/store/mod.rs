@@ -15,4 +15,3 @@ pub(crate) mod record;
 pub(crate) mod relationships;
 pub(crate) mod slots;
 pub(crate) mod sorted_set;
-pub(crate) mod sorter;

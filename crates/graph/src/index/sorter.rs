@@ -5,8 +5,8 @@
 
 use itertools::Itertools;
 
-use super::sorted_set::SortedSet;
-use crate::index::source::Report;
+use super::source::Report;
+use crate::store::sorted_set::SortedSet;
 
 const RUN_BYTES: usize = 6 << 20;
 const BLOCK_BYTES: usize = 32 << 10;
