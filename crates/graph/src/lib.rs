@@ -34,7 +34,7 @@ pub use compare::Equivalent;
 
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
-pub use graph::builds::{BuildReservation, BuildRound, SchemaBuild};
+pub use graph::builds::{BuildRound, SchemaBuild};
 pub use graph::diff::Difference;
 pub use graph::draft::{Draft, Versions, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};
@@ -53,6 +53,7 @@ pub use store::record::{Adjacent, RelationshipEnds};
 pub use value::borrowed::ValueRef;
 pub use value::copied::{Copied, CopiedNode, CopiedRelationship};
 pub use value::float_list::FloatList;
+pub use value::interned::release_unused_strings;
 pub use value::point::{InvalidPoint, Point};
 pub use value::typed_vector::{CoordinateType, InvalidVector, TypedVector, VECTOR_DIMENSIONS};
 pub use value::types::{ValueType, simple_type};

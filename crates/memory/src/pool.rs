@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Weak, mpsc};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -24,8 +24,6 @@ const MEASUREMENTS_PER_PURGE: u64 = 12;
 
 /// Under memory pressure, freed memory is returned at most this often.
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
-/// The purge interval while a small node starts.
-const START_PURGE_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Below this limit, a node trades some speed for lower memory overhead.
 const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
@@ -140,23 +138,6 @@ impl MemoryPool {
         {
             tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
         }
-    }
-
-    /// On a small node, returns freed memory to the system promptly until the guard is dropped. Startup frees
-    /// large buffers; if the allocator reused them for new pages, their unused parts would stay resident
-    /// forever (about 40 MB).
-    pub fn purge_while_starting(&self) -> mpsc::Sender<()> {
-        let (guard, dropped) = mpsc::channel();
-        let purge = move || {
-            while dropped.recv_timeout(START_PURGE_INTERVAL) == Err(mpsc::RecvTimeoutError::Timeout) {
-                samyama_base::allocator::purge();
-            }
-        };
-        if self.thresholds.limit < LARGE_NODE_BYTES_MIN {
-            // Without the thread, startup just uses more memory.
-            drop(samyama_base::panics::spawn_thread("samyama-purge", purge));
-        }
-        guard
     }
 
     /// Takes a measurement, then gives access to the accounting state.
@@ -312,15 +293,15 @@ impl Budget for MemoryPool {
     }
 }
 
-/// Measures periodically until the pool is dropped.
-pub async fn run_measurements(pool: Weak<MemoryPool>) {
+/// Measures periodically until the pool is dropped. `trim_caches` runs before freed memory is returned.
+pub async fn run_measurements(pool: Weak<MemoryPool>, trim_caches: fn()) {
     for round in 1_u64.. {
         tokio::time::sleep(MEASURE_INTERVAL).await;
         let Some(pool) = pool.upgrade() else { return };
         // Memory that the allocator has not released after a few seconds has been reused.
         pool.with_measurement(|stats| stats.released -= stats.released / 32);
         if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
-            return_freed_memory();
+            return_freed_memory(trim_caches);
         }
     }
 }
@@ -336,9 +317,13 @@ pub async fn track_entity_count(pool: Arc<MemoryPool>, count: impl Fn() -> u64) 
 /// Makes the allocator return freed memory to the system, which it does on thread exit. An idle process would
 /// otherwise keep it forever. The pool cannot tell whether there is any, because startup, bulk writes and
 /// deletes all free unreserved memory.
-fn return_freed_memory() {
+fn return_freed_memory(trim_caches: fn()) {
+    let run = move || {
+        trim_caches();
+        drop(std::hint::black_box(vec![0_u8; 64]));
+    };
     // If the thread cannot be spawned, a later call retries.
-    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(|| drop(vec![0_u8; 64])));
+    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
 }
 
 #[cfg(test)]

@@ -33,6 +33,13 @@ pub(crate) fn intern(value: &Value) -> Value {
     value.clone()
 }
 
+/// Frees the interned strings that no graph uses. Each would keep a whole page of the allocator resident.
+pub fn release_unused_strings() {
+    if let Ok(mut table) = TABLE.try_lock() {
+        table.release_unused();
+    }
+}
+
 /// Interns the strings of a snapshot. It has no size limit: repeats that were written together may be far apart in a
 /// snapshot, and the loaded graph must not be larger than the one that was saved.
 #[derive(Default)]
@@ -75,6 +82,12 @@ impl Table {
             seen: vec![[0; 16]; SETS],
             interned: vec![Default::default(); SETS],
             tags: vec![[0; WAYS]; SETS],
+        }
+    }
+
+    fn release_unused(&mut self) {
+        for entry in self.interned.iter_mut().flatten() {
+            entry.take_if(|text| Arc::strong_count(text) == 1);
         }
     }
 
@@ -127,5 +140,10 @@ mod tests {
         }
         let allocations: BTreeSet<_> = cities.iter().map(|city| city.as_ptr()).collect();
         assert!(allocations.len() < 3_000, "{} allocations", allocations.len());
+
+        let kept = cities.pop();
+        drop(cities);
+        table.release_unused();
+        assert!(table.interned.iter().flatten().flatten().eq(&kept));
     }
 }

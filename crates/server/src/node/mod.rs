@@ -119,7 +119,6 @@ impl Node {
         if is_server {
             memory.limit_huge_pages();
         }
-        let _purging = memory.purge_while_starting();
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::read_from_directory(&config.node.data_directory, &memory)?;
         let startup = Startup::new(memory, Arc::clone(&lifecycle));
@@ -359,7 +358,7 @@ async fn serve(
         files::raise_limit()
     };
     let memory = Arc::clone(&http_state.startup.memory);
-    tokio::spawn(run_measurements(Arc::downgrade(&memory)));
+    tokio::spawn(run_measurements(Arc::downgrade(&memory), samyama_graph::release_unused_strings));
 
     // Twice the peer connection timeout.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
