@@ -37,7 +37,7 @@ impl<'a> PropertyReader<'a> {
     fn load_page(&mut self, page: u64) {
         let columns = self.store.columns(page);
         self.page = page;
-        self.column = columns.get(self.position).filter(|column| column.key == self.key);
+        self.column = columns.get(self.position).filter(|column| column.key == self.key && !column.is_gap());
         if self.column.is_none()
             && let Some(at) = position(columns, self.key)
         {

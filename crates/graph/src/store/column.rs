@@ -90,9 +90,14 @@ impl PropertyColumn {
         PropertyColumn { key, present: 1 << slot, values }
     }
 
-    /// Returns an empty column that sorts after all others.
-    pub(crate) fn spare() -> Self {
-        PropertyColumn { key: KeyId(u32::MAX), present: 0, values: Values::Integers(Arc::from_iter([])) }
+    /// Returns an empty column. See `wide_page.rs`.
+    pub(crate) fn gap(key: KeyId) -> Self {
+        PropertyColumn { key, present: 0, values: Values::Booleans(0) }
+    }
+
+    #[inline]
+    pub(crate) fn is_gap(&self) -> bool {
+        self.present == 0
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -15,3 +15,4 @@ pub(crate) mod record;
 pub(crate) mod relationships;
 pub(crate) mod slots;
 pub(crate) mod sorted_set;
+mod wide_page;

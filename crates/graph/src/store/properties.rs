@@ -11,21 +11,18 @@ use super::heap_size::{HeapSize, SeenPages};
 use super::pages::{Pages, make_slice_mut};
 use super::record::PropertyList;
 use super::slots::{locate, slots_of};
+use super::wide_page;
 use crate::compare::identical;
 use crate::{FloatList, KeyId, Value, ValueRef};
 
-/// The columns of a page, sorted by key. Only spare ones at the end are empty.
+/// The columns of a page, sorted by key. Only a [`wide_page`] has empty ones.
 type PropertyPage = Option<Arc<[PropertyColumn]>>;
-
-/// A page has one spare column for this many others, so that adding or removing a key does not clone all columns of a wide page.
-const COLUMNS_PER_SPARE: usize = 128;
 
 /// Builds a page from unsorted columns, dropping empty ones.
 fn new_page(columns: impl Iterator<Item = PropertyColumn>) -> PropertyPage {
-    let mut columns: Vec<_> = columns.filter(|column| column.len() > 0).collect();
+    let mut columns: Vec<_> = columns.filter(|column| !column.is_gap()).collect();
     columns.sort_by_key(|column| column.key);
-    columns.resize_with(columns.len() + columns.len() / COLUMNS_PER_SPARE, PropertyColumn::spare);
-    (!columns.is_empty()).then(|| columns.into())
+    (!columns.is_empty()).then(|| wide_page::with_gaps(columns).into())
 }
 
 #[derive(Clone, Default)]
@@ -39,7 +36,9 @@ pub(crate) fn position(columns: &[PropertyColumn], key: KeyId) -> Option<usize> 
     if columns.len() <= 8 {
         return columns.iter().position(|column| column.key == key);
     }
-    columns.binary_search_by_key(&key, |column| column.key).ok()
+    // Any further columns with this key are gaps.
+    let at = columns.partition_point(|column| column.key < key);
+    columns.get(at).is_some_and(|column| column.key == key).then_some(at)
 }
 
 /// Versions share most strings and lists, which saves comparing them.
@@ -123,14 +122,13 @@ impl PropertyStore {
         let (page, slot) = locate(id);
         let page = self.pages.get_mut(page);
         let columns = page.as_mut().map(make_slice_mut).unwrap_or_default();
-        let (mut new, is_single) = (Vec::new(), properties.len() == 1);
+        let mut new = Vec::new();
         for (key, value) in properties {
             match position(columns, key) {
+                Some(at) if columns[at].is_gap() => columns[at] = PropertyColumn::new(key, slot, value),
                 Some(at) => columns[at].set(slot, value),
-                None if is_single && let Some(spare) = columns.last_mut().filter(|last| last.len() == 0) => {
-                    *spare = PropertyColumn::new(key, slot, value);
-                    let at = columns.partition_point(|column| column.key < key);
-                    columns[at..].rotate_right(1);
+                None if new.is_empty() => {
+                    new.extend(wide_page::insert(columns, PropertyColumn::new(key, slot, value)));
                 }
                 None => new.push(PropertyColumn::new(key, slot, value)),
             }
@@ -152,17 +150,14 @@ impl PropertyStore {
         let page = self.pages.get_mut(number);
         let columns = page.as_mut().map(make_slice_mut).unwrap_or_default();
         let mut has_emptied = false;
-        for column in columns[selected.clone()].iter_mut().filter(|column| column.has(slot)) {
+        for column in columns[selected].iter_mut().filter(|column| column.has(slot)) {
             column.remove(slot);
-            has_emptied |= column.len() == 0;
+            if column.is_gap() {
+                (*column, has_emptied) = (PropertyColumn::gap(column.key), true);
+            }
         }
-        if !has_emptied {
+        if !has_emptied || key.is_some() && !wide_page::is_wasteful(columns) {
             return;
-        }
-        let spares_max = 2 * (columns.len() / COLUMNS_PER_SPARE);
-        if key.is_some() && columns.iter().rev().take(spares_max).any(|column| column.len() > 0) {
-            columns[selected.start] = PropertyColumn::spare();
-            return columns[selected.start..].rotate_left(1);
         }
         *page = new_page(columns.iter().cloned());
         if page.is_none() {
@@ -193,23 +188,34 @@ mod tests {
 
     use super::*;
 
+    /// Returns how many columns have moved since the last call, by looking at a sample.
+    fn count_moves(store: &PropertyStore, sample: &mut Vec<(*const PropertyColumn, KeyId)>) -> usize {
+        const STEP: usize = 61;
+        let now =
+            store.columns(0).iter().step_by(STEP).map(|column| (std::ptr::from_ref(column), column.key));
+        let before = std::mem::replace(sample, now.collect());
+        STEP * sample.iter().enumerate().filter(|(at, now)| before.get(*at) != Some(now)).count()
+    }
+
     #[test]
-    fn key_churn_rarely_copies_a_wide_page() {
-        let (mut store, mut copies) = (PropertyStore::default(), 0);
-        let keys = || (0..5_000).map(|number| KeyId(number * 7 % 5_000));
-        for (is_added, key) in
-            [true, false].into_iter().flat_map(|is_added| keys().map(move |key| (is_added, key)))
-        {
-            assert_eq!(matches!(store.get(0, key), ValueRef::Null), is_added);
-            let before = store.columns(0).as_ptr();
-            if is_added {
-                store.insert(0, [(key, Value::Integer(1))].into_iter())
-            } else {
-                store.remove(0, Some(key))
+    fn adding_and_removing_keys_in_any_order_moves_few_columns() {
+        const KEYS: u32 = 30_000;
+        for step in [1, KEYS - 1, 7_919] {
+            let (mut store, mut sample, mut moves) = (PropertyStore::default(), Vec::new(), 0);
+            for is_added in [true, false] {
+                for key in (0..KEYS).map(|number| KeyId(number * step % KEYS)) {
+                    assert_eq!(matches!(store.get(0, key), ValueRef::Null), is_added);
+                    if is_added {
+                        store.insert(0, [(key, Value::Integer(1))].into_iter())
+                    } else {
+                        store.remove(0, Some(key))
+                    }
+                    moves += count_moves(&store, &mut sample);
+                }
             }
-            copies += usize::from(before != store.columns(0).as_ptr());
+            assert!(store.columns(0).is_empty());
+            assert!(moves < 1_000 * KEYS as usize, "{moves} moves with a step of {step}");
         }
-        assert!(store.columns(0).is_empty() && copies < 2_000, "{copies}");
     }
 
     proptest! {
