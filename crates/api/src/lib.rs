@@ -4,6 +4,7 @@
 pub mod codes;
 mod failure;
 pub mod gql;
+mod input_memory;
 mod output_memory;
 
 use std::convert::Infallible;
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 pub use failure::Failure;
+pub use input_memory::{InputMemory, ReceiveMemory};
 pub use output_memory::{OutOfMemory, OutputMemory};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
@@ -138,13 +140,6 @@ pub trait RecordSink: Send {
     /// # Errors
     /// The client disconnected. The producer must then stop.
     fn flush_if_full(&mut self) -> impl Future<Output = std::io::Result<()>> + Send;
-}
-
-/// Accounts for a client's pipelined and partially received messages.
-pub trait ReceiveMemory: Send + Sync {
-    /// Sets how many bytes the connection holds. Returns false, and changes nothing, if they are not
-    /// available.
-    fn hold(&self, bytes: usize) -> bool;
 }
 
 /// The database behind a connection.

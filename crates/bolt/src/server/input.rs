@@ -8,12 +8,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use samyama_api::{Failure, PipelinedStatement, ReceiveMemory};
+use samyama_api::{Failure, InputMemory, PipelinedStatement, ReceiveMemory};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
 use super::config::ServerConfig;
-use super::reservation::InputReservation;
 use super::web_socket::ProtocolViolation;
 use crate::chunk::{Dechunker, MessageTooLong};
 use crate::limits::{FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, LOOKAHEAD_MAX, TIME_SLICE};
@@ -61,7 +60,7 @@ pub(super) struct InputBuffer<R> {
     /// The size of a large response that the client has not read yet.
     unsent_bytes: usize,
     /// Accounts for queued requests and partial messages.
-    memory: InputReservation,
+    memory: InputMemory,
     resets_queued: usize,
     end: Option<End>,
     /// Wakes the task during slow backend calls. Reused because timers are expensive to create.
@@ -96,7 +95,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             reader,
             dechunker: Dechunker::new(),
             interner: Interner::new(),
-            memory: InputReservation::new(memory),
+            memory: InputMemory::new(memory),
             received: Instant::now(),
             config,
             version: Version::new(0, 0),

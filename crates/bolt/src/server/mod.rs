@@ -13,7 +13,6 @@ mod input;
 mod negotiation;
 mod notifications;
 mod output;
-mod reservation;
 mod web_socket;
 
 pub use config::{ConnectionError, OriginPolicy, ServerConfig};

@@ -16,7 +16,7 @@ use super::memory::Memory;
 use super::pattern::MatchMode;
 use super::pattern_subject::Subject;
 use super::regex_cache::RegexCache;
-use super::shared_memory::BudgetReservation;
+use super::shared_memory::StatementBudget;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
 use crate::limits::{
@@ -123,8 +123,8 @@ impl<'a> Context<'a> {
             caller,
         };
         if let Some(memory) = &caller.resources.memory {
-            context.memory.join(BudgetReservation::new(
-                &**memory,
+            context.memory.join(StatementBudget::new(
+                memory,
                 context.wait_limits(),
                 context.limits.budget.is_some(),
             ));

@@ -13,7 +13,7 @@ use std::cell::Cell;
 use samyama_base::allocator::balance_bytes;
 use samyama_graph::{Graph, Value};
 
-use super::shared_memory::{BudgetReservation, UNTRACKED_BYTES};
+use super::shared_memory::{StatementBudget, UNTRACKED_BYTES};
 use crate::ExecError;
 use crate::limits::{LIST_LENGTH_MAX, STRING_BYTES_MAX};
 
@@ -28,7 +28,7 @@ pub struct Memory<'a> {
     operators: Vec<OperatorMemory>,
     /// The running operator, when profiling.
     running: Option<usize>,
-    reservation: Option<BudgetReservation<'a>>,
+    reservation: Option<StatementBudget<'a>>,
     /// Usage covered by the current shared memory reservation.
     covered_bytes: Cell<usize>,
     /// Rows retained by the caller, and graph changes. They use shared memory but have separate limits.
@@ -60,7 +60,7 @@ impl<'a> Memory<'a> {
     }
 
     /// Attaches this execution to the shared memory budget.
-    pub(crate) fn join(&mut self, reservation: BudgetReservation<'a>) {
+    pub(crate) fn join(&mut self, reservation: StatementBudget<'a>) {
         self.reservation = Some(reservation);
         self.covered_bytes.set(UNTRACKED_BYTES);
     }
@@ -119,7 +119,7 @@ impl<'a> Memory<'a> {
 
     /// Releases the reservation made by [`Memory::ensure_growth`] and returns its size.
     pub(crate) fn release_growth(&self) -> usize {
-        self.reservation.as_ref().map_or(0, BudgetReservation::release_growth)
+        self.reservation.as_ref().map_or(0, StatementBudget::release_growth)
     }
 
     /// Subtracts `bytes` from the growth counted by [`Memory::ensure_growth`].

@@ -4,11 +4,12 @@
 //! allowance is also reserved from a shared budget. If that is exhausted, the statement waits briefly for
 //! others to finish, then fails.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_graph::{Effect, Graph, Value};
-use samyama_memory::{Consumer, MemoryWaiter};
+use samyama_memory::{Consumer, MemoryWaiter, Reservation};
 
 use super::value_bytes;
 use crate::interface::resources::{Growth, SharedMemory};
@@ -27,26 +28,28 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// One statement's reservation, released on drop.
-pub struct BudgetReservation<'a> {
+/// The reservations of one statement.
+pub struct StatementBudget<'a> {
     memory: &'a dyn SharedMemory,
     wait_limits: WaitLimits,
     /// Whether the statement can restart on a thread that may block.
     can_offload: bool,
-    reserved: Cell<usize>,
+    reserved: RefCell<Reservation>,
     /// An estimate of what the statement has added to the graph.
     growth: Cell<usize>,
     /// Further growth allowed before the next check.
     growth_allowed: Cell<usize>,
     /// Memory reserved for that growth, so concurrent statements cannot overcommit.
-    growth_reserved: Cell<usize>,
+    growth_reserved: RefCell<Reservation>,
     /// Signals to other waiters that this memory is about to be freed.
     timed_out: Cell<Option<MemoryWaiter>>,
 }
 
-impl<'a> BudgetReservation<'a> {
-    pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, can_offload: bool) -> Self {
-        let (reserved, growth, growth_allowed, growth_reserved, timed_out) = Default::default();
+impl<'a> StatementBudget<'a> {
+    pub(crate) fn new(memory: &'a Arc<dyn SharedMemory>, wait_limits: WaitLimits, can_offload: bool) -> Self {
+        let empty = || RefCell::new(Reservation::empty(Arc::clone(memory) as _, Consumer::Query));
+        let (growth, growth_allowed, timed_out) = Default::default();
+        let (memory, reserved, growth_reserved) = (&**memory, empty(), empty());
         Self {
             memory,
             wait_limits,
@@ -61,16 +64,15 @@ impl<'a> BudgetReservation<'a> {
 
     /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
-        let reserved = self.reserved.get();
-        let missing = bytes.saturating_sub(UNTRACKED_BYTES + reserved).next_multiple_of(STEP_BYTES);
-        if !self.memory.take(Consumer::Query, missing) {
-            self.wait_for(missing)?;
+        let mut reserved = self.reserved.borrow_mut();
+        let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES).max(reserved.bytes());
+        if !reserved.try_resize(needed) {
+            self.wait_for(&mut reserved, needed)?;
         }
-        self.reserved.set(reserved + missing);
-        Ok(UNTRACKED_BYTES + reserved + missing)
+        Ok(UNTRACKED_BYTES + needed)
     }
 
-    fn wait_for(&self, bytes: usize) -> Result<(), ExecError> {
+    fn wait_for(&self, reserved: &mut Reservation, bytes: usize) -> Result<(), ExecError> {
         if !self.wait_limits.may_wait {
             return Err(if self.can_offload {
                 ExecError::budget_exceeded()
@@ -80,7 +82,7 @@ impl<'a> BudgetReservation<'a> {
         }
         self.timed_out.set(None);
         let (waiters, started) = (self.memory.waiters(), Instant::now());
-        let mut waiter = waiters.join(self.reserved.get());
+        let mut waiter = waiters.join(reserved.bytes());
         let mut until = started + TIMEOUT / waiters.count() as u32;
         loop {
             self.wait_limits.wait(POLL_INTERVAL)?;
@@ -88,7 +90,7 @@ impl<'a> BudgetReservation<'a> {
             if waiter.should_keep_waiting() {
                 until = (now + TIMEOUT).min(started + WAIT_MAX);
             }
-            if self.memory.take(Consumer::Query, bytes) {
+            if reserved.try_resize(bytes) {
                 return Ok(());
             }
             if now >= until {
@@ -114,11 +116,9 @@ impl<'a> BudgetReservation<'a> {
                     statement_bytes: growth + next,
                     next_bytes: counted,
                 })?;
-                if next > self.growth_reserved.get().max(UNTRACKED_BYTES) {
-                    if !self.memory.take(Consumer::Query, next - self.growth_reserved.get()) {
-                        return Err(self.memory.rejection());
-                    }
-                    self.growth_reserved.set(next);
+                let mut reserved = self.growth_reserved.borrow_mut();
+                if next > reserved.bytes().max(UNTRACKED_BYTES) && !reserved.try_resize(next) {
+                    return Err(self.memory.rejection());
                 }
                 step / 2
             }
@@ -133,23 +133,14 @@ impl<'a> BudgetReservation<'a> {
     }
 
     pub(crate) fn release_growth(&self) -> usize {
-        let bytes = self.growth_reserved.take();
+        let bytes = self.growth_reserved.borrow().bytes();
         self.growth_allowed.set(0);
-        self.memory.release(Consumer::Query, bytes);
+        self.growth_reserved.borrow_mut().resize(0);
         bytes
     }
 
     pub(crate) fn shrink(&self, bytes: usize) {
         self.growth.set(self.growth.get().saturating_sub(bytes));
-    }
-}
-
-impl Drop for BudgetReservation<'_> {
-    fn drop(&mut self) {
-        let reserved = self.reserved.get() + self.growth_reserved.get();
-        if reserved > 0 {
-            self.memory.release(Consumer::Query, reserved);
-        }
     }
 }
 

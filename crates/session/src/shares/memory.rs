@@ -91,7 +91,7 @@ impl TenantMemory {
     /// # Errors
     /// The node is out of memory, or the tenant would exceed its share.
     pub fn reserve(self: &Arc<Self>, consumer: Consumer, bytes: usize) -> Result<Reservation, ExecError> {
-        self.try_reserve(consumer, bytes).ok_or_else(|| self.rejection())
+        (Arc::<Self>::clone(self) as Arc<dyn SharedMemory>).reserve(consumer, bytes)
     }
 
     /// Like [`TenantMemory::reserve`], for optional memory.

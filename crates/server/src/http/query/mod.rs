@@ -29,7 +29,7 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session, codes, gql};
+use samyama_api::{Auth, Backend, ConnectionInfo, Failure, InputMemory, Session, codes, gql};
 use samyama_bolt::Version;
 use samyama_session::limits::CLOSE_GRACE;
 use samyama_session::shares::address_slots::AddressSlot;
@@ -37,7 +37,7 @@ use samyama_session::shares::connections::{ClientConnection, Connections};
 
 use self::document::ResponseDocument;
 use self::media::Format;
-use self::output::{RequestMemory, ResponseStream, failure_response};
+use self::output::{ResponseStream, failure_response};
 use self::request::QueryRequest;
 use self::run::{Exchange, QuerySession};
 use self::transactions::{OpenTransactions, Owner};
@@ -188,13 +188,14 @@ async fn begin(
         api: endpoint.api,
     };
 
-    let mut memory = RequestMemory::new(&login.connection);
+    let mut memory = InputMemory::new(Some(Arc::clone(&login.connection) as _));
     let body = request::read_body(body, queries.body_bytes_max, &mut memory).await?;
     let mut request = QueryRequest::parse(endpoint, format, &head.headers, &body)?;
     if format.is_arrow() && !memory.add(arrow::PENDING_BYTES) {
         return Err(Failure::out_of_memory().into());
     }
     request.options.database = Some(name);
+    let output_memory = login.connection.output_memory();
     let (session, transaction) = match endpoint.step {
         TransactionStep::AutoCommit => (login, None),
         TransactionStep::Begin => (login, Some(queries.transactions.add(owner))),
@@ -203,7 +204,9 @@ async fn begin(
     let url = transaction.as_ref().filter(|_| endpoint.api == Api::Transactional).map(|handle| {
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
-    let (output, response) = ResponseStream::new(ResponseDocument::new(format, endpoint.step, url), memory);
+    let mut document = ResponseDocument::new(format, endpoint.step, url);
+    document.memory = output_memory;
+    let (output, response) = ResponseStream::new(document, memory);
     Arc::clone(&session.connection)
         .spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
     Ok(response.await)

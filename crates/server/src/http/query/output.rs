@@ -10,14 +10,13 @@ use http_body_util::{BodyExt, Either, Full, StreamBody};
 use hyper::body::Frame;
 use hyper::header::{CONTENT_TYPE, HeaderValue, LOCATION, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode};
-use samyama_api::{Failure, ReceiveMemory, RecordSink, codes, gql};
+use samyama_api::{Failure, InputMemory, RecordSink, codes, gql};
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::limits::{FLUSH_BYTES, WRITE_STALL_TIMEOUT};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 use samyama_session::forward::zones::BundledZones;
 use samyama_session::run::copy_row;
-use samyama_session::shares::connections::ClientConnection;
 use tokio::sync::{mpsc, oneshot};
 
 use super::document::{HttpOutcome, ResponseDocument};
@@ -25,30 +24,6 @@ use super::media::Format;
 use crate::http::HttpResponse;
 use crate::http::access::BASIC_CHALLENGE;
 use crate::http::routes::TransactionStep;
-
-/// Request body memory, charged to the user.
-pub struct RequestMemory {
-    connection: Arc<ClientConnection>,
-    received_bytes: usize,
-}
-
-impl RequestMemory {
-    pub fn new(connection: &Arc<ClientConnection>) -> Self {
-        Self { connection: Arc::clone(connection), received_bytes: 0 }
-    }
-
-    /// Returns false if there is not enough memory.
-    pub fn add(&mut self, bytes: usize) -> bool {
-        self.received_bytes += bytes;
-        self.connection.hold(self.received_bytes)
-    }
-}
-
-impl Drop for RequestMemory {
-    fn drop(&mut self) {
-        self.connection.hold(0);
-    }
-}
 
 /// The response status and headers, plus the body if it is complete.
 type Head = Response<Option<Bytes>>;
@@ -59,7 +34,7 @@ pub struct ResponseStream {
     head: Option<oneshot::Sender<Head>>,
     /// The chunks, and then None.
     chunks: mpsc::Sender<Option<Bytes>>,
-    _request_memory: RequestMemory,
+    _request_memory: InputMemory,
     reader: RecordReader,
     /// Whether output was lost, in which case the response must not be completed.
     is_broken: bool,
@@ -95,10 +70,9 @@ fn aborted() -> Failure {
 impl ResponseStream {
     /// Returns the stream for the request task, and the corresponding response.
     pub fn new(
-        mut document: ResponseDocument,
-        memory: RequestMemory,
+        document: ResponseDocument,
+        memory: InputMemory,
     ) -> (Self, impl Future<Output = HttpResponse>) {
-        document.memory = memory.connection.output_memory();
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;
         let response = async move {

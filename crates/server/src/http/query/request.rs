@@ -8,7 +8,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::header::HeaderName;
 use hyper::{HeaderMap, StatusCode};
-use samyama_api::{Failure, TransactionOptions, codes, gql};
+use samyama_api::{Failure, InputMemory, TransactionOptions, codes, gql};
 use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
 use samyama_exec::expression::functions::json::parsed_bytes;
 use samyama_graph::Map;
@@ -17,7 +17,6 @@ use serde::de::DeserializeOwned;
 
 use super::Rejection;
 use super::media::Format;
-use super::output::RequestMemory;
 use super::parameters::{JsonObject, read_map};
 use super::values::Notation;
 use crate::http::header;
@@ -90,7 +89,7 @@ struct StatementBody {
 pub(super) async fn read_body(
     mut body: Incoming,
     bytes_max: usize,
-    memory: &mut RequestMemory,
+    memory: &mut InputMemory,
 ) -> Result<Vec<u8>, Rejection> {
     let mut bytes = Vec::new();
     loop {

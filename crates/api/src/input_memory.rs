@@ -1,37 +1,48 @@
-//! Memory accounting for buffered input: partial messages and queued requests.
+//! Memory accounting for buffered input: partial messages, queued requests and HTTP bodies.
 
 use std::sync::Arc;
-
-use samyama_api::ReceiveMemory;
 
 /// Untracked allowance per connection, so short messages incur no accounting cost.
 const UNTRACKED_BYTES: usize = 64 << 10;
 /// The reservation granularity beyond the allowance.
 const STEP_BYTES: usize = 256 << 10;
 
-/// One connection's reservation, released on drop.
-pub(super) struct InputReservation {
-    memory: Option<Arc<dyn ReceiveMemory>>,
-    reserved: usize,
+/// Accounts for a client's pipelined and partially received messages.
+pub trait ReceiveMemory: Send + Sync {
+    /// Sets how many bytes the connection holds. Returns false, and changes nothing, if they are not
+    /// available.
+    fn hold(&self, bytes: usize) -> bool;
 }
 
-impl InputReservation {
+/// The input that a connection holds, until this is dropped.
+pub struct InputMemory {
+    memory: Option<Arc<dyn ReceiveMemory>>,
+    bytes: usize,
+}
+
+impl InputMemory {
     pub fn new(memory: Option<Arc<dyn ReceiveMemory>>) -> Self {
-        Self { memory, reserved: 0 }
+        Self { memory, bytes: 0 }
     }
 
-    /// Resizes the reservation to `bytes`. Returns false if the budget is exhausted.
+    /// Sets the size of the input. Returns false if the budget is exhausted.
     pub fn hold(&mut self, bytes: usize) -> bool {
-        let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES);
-        if needed != self.reserved && self.memory.as_ref().is_some_and(|memory| !memory.hold(needed)) {
+        let [before, needed] = [self.bytes, bytes]
+            .map(|bytes| bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES));
+        if needed != before && self.memory.as_ref().is_some_and(|memory| !memory.hold(needed)) {
             return false;
         }
-        self.reserved = needed;
+        self.bytes = bytes;
         true
+    }
+
+    /// Like [`InputMemory::hold`], for `bytes` more.
+    pub fn add(&mut self, bytes: usize) -> bool {
+        self.hold(self.bytes + bytes)
     }
 }
 
-impl Drop for InputReservation {
+impl Drop for InputMemory {
     fn drop(&mut self) {
         self.hold(0);
     }
@@ -58,7 +69,7 @@ mod tests {
     fn buffered_bytes_are_reserved_and_released() {
         let budget = Arc::new(TestBudget(AtomicUsize::new(4 * STEP_BYTES)));
         let remaining = || budget.0.load(Ordering::Relaxed) / STEP_BYTES;
-        let mut received = InputReservation::new(Some(Arc::<TestBudget>::clone(&budget)));
+        let mut received = InputMemory::new(Some(Arc::<TestBudget>::clone(&budget)));
         assert!(received.hold(UNTRACKED_BYTES));
         assert_eq!(remaining(), 4, "a short message reserves nothing");
         assert!(received.hold(UNTRACKED_BYTES + 3 * STEP_BYTES));
