@@ -183,19 +183,12 @@ fn a_new_leader_enforces_a_constraint_whose_index_is_populating() {
     }
 }
 
-struct HeldBytes(Arc<AtomicUsize>);
-
-impl BuildReservation for HeldBytes {
-    fn resize(&mut self, bytes: usize) {
-        self.0.store(bytes, Ordering::Relaxed);
-    }
-}
-
 #[test]
 fn a_rescan_reserves_the_current_size_of_the_index() {
     let (mut draft, held) = (populating(Some(IndexKind::Range)), Arc::new(AtomicUsize::new(0)));
     let build = Arc::clone(draft.population(INDEX).unwrap());
-    build.reserve(1 << 30, |_| Ok::<_, ()>(HeldBytes(Arc::clone(&held)))).unwrap();
+    let reserved = Arc::clone(&held);
+    build.reserve(1 << 30, |_| Ok::<_, ()>(move |bytes| reserved.store(bytes, Ordering::Relaxed))).unwrap();
     build.run_round(&draft, &|| true).unwrap();
     for scan in 1..3 {
         (scan * NODES..(scan + 1) * NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());

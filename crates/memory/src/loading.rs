@@ -8,8 +8,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
-
 use crate::{MemoryPool, meter};
 
 /// A database of this size always opens, so that a full node keeps serving its small ones.
@@ -17,8 +15,6 @@ pub const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
 /// How long a load waits for memory to be freed, such as the graph that it replaces.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A measurement reads several files, and a load allocates only a few megabytes in this time.
-const MEASURE_INTERVAL: Duration = Duration::from_millis(4);
 const MIB: u64 = 1 << 20;
 
 /// What a load still needs, in bytes.
@@ -45,7 +41,6 @@ pub struct Load {
     rejected_bytes: OnceLock<u64>,
     /// The part of that which was the database's.
     needed_bytes: OnceLock<u64>,
-    admitted_at: Mutex<Option<Instant>>,
 }
 
 impl Load {
@@ -58,7 +53,6 @@ impl Load {
             checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
             rejected_bytes: OnceLock::new(),
             needed_bytes: OnceLock::new(),
-            admitted_at: Mutex::default(),
         }
     }
 
@@ -72,12 +66,6 @@ impl Load {
     /// # Errors
     /// `OutOfMemory`, with what to do about it.
     pub fn admit(&self, demand: Demand) -> io::Result<()> {
-        let mut admitted_at = self.admitted_at.lock();
-        if matches!(demand, Demand::Stored(_))
-            && admitted_at.is_some_and(|at| at.elapsed() < MEASURE_INTERVAL)
-        {
-            return Ok(());
-        }
         let deadline = Instant::now() + WAIT_MAX;
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
@@ -92,7 +80,6 @@ impl Load {
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
                 .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
             let Some(limit) = exceeded.flatten() else {
-                *admitted_at = Some(Instant::now());
                 return Ok(());
             };
             if Instant::now() >= deadline {

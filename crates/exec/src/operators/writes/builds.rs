@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildReservation, BuildRound, Effect, Graph, IndexId, SchemaBuild};
-use samyama_memory::{Consumer, Reservation};
+use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
+use samyama_memory::Consumer;
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
@@ -49,16 +49,11 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
     graph.index_growth_bytes(effect).saturating_sub(freed_bytes)
 }
 
-struct BuildMemory(Reservation);
-
-impl BuildReservation for BuildMemory {
-    fn resize(&mut self, bytes: usize) {
-        self.0.resize(bytes);
-    }
-}
-
 fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
-    build.reserve(bytes, |bytes| memory.reserve(Consumer::IndexBuild, bytes).map(BuildMemory))
+    build.reserve(bytes, |bytes| {
+        let mut reservation = memory.reserve(Consumer::IndexBuild, bytes)?;
+        Ok(move |bytes| reservation.resize(bytes))
+    })
 }
 
 /// Reserves the memory that an effect will need in the populating indexes it affects.

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
+use std::time::{Duration, Instant};
 
 use super::content::{BuildTarget, BuiltContent};
 use crate::graph::size::property_bytes;
@@ -16,6 +17,8 @@ const LAG_BYTES_PER_ENTITY: u64 = 128;
 /// Updating an entity takes about as long as indexing this many in a scan.
 const SCANS_PER_UPDATE: usize = 8;
 const RESERVATION_BYTES_MIN: usize = 256 << 10;
+/// A memory check reads several files, and a build allocates only a few megabytes in this time.
+const CHECK_INTERVAL: Duration = Duration::from_millis(4);
 
 /// The population of an index, or the validation of a constraint.
 pub struct SchemaBuild {
@@ -33,24 +36,21 @@ pub struct SchemaBuild {
     unreserved_bytes: AtomicUsize,
 }
 
-/// Memory reserved for a build's entries, released on drop.
-pub trait BuildReservation: Send {
-    /// Changes the amount, even if that exceeds the limit.
-    fn resize(&mut self, bytes: usize);
-}
+/// Owns the memory reserved for a build's entries. Calling it changes the amount, even if that exceeds the limit.
+type Reservation = Box<dyn FnMut(usize) + Send>;
 
 /// The memory for entries that no round has allocated yet.
 #[derive(Default)]
 struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
-    current: Vec<Box<dyn BuildReservation>>,
-    later: Vec<Box<dyn BuildReservation>>,
+    current: Vec<Reservation>,
+    later: Vec<Reservation>,
 }
 
 impl Reservations {
     fn resize_current(&mut self, bytes: usize) {
         self.current.truncate(1);
-        self.current.iter_mut().for_each(|reservation| reservation.resize(bytes));
+        self.current.iter_mut().for_each(|resize| resize(bytes));
     }
 }
 
@@ -135,14 +135,20 @@ impl SchemaBuild {
         self.run_in(&self.shared, graph, proceed)
     }
 
-    /// Like [`SchemaBuild::run_round`], but stops at the first error of `check`, which is called often.
+    /// Like [`SchemaBuild::run_round`], but stops at the first error of `check`, which is called every few milliseconds.
     pub fn run_checked_round<E>(
         &self,
         graph: &Graph,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<Result<(), ApplyError>, E> {
-        let failure = Cell::new(None);
-        let round = self.run_round(graph, &|| check().map_err(|error| failure.set(Some(error))).is_ok());
+        let (failure, due_at) = (Cell::new(None), Cell::new(Instant::now()));
+        let round = self.run_round(graph, &|| {
+            if Instant::now() < due_at.get() {
+                return true;
+            }
+            let checked = check().map(|()| due_at.set(Instant::now() + CHECK_INTERVAL));
+            checked.map_err(|error| failure.set(Some(error))).is_ok()
+        });
         failure.into_inner().map_or(Ok(round.map(drop)), Err)
     }
 
@@ -241,7 +247,8 @@ impl SchemaBuild {
     }
 
     /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
-    pub fn reserve<R: BuildReservation + 'static, E>(
+    /// That returns a function that owns the memory and changes its amount.
+    pub fn reserve<R: FnMut(usize) + Send + 'static, E>(
         &self,
         bytes: usize,
         take: impl FnOnce(usize) -> Result<R, E>,

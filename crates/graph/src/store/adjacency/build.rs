@@ -69,21 +69,32 @@ impl Adjacency {
                 *adjacency.pages.get_mut(number) = page;
             }
         }
-        let (mut checked, mut inserted) = (Ok(()), 0_u64);
         if !crowded.is_empty() {
-            relationships.for_each(|id, ends| {
-                let (number, offset, neighbor) = locate(ends, direction);
-                if checked.is_ok() && crowded.contains(&number) {
-                    let node = NodeId(number * BUCKET_NODES as u64 + u64::from(offset));
-                    adjacency.insert(node, ends.type_id, Adjacent::new(neighbor, RelationshipId(id)));
-                    inserted += 1;
-                    if inserted.is_multiple_of(CHECK_INTERVAL) {
-                        checked = check();
-                    }
-                }
-            });
+            adjacency.insert_crowded(relationships, direction, &crowded, check)?;
         }
-        checked.map(|()| adjacency)
+        Ok(adjacency)
+    }
+
+    fn insert_crowded<E>(
+        &mut self,
+        relationships: &Relationships,
+        direction: Direction,
+        crowded: &FxHashSet<u64>,
+        check: &dyn Fn() -> Result<(), E>,
+    ) -> Result<(), E> {
+        let (mut checked, mut inserted) = (Ok(()), 0_u64);
+        relationships.for_each(|id, ends| {
+            let (number, offset, neighbor) = locate(ends, direction);
+            if checked.is_ok() && crowded.contains(&number) {
+                let node = NodeId(number * BUCKET_NODES as u64 + u64::from(offset));
+                self.insert(node, ends.type_id, Adjacent::new(neighbor, RelationshipId(id)));
+                inserted += 1;
+                if inserted.is_multiple_of(CHECK_INTERVAL) {
+                    checked = check();
+                }
+            }
+        });
+        checked
     }
 }
 
