@@ -78,12 +78,15 @@ pub trait StateMachine: Send + 'static {
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
 
-    /// Sets whether the state is being rebuilt from the disk. There are no readers meanwhile, so it can be
-    /// changed in place, and has to be published only afterwards.
+    /// Called before the state is rebuilt from the disk. There are no readers meanwhile, so it can be changed in
+    /// place, and has to be published only afterwards.
+    fn begin_recovery(&mut self) {}
+
+    /// Completes and publishes the rebuilt state. It may block.
     ///
     /// # Errors
-    /// The recovered state does not fit in memory.
-    fn set_recovering(&mut self, _is_recovering: bool) -> io::Result<()> {
+    /// The state does not fit in memory.
+    fn finish_recovery(&mut self) -> io::Result<()> {
         Ok(())
     }
 

@@ -110,9 +110,14 @@ impl StateMachine for ObservedMachine {
         outcomes
     }
 
-    fn set_recovering(&mut self, is_recovering: bool) -> std::io::Result<()> {
-        self.inner.set_recovering(is_recovering)?;
-        self.is_recovering = is_recovering;
+    fn begin_recovery(&mut self) {
+        self.inner.begin_recovery();
+        self.is_recovering = true;
+    }
+
+    fn finish_recovery(&mut self) -> std::io::Result<()> {
+        self.inner.finish_recovery()?;
+        self.is_recovering = false;
         self.report_state(true);
         Ok(())
     }

@@ -156,6 +156,40 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         assert log_bytes > MIB or log.index("database=small") < log.index("database=neo4j")
 
 
+def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
+    with Cluster(1) as cluster:
+        [node] = cluster.nodes
+        for _ in range(15):
+            run(node, GROW_INDEX)
+        run(node, TEXT_INDEX)
+        run(node, "STOP DATABASE neo4j WAIT", "system")
+        run(node, "START DATABASE neo4j", "system")
+        run(node, "CREATE DATABASE small WAIT", "system")
+        assert run(node, "SHOW DATABASE neo4j YIELD currentStatus", "system") == [["starting"]]
+        # The drop must wait for the load, which reads the files.
+        run(node, "DROP DATABASE neo4j WAIT", "system")
+        wait_until("the deletion", lambda: "deleted the data" in node.log_text(), TIMEOUT_S)
+        assert "ERROR" not in node.log_text()
+
+
+def test_the_memory_of_a_dropped_database_returns() -> None:
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        initial_bytes = sum(consumers(node).values())
+        # Every 500th string repeats, and so is interned.
+        grow = """UNWIND range(1, 20000) AS i WITH i, randomUUID() AS text
+            CREATE (:Text {text: text, again: CASE WHEN i % 500 = 0 THEN text END})"""
+        for _ in range(60):
+            run(node, grow)
+        grown_bytes = sum(consumers(node).values()) - initial_bytes
+        run(node, "DROP DATABASE neo4j WAIT", "system")
+
+        def has_returned() -> bool:
+            return sum(consumers(node).values()) - initial_bytes < grown_bytes / 4
+
+        wait_until("the memory to return", has_returned, TIMEOUT_S)
+
+
 def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
     with Cluster(1, settings={"raft": {"snapshot_log_bytes": 4 * MIB}}) as cluster:
         [node] = cluster.nodes

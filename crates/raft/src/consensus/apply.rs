@@ -349,9 +349,9 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(self.check)?.0,
             _ => return Err(io::Error::other("the snapshot has no content")),
         };
+        self.wait_for_other_replicas().await;
         // The old state is dropped first, so that the node never needs memory for both. From here on an error
         // stops the node.
-        self.wait_for_other_replicas().await;
         drop(self.build_lock.lock().await);
         self.inner.with_pooled::<T, _>(|machine| machine.release()).await?;
         let source = file.clone();

@@ -93,7 +93,7 @@ pub(crate) async fn replay_log<T: Runtime>(
         (None, Some(reason)) => io::Error::other(reason.clone()),
         (None, None) => error,
     })?;
-    machine.inner.with_pooled::<T, _>(|machine| machine.set_recovering(false)).await?
+    machine.inner.with_pooled::<T, _>(|machine| machine.finish_recovery()).await?
 }
 
 /// Streams the committed entries into the machine. openraft would read 64 at once, however large they are.

@@ -71,6 +71,18 @@ pub(crate) struct PartialSnapshot {
     unsynced: usize,
 }
 
+/// Returns the size of the newest finished snapshot in a directory, or 0 if there is none.
+pub(crate) fn newest_bytes(disk: &dyn Disk) -> io::Result<u64> {
+    finished_names(disk)?.first().map_or(Ok(0), |name| disk.open(name)?.len())
+}
+
+fn finished_names(disk: &dyn Disk) -> io::Result<Vec<String>> {
+    let mut names = disk.list()?;
+    names.retain(|name| name.starts_with("snap-") && !name.contains('.'));
+    names.reverse();
+    Ok(names)
+}
+
 impl SnapshotStore {
     /// Opens the store. Removes snapshots that were not finished before the last stop, and makes the others
     /// durable.
@@ -131,10 +143,7 @@ impl SnapshotStore {
 
     /// Returns the names of the finished snapshots, newest first.
     fn names(&self) -> io::Result<Vec<String>> {
-        let mut names = self.disk.list()?;
-        names.retain(|name| name.starts_with("snap-") && !name.contains('.'));
-        names.reverse();
-        Ok(names)
+        finished_names(&*self.disk)
     }
 
     /// Writes a snapshot. When it is durable and has passed `check`, all older ones except its predecessor are
@@ -234,11 +243,8 @@ impl SnapshotStore {
 
     /// Records the size of the newest snapshot, and returns the names of all, newest first.
     fn record_newest(&self) -> io::Result<Vec<String>> {
-        let names = self.names()?;
-        if let Some(name) = names.first() {
-            self.newest_bytes.store(self.disk.open(name)?.len()?, Ordering::Relaxed);
-        }
-        Ok(names)
+        self.newest_bytes.store(newest_bytes(&*self.disk)?, Ordering::Relaxed);
+        self.names()
     }
 
     /// Returns the newest snapshot and its header.

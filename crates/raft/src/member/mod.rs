@@ -121,7 +121,7 @@ impl<T: Runtime> Member<T> {
         };
         let startup = Arc::clone(&environment.startup);
         startup.begin(StartupStep::ReadSnapshot, snapshots.as_ref().map_or(0, SnapshotStore::newest_bytes));
-        machine.set_recovering(true)?;
+        machine.begin_recovery();
         let machine = initial_state::<T>(machine, snapshots.as_ref(), &log, &config, group).await?;
         let (machine, history) = open_history::<T>(machine, environment.history).await?;
         let mut settings = crate::consensus::config::build(&config).map_err(io::Error::other)?;

@@ -15,6 +15,7 @@
 //! - [`records`]: the file with the state of each replica.
 //! - [`tombstone`]: the state retained for a deleted replica, and how the leader confirms a removal.
 //! - [`reconcile`]: the task that opens, closes and deletes replicas. It is the only owner of that file.
+//! - [`loads`]: the replicas that are being opened, and which may overtake another.
 //! - [`rebalance`]: the task that moves groups to their desired nodes.
 //! - [`reports`]: replica status reports between nodes.
 //! - [`compare`]: the task that compares fingerprints with other members.
@@ -28,6 +29,7 @@
 mod announce;
 mod compare;
 mod decommission;
+mod loads;
 mod rebalance;
 mod rebuild;
 mod reconcile;
@@ -46,6 +48,7 @@ use openraft::AsyncRuntime;
 use parking_lot::Mutex;
 use samyama_base::watch;
 
+use crate::consensus::snapshots;
 use crate::disk::Disk;
 use crate::groups::Groups;
 use crate::limits::LOG_CLOSE_TIMEOUT;
@@ -115,11 +118,6 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
 
-    /// Returns the size of a replica's snapshot at startup. Small replicas open first.
-    fn stored_bytes(&self, _group: GroupId) -> u64 {
-        0
-    }
-
     /// Returns false if a replica ran out of memory, and too little has been freed since.
     fn may_fit_now(&self, _group: GroupId) -> bool {
         true
@@ -182,7 +180,7 @@ struct ReplicaManager<T: Runtime> {
     router: Groups,
     disks: Arc<dyn GroupDisks>,
     host: Arc<dyn ReplicaHost<T>>,
-    /// The members of the open replicas. Only the reconciler changes this.
+    /// The members of the open replicas. Only the reconciler and its loads change this.
     open: Mutex<BTreeMap<GroupId, Member<T>>>,
     /// The state of each replica that this node has. Only the reconciler changes this.
     states: Mutex<BTreeMap<GroupId, ReplicaStatus>>,
@@ -372,6 +370,13 @@ impl<T: Runtime> ReplicaManager<T> {
             return Err(io::Error::other("the node is stopping"));
         }
         offloaded::<T, _>(move || (work(), guard).0).await?
+    }
+
+    /// Returns the size of the snapshot and the log of a closed replica. Opening it reports any I/O error.
+    async fn stored_bytes(&self, group: GroupId) -> u64 {
+        let disks = Arc::clone(&self.disks);
+        let snapshot_bytes = self.run_disk_io(move || snapshots::newest_bytes(&*disks.open(group)?)).await;
+        snapshot_bytes.unwrap_or(0) + self.environment.log.closed_bytes(group)
     }
 
     fn desired(&self) -> DesiredState {

@@ -15,6 +15,7 @@ use openraft::AsyncRuntime;
 use tokio::sync::oneshot;
 use tracing::Instrument;
 
+use super::loads::Loads;
 use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, DesiredGroup, DesiredState, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
 use crate::consensus::apply::apply_panic_message;
@@ -39,6 +40,8 @@ struct Reconciler<T: Runtime> {
     /// The content of the `REPLICAS` file.
     records: ReplicaRecords,
     open: BTreeMap<GroupId, OpenReplica<T>>,
+    /// Nothing else is done to these replicas until they have loaded.
+    loads: Loads<T>,
     failures: BTreeMap<GroupId, Failure>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
@@ -88,7 +91,8 @@ pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
     let (open, failures, erased, preserve_retry_at) = Default::default();
-    let mut reconciler = Reconciler { node, records, open, failures, erased, preserve_retry_at };
+    let mut reconciler =
+        Reconciler { node, records, open, loads: Loads::new(), failures, erased, preserve_retry_at };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -117,6 +121,10 @@ impl<T: Runtime> Reconciler<T> {
             tracing::warn!("could not record the quarantine of `system` yet: {error}");
         }
         let desired = self.node.desired();
+        for (group, opened) in self.loads.take_finished() {
+            let span = desired.groups.get(&group).map_or_else(tracing::Span::none, span);
+            self.finish_opening(group, opened).instrument(span).await;
+        }
         for group in self.dropped(&desired) {
             let is_abandoned = desired.abandoned.contains(&(group, self.node.id()));
             match self.drop_group(group, is_abandoned).await {
@@ -128,19 +136,13 @@ impl<T: Runtime> Reconciler<T> {
         if let Err(error) = self.record_new_groups(&desired).await {
             tracing::warn!("could not open new databases yet: {error}");
         }
-        let mut groups: Vec<_> = desired.groups.iter().collect();
-        groups.sort_by_cached_key(|(group, _)| {
-            let bytes =
-                self.node.host.stored_bytes(**group) + self.node.environment.log.closed_bytes(**group);
-            (self.phase(**group) == Some(&Phase::Closed), bytes)
-        });
-        for (group, database) in groups {
-            if let Err(error) = self.open_or_close(*group, database).instrument(span(database)).await {
-                tracing::warn!(database = %database.name, "could not record the replica state yet: {error}");
-            }
-            self.publish(*group, database);
+        for (group, database) in &desired.groups {
+            self.update(*group, database).await;
         }
-        self.node.is_loaded.send_replace(true);
+        self.open_due(&desired).await;
+        if self.loads.is_empty() {
+            self.node.is_loaded.send_replace(true);
+        }
         self.create_missing_replicas(&desired).await;
         self.delete_removed(&desired).await;
         self.copy_stopped(&desired).await;
@@ -230,8 +232,18 @@ impl<T: Runtime> Reconciler<T> {
         Ok(())
     }
 
-    /// Opens the local replica if its database is running, and closes it otherwise.
-    async fn open_or_close(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
+    /// Closes a replica that must not run, and records and publishes its state.
+    async fn update(&mut self, group: GroupId, desired: &DesiredGroup) {
+        if self.loads.contains(group) {
+            return;
+        }
+        if let Err(error) = self.close_if_due(group, desired).instrument(span(desired)).await {
+            tracing::warn!(database = %desired.name, "could not record the replica state yet: {error}");
+        }
+        self.publish(group, desired);
+    }
+
+    async fn close_if_due(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
         if let Some(reason) = self.open.get(&group).and_then(OpenReplica::failure)
             && reason == LOST_WRITES
         {
@@ -244,37 +256,71 @@ impl<T: Runtime> Reconciler<T> {
                 self.close(group).await;
             }
             Some(Phase::InitialMember | Phase::Member | Phase::Closed) => {
-                self.open_with_backoff(group, desired).await
+                if let Some(reason) = self.open.get(&group).and_then(OpenReplica::failure) {
+                    self.fail(group, reason, false).await;
+                }
             }
             Some(Phase::Removed | Phase::Discarded(_)) => self.erase(group).await?,
             Some(Phase::Quarantined(_) | Phase::SoleCopy) | None => {}
         }
+        let is_held_back = desired.is_stopped || self.failures.contains_key(&group);
         match (self.phase(group), self.open.contains_key(&group)) {
-            (Some(Phase::Member), false) => self.set_phase(group, Phase::Closed).await,
+            (Some(Phase::Member), false) if is_held_back => self.set_phase(group, Phase::Closed).await,
             (Some(Phase::Closed), true) => self.set_phase(group, Phase::Member).await,
             _ => Ok(()),
         }
     }
 
-    /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
-    async fn open_with_backoff(&mut self, group: GroupId, desired: &DesiredGroup) {
-        let is_waiting = !self.open.contains_key(&group)
-            && self
-                .failures
-                .get(&group)
-                .is_some_and(|failure| !self.node.host.may_fit_now(group) || failure.retry_at > T::now());
-        let failure = match self.open.get(&group) {
-            Some(open) => open.failure().map(|reason| (reason, false)),
-            None if is_waiting => return,
-            None => {
-                self.publish(group, desired);
-                self.open(group, desired)
-                    .await
-                    .err()
-                    .map(|error| (format!("it cannot be opened: {error}"), is_corruption(&error)))
+    /// Returns whether a replica should be opened, which it is not if that failed recently.
+    fn is_due(&self, group: GroupId, desired: &DesiredGroup) -> bool {
+        matches!(self.phase(group), Some(Phase::InitialMember | Phase::Member | Phase::Closed))
+            && !(desired.is_stopped || self.open.contains_key(&group) || self.loads.contains(group))
+            && !self.node.requests.lock().quarantine.contains_key(&group)
+            && (self.failures.get(&group))
+                .is_none_or(|failure| self.node.host.may_fit_now(group) && failure.retry_at <= T::now())
+    }
+
+    /// Opens replicas, the smallest first. At startup, those that were serving get their memory before the others.
+    async fn open_due(&mut self, desired: &DesiredState) {
+        let mut due = Vec::new();
+        for (group, database) in
+            desired.groups.iter().filter(|(group, database)| self.is_due(**group, database))
+        {
+            let was_closed = self.phase(*group) == Some(&Phase::Closed);
+            due.push(((was_closed, self.node.stored_bytes(*group).await), *group, database));
+        }
+        due.sort_by_key(|(rank, ..)| *rank);
+        for ((_, stored_bytes), group, database) in due {
+            if self.loads.is_empty() || *self.node.is_loaded.borrow() && self.loads.may_overtake(stored_bytes)
+            {
+                self.open(group, stored_bytes, database).instrument(span(database)).await;
+                self.update(group, database).await;
             }
+        }
+    }
+
+    async fn open(&mut self, group: GroupId, stored_bytes: u64, desired: &DesiredGroup) {
+        let record = self.records.groups.get(&group).cloned().unwrap_or_default();
+        let open = Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone());
+        if let Some(opened) = self.loads.start(Arc::clone(&self.node), (group, stored_bytes), open).await {
+            self.finish_opening(group, opened).await;
+        }
+    }
+
+    async fn finish_opening(&mut self, group: GroupId, opened: io::Result<Member<T>>) {
+        let formed = async {
+            let member = opened?;
+            self.open
+                .insert(group, OpenReplica { member: member.clone(), since: T::now(), is_served: false });
+            member.form_cluster().await
         };
-        let Some((reason, is_corrupt)) = failure else { return };
+        if let Err(error) = formed.await {
+            self.fail(group, format!("it cannot be opened: {error}"), is_corruption(&error)).await;
+        }
+    }
+
+    /// Closes a replica, and schedules the next attempt to open it.
+    async fn fail(&mut self, group: GroupId, reason: String, is_corrupt: bool) {
         self.node.quarantines.fetch_add(1, Ordering::Relaxed);
         if self.open.get(&group).is_some_and(|open| T::now() - open.since > RETRY_INTERVAL_MAX) {
             self.failures.remove(&group);
@@ -286,34 +332,6 @@ impl<T: Runtime> Reconciler<T> {
             self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.delay));
         self.failures
             .insert(group, Failure { reason: reason.into(), is_corrupt, delay, retry_at: T::now() + delay });
-    }
-
-    async fn open(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
-        let node = Arc::clone(&self.node);
-        let disks = Arc::clone(&node.disks);
-        let (snapshots, history) =
-            self.node.run_disk_io(move || Ok((disks.open(group)?, disks.open_history(group)?))).await?;
-        let machine = node.host.create(group);
-        let mut config = node.system.inner.config.clone();
-        let is_listed = desired.initial_members.contains_key(&config.node_id);
-        let is_initial_member =
-            self.phase(group) == Some(&Phase::InitialMember) && (is_listed || machine.is_seeded());
-        // `members` also has this node's current address, which may differ from the one among the initial
-        // members.
-        let local = config.members.remove_entry(&config.node_id);
-        config.members = local.into_iter().collect();
-        config.joins = None;
-        let mut environment =
-            node.environment.for_group(Some(snapshots), is_initial_member).with_history(history);
-        environment.initial_members =
-            (is_initial_member && is_listed).then(|| desired.initial_members.clone());
-        environment.removed_by = self.tombstone(group).map(|tombstone| tombstone.removed_by);
-        environment.is_node_loaded = Some(node.is_loaded.subscribe());
-        let member = Member::open(config, group, machine, environment).await?;
-        node.open.lock().insert(group, member.clone());
-        node.router.add(&member);
-        self.open.insert(group, OpenReplica { member: member.clone(), since: T::now(), is_served: false });
-        member.form_cluster().await
     }
 
     async fn close(&mut self, group: GroupId) {
@@ -359,7 +377,8 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
-    /// Opens an empty replica of each group that should have one here. The group's leader adds it.
+    /// Creates an empty replica of each group that should have one here. The next round opens it, and the group's leader
+    /// adds it.
     async fn create_missing_replicas(&mut self, desired: &DesiredState) {
         if !desired.groups.iter().any(|(group, database)| self.is_missing(*group, database)) {
             return;
@@ -370,7 +389,7 @@ impl<T: Runtime> Reconciler<T> {
                 continue;
             }
             match self.create_empty(*group).await {
-                Ok(()) => self.open_with_backoff(*group, database).instrument(span(database)).await,
+                Ok(()) => self.node.requested.send_replace(()),
                 Err(error) => {
                     tracing::warn!(database = %database.name, "could not create the local replica yet: {error}")
                 }
@@ -420,7 +439,9 @@ impl<T: Runtime> Reconciler<T> {
         };
         let damaged = desired.groups.keys().copied().filter(is_damaged).filter(is_quarantined);
         rebuilds.extend(damaged.filter(|group| node.may_rebuild_automatically(*group)));
-        rebuilds.retain(|group| !matches!(self.phase(*group), Some(Phase::Discarded(_))));
+        rebuilds.retain(|group| {
+            !matches!(self.phase(*group), Some(Phase::Discarded(_))) && !self.loads.contains(*group)
+        });
         let is_removable = |(group, database): &(&GroupId, &DesiredGroup)| {
             rebuilds.contains(group) || self.open.contains_key(group) && !database.includes(node.id())
         };
@@ -498,6 +519,9 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Returns false if that has to wait.
     async fn drop_group(&mut self, group: GroupId, is_abandoned: bool) -> io::Result<bool> {
+        if self.loads.contains(group) {
+            return Ok(false);
+        }
         self.close(group).await;
         // What may be the only copy of acknowledged writes is never deleted.
         let reason_to_keep = match self.phase(group) {

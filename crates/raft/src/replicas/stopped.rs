@@ -144,7 +144,7 @@ pub fn replay_entries(
     entries: &[LogEntry],
     machine: &mut dyn StateMachine,
 ) -> io::Result<()> {
-    machine.set_recovering(true)?;
+    machine.begin_recovery();
     if let Some(input) = snapshot {
         let (_, header) = read_header(input)?;
         machine.install(machine.decode_snapshot()(input)?, header.last.map(|id| id.index));

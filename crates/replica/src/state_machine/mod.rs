@@ -61,7 +61,7 @@ pub struct Machine {
     /// Set while [`ReplicaState`] is being changed. A panic in that time cannot be undone.
     is_publishing: bool,
     is_seeded: bool,
-    /// See [`StateMachine::set_recovering`]. A published view would make each batch copy the pages that it
+    /// See [`StateMachine::begin_recovery`]. A published view would make each batch copy the pages that it
     /// changes, which can double the memory of a graph.
     is_recovering: bool,
     /// None unless this is the database `system`.
@@ -462,7 +462,11 @@ impl StateMachine for Machine {
         results
     }
 
-    fn set_recovering(&mut self, is_recovering: bool) -> io::Result<()> {
+    fn begin_recovery(&mut self) {
+        self.is_recovering = true;
+    }
+
+    fn finish_recovery(&mut self) -> io::Result<()> {
         // At startup, build the indexes created by the log as well as those in the snapshot. They may have
         // been online for days.
         for (_, build) in self.state.view.populations() {
@@ -471,10 +475,8 @@ impl StateMachine for Machine {
             build.set_ready(&self.state.view);
         }
         self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
-        if self.is_recovering {
-            self.admit(Demand::None)?;
-        }
-        (self.is_recovering, self.recovered_bytes) = (is_recovering, self.state.view.total_bytes());
+        self.admit(Demand::None)?;
+        (self.is_recovering, self.recovered_bytes) = (false, self.state.view.total_bytes());
         self.publish();
         Ok(())
     }

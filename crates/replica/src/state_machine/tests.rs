@@ -309,7 +309,9 @@ fn recovery_copies_no_pages_and_publishes_only_at_its_end() {
     let copied_bytes = |is_recovering: bool| {
         let replica = ReplicaState::new();
         let mut machine = Machine::new(Arc::clone(&replica), false);
-        machine.set_recovering(is_recovering).expect("it has no limit");
+        if is_recovering {
+            machine.begin_recovery();
+        }
         let nodes = (0..20_000).flat_map(transaction).collect();
         machine.apply(vec![committed(1, LEADER, entry(EPOCH, 1, &[label(), nodes]))]);
         let before = replica.allocated_bytes();
@@ -317,7 +319,7 @@ fn recovery_copies_no_pages_and_publishes_only_at_its_end() {
         let _pinned = machine.pin_state();
         machine.apply(vec![committed(2, LEADER, entry(EPOCH, 3, &[scattered]))]);
         assert_eq!(replica.published().index, if is_recovering { 0 } else { 2 });
-        machine.set_recovering(false).expect("it has no limit");
+        machine.finish_recovery().expect("it has no limit");
         assert_eq!((replica.published().index, replica.published().view.node_count()), (2, 19_800));
         replica.allocated_bytes() - before
     };

@@ -2,7 +2,6 @@
 //! desired state and exposes replicas to clients once they join their groups.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -28,18 +27,10 @@ pub struct DatabaseHost {
     config: Arc<Config>,
     memory: Arc<MemoryPool>,
     serving: Handle,
-    stored_bytes: BTreeMap<GroupId, u64>,
     /// The last attempt to load each replica, while it is open or lacks memory.
     loads: Mutex<BTreeMap<GroupId, Arc<Load>>>,
     /// The state of each open replica, whether clients can use it or not.
     states: Mutex<BTreeMap<GroupId, Arc<ReplicaState>>>,
-}
-
-/// Returns the size of a group's largest snapshot, or 0 if it has none.
-fn snapshot_bytes(config: &Config, group: GroupId) -> u64 {
-    let directory = Path::new(&config.node.data_directory).join(format!("groups/{group}/snapshots"));
-    let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    files.filter_map(|file| Some(file.metadata().ok()?.len())).max().unwrap_or(0)
 }
 
 impl DatabaseHost {
@@ -49,9 +40,7 @@ impl DatabaseHost {
 
     /// Must be called on the serving runtime.
     pub fn new(node_context: &Arc<NodeContext>, config: Arc<Config>) -> Self {
-        let size = |record: &Arc<DatabaseRecord>| (record.group, snapshot_bytes(&config, record.group));
         Self {
-            stored_bytes: node_context.catalog().standard_databases().map(size).collect(),
             node_context: Arc::downgrade(node_context),
             catalog: Arc::clone(node_context.shared_catalog()),
             config,
@@ -96,10 +85,6 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes));
         self.loads.lock().insert(group, Arc::clone(&load));
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
-    }
-
-    fn stored_bytes(&self, group: GroupId) -> u64 {
-        self.stored_bytes.get(&group).copied().unwrap_or(0)
     }
 
     fn may_fit_now(&self, group: GroupId) -> bool {
