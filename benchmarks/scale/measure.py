@@ -105,12 +105,17 @@ def snapshot(cluster: Cluster) -> Figures:
         run(cluster, "CREATE (n) DELETE n")
         wait_until("a snapshot", lambda: node.status().snapshot_index > applied, TIMEOUT_S)
 
-    wait_until("a running snapshot", lambda: not any(node.directory.rglob("snap-*.tmp")), TIMEOUT_S)
     applied = node.status().applied_index
-    entries = applied - node.status().snapshot_index + 3
-    cluster.settings["raft"] = {"snapshot_log_entries": entries, "snapshot_log_percent": 0}
-    cluster.write_config(node)
     node.stop(TIMEOUT_S)
+    # The status lags behind the files, which are named by their last index.
+    files = node.directory.glob("data/groups/1/snapshots/snap-*")
+    covered = max(int(file.name.split("-")[1], 16) for file in files if not file.suffix)
+    cluster.settings["raft"] = {
+        "snapshot_log_entries": applied - covered + 3,
+        "snapshot_log_bytes": 1 << 40,
+        "snapshot_log_percent": 0,
+    }
+    cluster.write_config(node)
     start_and_query(node)
     run(cluster, *2 * ["CREATE (n) DELETE n"])
     yield "snapshot, s", timed(write_and_wait)
