@@ -12,7 +12,7 @@ use crate::{MemoryPool, meter};
 
 /// A database of this size always opens, so that a full node keeps serving its small ones.
 pub const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
-/// How long a load waits for memory to be freed, such as the graph that it replaces.
+/// How long it takes for a graph to be freed, such as the one that a load replaces.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MIB: u64 = 1 << 20;
@@ -37,8 +37,8 @@ pub struct Load {
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
     checks_if_alone: AtomicU64,
-    /// The node's usage and the demand, if that did not fit. It is 0 if the usage included another load.
-    rejected_bytes: OnceLock<u64>,
+    /// When it did not fit, and the node's usage plus the demand. That is 0 if the usage included another load.
+    rejection: OnceLock<(Instant, u64)>,
     /// The part of that which was the database's.
     needed_bytes: OnceLock<u64>,
 }
@@ -51,7 +51,7 @@ impl Load {
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             others_bytes: stored_bytes(pool).into(),
             checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
-            rejected_bytes: OnceLock::new(),
+            rejection: OnceLock::new(),
             needed_bytes: OnceLock::new(),
         }
     }
@@ -83,7 +83,7 @@ impl Load {
                 return Ok(());
             };
             if Instant::now() >= deadline {
-                self.rejected_bytes.get_or_init(|| if is_alone { total_bytes } else { 0 });
+                self.rejection.get_or_init(|| (Instant::now(), if is_alone { total_bytes } else { 0 }));
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
                      memory, or stop another database. No data was lost",
@@ -96,16 +96,19 @@ impl Load {
     }
 
     pub fn is_rejected(&self) -> bool {
-        self.rejected_bytes.get().is_some()
+        self.rejection.get().is_some()
     }
 
     /// Returns whether another attempt could succeed. A futile one would make the other databases reject writes
     /// while it lasts.
     ///
-    /// The first call should come soon after the database was freed. That shows its size, even if others grew while
-    /// it loaded.
+    /// Call it regularly. The usage just after the database was freed shows its size, even if others grew while it
+    /// loaded.
     pub fn may_fit_now(&self) -> bool {
-        let Some(rejected_bytes) = self.rejected_bytes.get() else { return true };
+        let Some((rejected_at, rejected_bytes @ 1..)) = self.rejection.get() else { return true };
+        if rejected_at.elapsed() < WAIT_MAX {
+            return false;
+        }
         let others_bytes = stored_bytes(&self.pool);
         let needed_bytes = *self.needed_bytes.get_or_init(|| {
             rejected_bytes.saturating_sub(others_bytes.max(self.others_bytes.load(Ordering::Relaxed)))
