@@ -84,7 +84,7 @@ impl StoreBuilder<Cfg<Tokio>, LogStore<Tokio>, Machine<Tokio>, TempDir> for Suit
             #[cfg(feature = "rocksdb")]
             Kind::RocksDb => {
                 let path = directory.path().join("log");
-                let (found, backend) = crate::log::rocks::RocksLog::open(&path, &[7; 24], true, 100).unwrap();
+                let (found, backend) = crate::log::rocks::RocksLog::open(&path, &[7; 24], true).unwrap();
                 let (node, writer) = crate::log::NodeLog::with_backend(found, Box::new(backend), 100);
                 writer.spawn();
                 node.group(crate::GroupId::SYSTEM).unwrap()

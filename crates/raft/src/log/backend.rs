@@ -6,7 +6,7 @@
 //! [`NodeLog::with_backend`](super::NodeLog::with_backend). The default backend is the segment files of
 //! [`super::segments`]. With the feature `rocksdb` there is a second one, in `super::rocks`.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
@@ -89,31 +89,13 @@ pub struct Recovered {
     pub repair: Option<Repair>,
 }
 
-/// The recovered log of one group.
+/// The recovered log of one group. Its entries stay on disk, because the group may never be opened.
 #[derive(Debug, Default)]
 pub struct RecoveredGroup {
     /// All entries after the last purged one, without a gap.
     pub entry_index: EntryIndex,
-    /// The newest entries. The others can be read from the disk.
-    pub tail: VecDeque<LogEntry>,
-    /// Bytes of the payloads in `tail`.
-    pub tail_bytes: usize,
     pub vote: Option<Vote>,
     pub committed: Option<LogId>,
-}
-
-impl RecoveredGroup {
-    /// Adds the next entry. Old entries leave `tail` if its payloads have more than `memory_bytes_max` bytes.
-    pub(super) fn push(&mut self, entry: LogEntry, memory_bytes_max: usize) {
-        self.entry_index.push(entry.id, entry.payload.len());
-        self.tail_bytes += entry.payload.len();
-        self.tail.push_back(entry);
-        while self.tail_bytes > memory_bytes_max
-            && let Some(oldest) = self.tail.pop_front()
-        {
-            self.tail_bytes -= oldest.payload.len();
-        }
-    }
 }
 
 /// The location and size of a torn tail that was truncated.

@@ -69,16 +69,12 @@ pub(super) struct GroupState {
 
 impl GroupState {
     pub(super) fn new(found: RecoveredGroup) -> Self {
-        let RecoveredGroup { entry_index, tail, tail_bytes, vote, committed } = found;
-        GroupState { entry_index, tail, tail_bytes, vote, committed, ..GroupState::default() }
+        let RecoveredGroup { entry_index, vote, committed } = found;
+        GroupState { entry_index, vote, committed, ..GroupState::default() }
     }
 
     pub(super) fn bytes(&self) -> u64 {
         self.entry_index.bytes()
-    }
-
-    pub(super) fn tail_bytes(&self) -> usize {
-        self.tail_bytes
     }
 
     /// Returns the index of the first entry in memory, or of the next one if there is none.

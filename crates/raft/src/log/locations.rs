@@ -15,6 +15,8 @@ use crate::{GroupId, LogIndex};
 
 /// The number of bytes that are read from a segment with one call, unless an entry is larger.
 const READ_BYTES: u64 = 1 << 20;
+/// Entries that are further apart are read separately. Otherwise each of many groups would read the whole log.
+const GAP_BYTES_MAX: u64 = 16 << 10;
 
 /// The location of an entry: the number of its segment, its offset there in units of [`ALIGN_BYTES`], and its
 /// size.
@@ -28,6 +30,10 @@ struct Location {
 impl Location {
     fn offset(self) -> u64 {
         u64::from(self.unit) * ALIGN_BYTES as u64
+    }
+
+    fn end(self) -> u64 {
+        self.offset() + u64::from(self.bytes)
     }
 }
 
@@ -218,8 +224,16 @@ impl EntryReader for Locations {
         let positions = self.0.lock().find(group, range.clone());
         let mut window = Window::default();
         let mut entries = Vec::with_capacity(positions.len());
-        for (index, (location, segment)) in range.zip(positions) {
-            let entry = window.entry(location, &segment).map_err(|error| {
+        let is_near = |(a, _): &(Location, _), (b, _): &(Location, _)| {
+            a.segment == b.segment && b.offset() <= a.end() + GAP_BYTES_MAX
+        };
+        let with_run_ends = positions.chunk_by(is_near).flat_map(|run| {
+            let run_end = run.last().map(|(last, _)| last.end());
+            run.iter().map(move |position| (position, run_end))
+        });
+        for (index, ((location, segment), run_end)) in range.zip(with_run_ends) {
+            window.read_ahead_until = run_end;
+            let entry = window.entry(*location, segment).map_err(|error| {
                 let message = format!("entry {index} of Raft group {group} cannot be read back: {error}");
                 io::Error::new(error.kind(), message)
             })?;
@@ -239,6 +253,8 @@ struct Window {
     segment: u32,
     offset: u64,
     bytes: Vec<u8>,
+    /// The offset beyond which nothing is needed, if it is known.
+    read_ahead_until: Option<u64>,
 }
 
 impl Window {
@@ -262,7 +278,8 @@ impl Window {
         let offset = location.offset();
         let end = self.offset + self.bytes.len() as u64;
         if location.segment != self.segment || offset < self.offset || offset + len as u64 > end {
-            let until = segment.file.len()?.min(offset + READ_BYTES.max(len as u64));
+            let wanted = self.read_ahead_until.unwrap_or(u64::MAX).min(offset + READ_BYTES);
+            let until = segment.file.len()?.min(wanted.max(offset + len as u64));
             self.bytes.resize(until.saturating_sub(offset) as usize, 0);
             segment.file.read_exact_at(&mut self.bytes, offset)?;
             (self.segment, self.offset) = (location.segment, offset);

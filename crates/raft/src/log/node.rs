@@ -129,8 +129,6 @@ impl NodeLog {
         memory_bytes_max: usize,
     ) -> (NodeLog, WriterLoop) {
         let groups = recovered.groups.into_iter().map(|(group, found)| (group, Some(GroupState::new(found))));
-        let groups: BTreeMap<_, _> = groups.collect();
-        let tail_bytes = groups.values().flatten().map(GroupState::tail_bytes).sum();
         let (sender, queue) = channel();
         let (wakeup, is_closing) = (Arc::new(Notify::new()), Arc::<AtomicBool>::default());
         let marks = CommitMarks::default();
@@ -142,9 +140,9 @@ impl NodeLog {
             sent: AtomicU64::new(0),
             metrics: backend.metrics(),
             reader: Some(backend.reader()),
-            groups: Mutex::new(groups),
+            groups: Mutex::new(groups.collect()),
             memory_bytes_max,
-            tail_bytes: AtomicUsize::new(tail_bytes),
+            tail_bytes: AtomicUsize::new(0),
         };
         (NodeLog { shared: Arc::new(shared) }, WriterLoop::new(backend, queue, wakeup, marks, is_closing))
     }
@@ -187,8 +185,7 @@ impl NodeLog {
                 groups.insert(group, None);
                 return Err(io::Error::other(format!("the log of Raft group {group} is open")));
             }
-            Some(Some(state)) => {
-                self.shared.tail_bytes.fetch_sub(state.tail_bytes(), Ordering::Relaxed);
+            Some(Some(_)) => {
                 // A commit mark written after this record would resurrect the group.
                 self.shared.marks.lock().remove(&group);
                 let records = vec![LogRecord::DropGroup];

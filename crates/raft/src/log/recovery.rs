@@ -63,7 +63,7 @@ pub(super) fn open(
     owner: [u8; 24],
     options: LogOptions,
 ) -> Result<(Recovered, Segments), CorruptionError> {
-    let log_scan = read(&*disk, &owner, options)?;
+    let log_scan = read(&*disk, &owner)?;
     let io_error = |source| CorruptionError::Io { file: disk.describe(""), source };
     let (recovered, position) = match log_scan {
         None => {
@@ -115,14 +115,14 @@ struct NewestSegment {
 }
 
 /// Reads all segments and checks them. Returns None if the directory is new.
-fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option<LogScan>, CorruptionError> {
+fn read(disk: &dyn Disk, owner: &[u8; 24]) -> Result<Option<LogScan>, CorruptionError> {
     let names = disk.list().map_err(|source| CorruptionError::Io { file: disk.describe(""), source })?;
     let first_sequences: Vec<u64> = names.iter().filter_map(|name| segment::parse_name(name)).collect();
     let (Some(&oldest), Some(&newest)) = (first_sequences.first(), first_sequences.last()) else {
         return Ok(None);
     };
     let mut log_scan = LogScan {
-        replay: Replay::new(options.memory_bytes_max),
+        replay: Replay::default(),
         contents: Contents::default(),
         first_segments: BTreeMap::new(),
         sequence: oldest,

@@ -9,10 +9,9 @@ use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
 /// The replay state of all groups seen so far.
+#[derive(Default)]
 pub(super) struct Replay {
     groups: BTreeMap<GroupId, GroupReplay>,
-    /// See [`LogOptions::memory_bytes_max`](super::LogOptions).
-    memory_bytes_max: usize,
 }
 
 #[derive(Default)]
@@ -24,10 +23,6 @@ struct GroupReplay {
 }
 
 impl Replay {
-    pub(super) fn new(memory_bytes_max: usize) -> Self {
-        Replay { groups: BTreeMap::new(), memory_bytes_max }
-    }
-
     /// Returns the records that advance a group from its replayed state to `state`, across missing segments.
     ///
     /// If the last entry of `state` was read, all earlier ones match too, because equal log ids mean equal
@@ -81,7 +76,7 @@ impl Replay {
             LogRecord::State { state, .. } => GroupReplay::from_checkpoint(*state),
             _ => GroupReplay::default(),
         });
-        replay.apply(record, self.memory_bytes_max);
+        replay.apply(record);
     }
 
     /// Returns a group that needs entries from a missing segment.
@@ -138,29 +133,19 @@ impl GroupReplay {
         replay
     }
 
-    fn apply(&mut self, record: LogRecord, memory_bytes_max: usize) {
-        let recovered = &mut self.recovered;
+    fn apply(&mut self, record: LogRecord) {
+        let entry_index = &mut self.recovered.entry_index;
         match record {
-            LogRecord::Entry(entry) => recovered.push(entry, memory_bytes_max),
+            LogRecord::Entry(entry) => entry_index.push(entry.id, entry.payload.len()),
             LogRecord::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
                 self.missing_until = self.missing_until.min(from);
-                recovered.entry_index.truncate(from);
-                while let Some(newest) = recovered.tail.pop_back_if(|entry| entry.id.index >= from) {
-                    recovered.tail_bytes -= newest.payload.len();
-                }
+                entry_index.truncate(from);
             }
-            LogRecord::PurgeUpTo(id) => {
-                recovered.entry_index.purge(id);
-                while let Some(oldest) = recovered.tail.pop_front_if(|entry| entry.id.index <= id.index) {
-                    recovered.tail_bytes -= oldest.payload.len();
-                }
-            }
+            LogRecord::PurgeUpTo(id) => entry_index.purge(id),
             LogRecord::State { is_rewrite: true, .. } => {
                 self.missing_until = 0;
-                recovered.entry_index.clear();
-                recovered.tail.clear();
-                recovered.tail_bytes = 0;
+                entry_index.clear();
             }
             LogRecord::State { .. }
             | LogRecord::Vote(_)

@@ -104,17 +104,11 @@ fn is_missing_group(db: &Db) -> io::Result<bool> {
 }
 
 impl RocksLog {
-    /// Opens the log in a directory, or creates it. Recovers what it contains. `memory_bytes_max` is the size
-    /// of the newest entries of each group that are returned.
+    /// Opens the log in a directory, or creates it. Recovers what it contains.
     ///
     /// # Errors
     /// When the directory belongs to another node, the disk is full, or RocksDB cannot open it.
-    pub(crate) fn open(
-        path: &Path,
-        owner: &[u8; 24],
-        sync: bool,
-        memory_bytes_max: usize,
-    ) -> io::Result<(Recovered, RocksLog)> {
+    pub(crate) fn open(path: &Path, owner: &[u8; 24], sync: bool) -> io::Result<(Recovered, RocksLog)> {
         // RocksDB chooses the permissions of its files, so only the directory restricts access.
         let directory = Arc::new(Directory::create(path)?);
         let path = &directory.pinned_path();
@@ -148,7 +142,7 @@ impl RocksLog {
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(rocks_error)?;
-            let found = log.recover(family, memory_bytes_max)?;
+            let found = log.recover(family)?;
             if found.vote.is_some() || found.entry_index.last().is_some() {
                 recovered.groups.insert(GroupId(group), found);
             }
@@ -156,7 +150,7 @@ impl RocksLog {
         Ok((recovered, log))
     }
 
-    fn recover(&self, family: &str, memory_bytes_max: usize) -> io::Result<RecoveredGroup> {
+    fn recover(&self, family: &str) -> io::Result<RecoveredGroup> {
         let family = self.db.cf_handle(family).ok_or_else(|| rocks_error("a column family is missing"))?;
         let state = |key: &str| self.db.get_cf(&family, key).map_err(rocks_error);
         let id = |bytes: Vec<u8>| borsh::from_slice::<LogId>(&bytes).map_err(rocks_error);
@@ -180,7 +174,7 @@ impl RocksLog {
                     entry.id.index
                 )));
             }
-            group.push(entry, memory_bytes_max);
+            group.entry_index.push(entry.id, entry.payload.len());
         }
         Ok(group)
     }
@@ -363,7 +357,7 @@ mod tests {
             vec![LogRecord::TruncateAfter(Some(entry(2, 0).id)), LogRecord::Entry(entry(3, 5))],
             vec![LogRecord::PurgeUpTo(entry(0, 0).id)],
         ];
-        let (_, mut log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();
+        let (_, mut log) = RocksLog::open(&path, &OWNER, true).unwrap();
         for batch in records {
             let both = [GroupId(0), GroupId(9)];
             let batch: Vec<_> =
@@ -372,14 +366,13 @@ mod tests {
         }
         log.write(&[(GroupId(9), LogRecord::DropGroup)]).unwrap();
         drop(log);
-        assert!(RocksLog::open(&path, &[8; 24], true, 40).is_err(), "it belongs to another node");
-        let (mut recovered, log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();
+        assert!(RocksLog::open(&path, &[8; 24], true).is_err(), "it belongs to another node");
+        let (mut recovered, log) = RocksLog::open(&path, &OWNER, true).unwrap();
         assert_eq!(recovered.groups.len(), 1, "a deleted group still exists");
         let group = recovered.groups.remove(&GroupId(0)).unwrap();
         assert_eq!((group.vote, group.committed), (Some(vote), Some(entry(1, 0).id)));
         assert_eq!(group.entry_index.purged(), Some(entry(0, 0).id));
         assert_eq!((group.entry_index.first_index(), group.entry_index.last()), (1, Some(entry(3, 0).id)));
-        assert_eq!(group.tail, [entry(2, 30), entry(3, 5)], "roughly the requested size");
         let all = log.reader().read(GroupId(0), 0..9).unwrap();
         assert!(all.is_empty(), "entry 0 is purged, so nothing follows without a gap");
         assert_eq!(log.reader().read(GroupId(0), 1..9).unwrap(), [entry(1, 20), entry(2, 30), entry(3, 5)]);
@@ -390,12 +383,12 @@ mod tests {
     fn the_log_follows_its_renamed_directory() {
         let directory = tempfile::tempdir().unwrap();
         let [old, new] = ["old", "new"].map(|name| directory.path().join(name));
-        let (_, mut log) = RocksLog::open(&old, &OWNER, true, 40).unwrap();
+        let (_, mut log) = RocksLog::open(&old, &OWNER, true).unwrap();
         std::fs::rename(&old, &new).unwrap();
         log.write(&[(GroupId(1), LogRecord::Entry(entry(0, 10)))]).unwrap();
         log.db.flush().unwrap();
         drop(log);
-        let (_, log) = RocksLog::open(&new, &OWNER, true, 40).unwrap();
+        let (_, log) = RocksLog::open(&new, &OWNER, true).unwrap();
         assert_eq!(log.reader().read(GroupId(1), 0..1).unwrap(), [entry(0, 10)]);
     }
 
@@ -403,7 +396,7 @@ mod tests {
     fn a_dropped_group_reopens_empty() {
         let directory = tempfile::tempdir().unwrap();
         let open = || {
-            let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true, 0).unwrap();
+            let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true).unwrap();
             NodeLog::with_backend(recovered, Box::new(backend), 0)
         };
         super::super::close_tests::assert_dropped_group_reopens_empty(open);
@@ -412,7 +405,7 @@ mod tests {
     #[test]
     fn a_group_reads_old_entries_back() {
         let directory = tempfile::tempdir().unwrap();
-        let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true, 100).unwrap();
+        let (recovered, backend) = RocksLog::open(directory.path(), &OWNER, true).unwrap();
         let (node, mut writer) = NodeLog::with_backend(recovered, Box::new(backend), 100);
         let log = node.group(GroupId(3)).unwrap();
         let entries: Vec<_> = (0..50).map(|index| entry(index, 50)).collect();

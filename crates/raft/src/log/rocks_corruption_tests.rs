@@ -46,7 +46,7 @@ fn history(directory: &Path) -> Vec<(Files, Content)> {
         (vec![LogRecord::Vote(vote(2)), LogRecord::TruncateAfter(Some(first.id))], 2, vec![first.clone()]),
         (vec![put(&second), LogRecord::PurgeUpTo(first.id)], 2, vec![second]),
     ];
-    let (_, mut log) = RocksLog::open(directory, &OWNER, true, usize::MAX).unwrap();
+    let (_, mut log) = RocksLog::open(directory, &OWNER, true).unwrap();
     let mut states = Vec::new();
     for (records, term, entries) in steps {
         let batch: Vec<_> =
@@ -61,9 +61,16 @@ fn history(directory: &Path) -> Vec<(Files, Content)> {
 fn recovers(files: &Files, (vote, entries): &Content) -> io::Result<bool> {
     let directory = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, bytes)| fs::write(directory.path().join(name), bytes).unwrap());
-    let (recovered, _log) = RocksLog::open(directory.path(), &OWNER, true, usize::MAX)?;
-    let is_intact =
-        |id| recovered.groups.get(id).is_some_and(|group| group.vote == *vote && group.tail == *entries);
+    let (recovered, log) = RocksLog::open(directory.path(), &OWNER, true)?;
+    let is_intact = |id| {
+        recovered.groups.get(id).is_some_and(|group| {
+            group.vote == *vote
+                && log
+                    .reader()
+                    .read(*id, group.entry_index.first_index()..u64::MAX)
+                    .is_ok_and(|found| found == *entries)
+        })
+    };
     Ok(GROUPS.iter().all(is_intact))
 }
 
@@ -107,6 +114,6 @@ fn a_flipped_bit_is_rejected_or_changes_nothing() {
     files.remove(rocks_sync_marker::NAME);
     assert_ne!(undetected_flips(&files, &content, 1), [], "RocksDB alone misses some corruption");
     // The next start moves the write-ahead log into tables.
-    drop(RocksLog::open(directory.path(), &OWNER, true, usize::MAX).unwrap());
+    drop(RocksLog::open(directory.path(), &OWNER, true).unwrap());
     assert_eq!(undetected_flips(&read_files(directory.path()), &content, 5), []);
 }

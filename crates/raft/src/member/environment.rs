@@ -214,8 +214,7 @@ pub(crate) fn open_backend(
 
 #[cfg(feature = "rocksdb")]
 fn open_rocks(path: &Path, owner: [u8; 24], options: LogOptions) -> io::Result<OpenedBackend> {
-    let (recovered, log) =
-        crate::log::rocks::RocksLog::open(path, &owner, options.sync, options.memory_bytes_max)?;
+    let (recovered, log) = crate::log::rocks::RocksLog::open(path, &owner, options.sync)?;
     Ok((recovered, Box::new(log)))
 }
 
