@@ -83,13 +83,13 @@ impl Graph {
     /// Estimates the size of an index without visiting its entries.
     pub(super) fn estimate_bytes(&self, id: IndexId) -> u64 {
         let Some(index) = self.indexes.get(id.0) else { return 0 };
-        let vector_bytes = self.vectors.get(id).map_or(0, |vectors| {
-            vectors.sizes().map(|(dimension, len)| len * (VECTOR_BYTES + dimension)).sum()
-        });
-        let key_bytes = index.definition.keys.len() * ENTRY_BYTES / 2;
-        (vector_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
+        let vectors_bytes = self
+            .vectors
+            .get(id)
+            .map_or(0, |vectors| vectors.sizes().map(|(dimension, len)| len * vector_bytes(dimension)).sum());
+        (vectors_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
             + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
-            + index.statistics().0 * key_bytes as u64
+            + index.statistics().0 * entry_bytes(&index.definition)
     }
 
     fn definitions<'a>(&'a self, indexes: &'a Numbers) -> impl Iterator<Item = &'a IndexDefinition> {
@@ -123,6 +123,16 @@ impl Graph {
     }
 }
 
+/// Estimates the memory of an entry, without its trigrams and terms.
+pub(super) fn entry_bytes(index: &IndexDefinition) -> u64 {
+    (index.keys.len() * ENTRY_BYTES / 2) as u64
+}
+
+/// Estimates the memory that a vector takes in an index.
+pub(super) fn vector_bytes(dimension: usize) -> usize {
+    VECTOR_BYTES + dimension
+}
+
 /// Estimates a value's index memory. Strings are shared with the graph, but their trigrams and words are not.
 pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
@@ -136,7 +146,7 @@ pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
         (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => {
             ENTRY_BYTES + TRIGRAM_BYTES * text.len()
         }
-        (IndexKind::Vector { .. }, Value::List(numbers)) => VECTOR_BYTES + numbers.len(),
+        (IndexKind::Vector { .. }, Value::List(numbers)) => vector_bytes(numbers.len()),
         (IndexKind::Vector { .. }, Value::Vector(vector)) => VECTOR_BYTES + 5 * vector.dimension(),
         // The index keeps an unpacked copy.
         (_, Value::List(items)) if FloatList::can_pack(items) => ENTRY_BYTES + size_of_val(&items[..]),

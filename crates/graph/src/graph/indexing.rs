@@ -6,6 +6,7 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::draft::{constraint_fact, index_fact};
+use super::index_size::entry_bytes;
 use super::size::property_bytes;
 use crate::index::schema_catalog::Numbers;
 use crate::index::{IndexKey, index_keys};
@@ -17,8 +18,8 @@ use crate::{
     TypeId,
 };
 
-/// A replay would build a dropped index again, so its size counts as updates.
-const DROPPED_BYTES_PER_UPDATE: u64 = 16;
+/// A replay needs the memory of removed index entries again, so their size counts as updates.
+pub(super) const FREED_BYTES_PER_UPDATE: u64 = 16;
 
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
@@ -137,7 +138,7 @@ impl Graph {
     }
 
     fn remove_index(&mut self, id: IndexId) {
-        self.updates += self.estimate_bytes(id) / DROPPED_BYTES_PER_UPDATE;
+        self.updates += self.estimate_bytes(id) / FREED_BYTES_PER_UPDATE;
         self.vectors.remove(id);
         self.builds.populating.remove(&id.0);
         if let Some(index) = self.indexes.remove(id.0) {
@@ -243,7 +244,8 @@ impl Graph {
                 if index.definition.owner.is_some() {
                     self.removed_keys.insert(&entry);
                 }
-                self.updates += updates_for(&index.definition, &entry.1);
+                let freed = entry_bytes(&index.definition) / FREED_BYTES_PER_UPDATE;
+                self.updates += updates_for(&index.definition, &entry.1).max(freed);
                 index.remove(entry.1, id);
             }
         }

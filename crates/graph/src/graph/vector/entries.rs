@@ -7,6 +7,8 @@ use imbl::OrdMap;
 
 use super::cache::{Cache, HnswBuilder, Vectors};
 use super::{Vector, VectorOptions};
+use crate::graph::index_size::vector_bytes;
+use crate::graph::indexing::FREED_BYTES_PER_UPDATE;
 use crate::index::source::{IndexSource, Report};
 use crate::store::heap_size::{HeapSize, SeenPages, map_bytes};
 use crate::store::reclaim::reclaim;
@@ -176,7 +178,10 @@ impl Graph {
             let index = &self.vectors.all()[position];
             let Some(id) = index.touched_by(effect) else { continue };
             let vector = index.read(self, id);
-            if index.stored(id) != vector.as_ref() {
+            let stored = index.stored(id);
+            if stored != vector.as_ref() {
+                let freed_bytes = stored.map_or(0, |old| vector_bytes(old.numbers().len()));
+                self.updates += freed_bytes as u64 / FREED_BYTES_PER_UPDATE;
                 self.vectors.all_mut()[position].set(id, vector);
             }
         }
