@@ -190,6 +190,41 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
         wait_until("the memory to return", has_returned, TIMEOUT_S)
 
 
+def test_a_vector_index_is_built_within_the_limit() -> None:
+    """The HNSW graph is built long after its vectors were accepted, and here is ten times as large."""
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        options = "`vector.dimensions`: 4, `vector.hnsw.m`: 512, `vector.hnsw.ef_construction`: 4"
+        run(node, f"CREATE VECTOR INDEX v FOR (n:V) ON n.v OPTIONS {{indexConfig: {{{options}}}}}")
+        with pytest.raises(BoltFailure, match="cannot grow"):
+            for _ in range(100):
+                run(node, "UNWIND range(1, 2000) AS i CREATE (:V {v: [rand(), rand(), rand(), 1]})")
+        run(node, "CALL db.awaitIndexes()")
+        assert peak_bytes(node) < 450 * MIB
+
+        set_limit(cluster, node, 150 * MIB)
+        node.restart()
+        wait_until("the build to pause", lambda: "build is paused" in node.log_text(), TIMEOUT_S)
+        assert len(run(node, "CALL db.index.vector.queryNodes('v', 3, [1, 1, 1, 1])")) == 3
+        assert peak_bytes(node) < 200 * MIB
+
+
+def test_stopped_databases_take_no_memory_after_a_restart() -> None:
+    with Cluster(1) as cluster:
+        [node] = cluster.nodes
+        initial_bytes = sum(consumers(node).values())
+        for number in range(8):
+            run(node, f"CREATE DATABASE tenant{number} WAIT", "system")
+            run(node, GROW, f"tenant{number}")
+            run(node, f"STOP DATABASE tenant{number} WAIT", "system")
+        node.restart()
+        wait_until(
+            "the memory to return",
+            lambda: sum(consumers(node).values()) < initial_bytes + 40 * MIB,
+            TIMEOUT_S,
+        )
+
+
 def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
     with Cluster(1, settings={"raft": {"snapshot_log_bytes": 4 * MIB}}) as cluster:
         [node] = cluster.nodes
@@ -220,7 +255,9 @@ def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> No
         cluster.wait_converged(TIMEOUT_S)
 
 
-@pytest.mark.parametrize("shrink", ["DROP INDEX texts", "DROP INDEX wide", "MATCH (n) DELETE n"])
+@pytest.mark.parametrize(
+    "shrink", ["DROP INDEX texts", "DROP INDEX wide", "MATCH (n) REMOVE n.a", "MATCH (n) DELETE n"]
+)
 def test_a_database_that_shrinks_takes_a_snapshot(shrink: str) -> None:
     """Otherwise a restart would need its former size, which other databases may have taken."""
     with Cluster(1, settings={"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:

@@ -22,7 +22,8 @@ impl ReplicaState {
         let old = self.published();
         let next = next(&old);
         let view = next.view.with_ready_indexes();
-        vector_builds::start(&*self.host, &view, self.vector_files.get().filter(|_| !next.is_closed));
+        let files = self.vector_files.get().filter(|_| !next.is_closed);
+        vector_builds::start(&*self.host, &view, files, self.memory.get());
         view.populations().for_each(|(_, build)| build.set_scheduled(true));
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));

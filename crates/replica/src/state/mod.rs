@@ -21,6 +21,7 @@ use parking_lot::Mutex;
 use samyama_base::directory::Directory;
 use samyama_base::watch;
 use samyama_graph::{MemoryUsage, Versions, View};
+use samyama_memory::MemoryPool;
 use samyama_raft::{Leadership, LogIndex};
 
 use self::vector_files::VectorFiles;
@@ -189,6 +190,7 @@ pub struct ReplicaState {
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
     pub apply_progress: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
+    memory: OnceLock<Arc<MemoryPool>>,
     host: Arc<dyn Host>,
 }
 
@@ -203,6 +205,7 @@ impl ReplicaState {
             history: History::new(Arc::clone(&host)),
             host,
             vector_files: OnceLock::new(),
+            memory: OnceLock::new(),
             published: ArcSwap::from_pointee(Published {
                 view: View::default().with_deferred_builds(),
                 index: 0,
@@ -246,6 +249,11 @@ impl ReplicaState {
     /// Persists the HNSW graphs of vector indexes in a directory. Its parent must exist.
     pub fn set_vector_directory(&self, data: Arc<Directory>, directory: PathBuf) {
         self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(data, directory)));
+    }
+
+    /// Keeps the HNSW graphs within the limit of a pool.
+    pub fn set_memory(&self, memory: &Arc<MemoryPool>) {
+        self.memory.get_or_init(|| Arc::clone(memory));
     }
 
     pub fn published(&self) -> Arc<Published> {

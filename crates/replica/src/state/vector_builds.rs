@@ -6,17 +6,28 @@ use std::time::Duration;
 use samyama_base::panics;
 use samyama_graph::View;
 use samyama_graph::vector::{BuildProgress, HnswBuilder};
+use samyama_memory::{Consumer, MemoryPool, Reservation};
 
 use super::vector_files::VectorFiles;
 use crate::host::Host;
 
 /// How long a caught-up builder waits in order to batch further writes.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
+const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts updating the HNSW graphs to a committed view, without waiting.
-pub(super) fn start(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles>>) {
+pub(super) fn start(
+    host: &dyn Host,
+    view: &View,
+    files: Option<&Arc<VectorFiles>>,
+    memory: Option<&Arc<MemoryPool>>,
+) {
     files.inspect(|files| files.remove_dropped(view));
     for builder in view.request_vector_builds() {
+        if let Some(memory) = memory {
+            let mut reservation = Reservation::empty(Arc::<MemoryPool>::clone(memory), Consumer::IndexBuild);
+            builder.set_reservation(move |bytes| reservation.try_resize(bytes));
+        }
         let files = files.cloned();
         // A builder changes only its own copy, so after a panic searches continue with the last complete one.
         host.spawn_background(Box::new(move || _ = panics::contained(|| run(builder, files.as_deref()))));
@@ -24,8 +35,10 @@ pub(super) fn start(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles
 }
 
 fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
+    wait_for_memory(&builder);
     files.inspect(|files| files.load(&mut builder));
     loop {
+        wait_for_memory(&builder);
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));
         match progress {
@@ -33,5 +46,18 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
             BuildProgress::CaughtUp => std::thread::sleep(BATCH_DELAY),
             BuildProgress::Finished => return,
         }
+    }
+}
+
+fn wait_for_memory(builder: &HnswBuilder) {
+    if builder.reserve() {
+        return;
+    }
+    tracing::warn!(
+        "a vector index does not fit in memory (limits.memory_bytes_max), so its build is paused. Searches scan the \
+         vectors that it lacks. Add memory, or delete data"
+    );
+    while !builder.reserve() {
+        std::thread::sleep(MEMORY_POLL_INTERVAL);
     }
 }

@@ -65,6 +65,7 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
 /// Returns the empty state of a replica, with the limit of its history.
 pub fn replica(config: &Config, memory: &Arc<MemoryPool>) -> Arc<ReplicaState> {
     let replica = ReplicaState::new();
+    replica.set_memory(memory);
     replica.history.configure(retention::limits(config, memory));
     replica
 }

@@ -24,6 +24,12 @@ const STEPS_PER_BUILD_MAX: usize = 64;
 /// The changed fraction that triggers a save, for a complete graph and for one still being built.
 const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 
+/// Memory is reserved in multiples of this, rounded down, so that small updates reserve nothing.
+const RESERVATION_STEP_BYTES: usize = 1 << 20;
+
+/// Owns the memory that a builder has yet to allocate. Calling it changes the amount, or returns false if that does not fit.
+type Reservation = Box<dyn FnMut(usize) -> bool + Send>;
+
 /// An HNSW graph together with the vectors that it contains.
 #[derive(Clone)]
 pub(super) struct BuiltGraph {
@@ -76,15 +82,35 @@ struct CacheState {
     has_builder: bool,
     /// `BuiltGraph::changes` when the graph was last saved or loaded.
     saved_changes: usize,
+    /// The number of vectors in the builder's replacement for `built`.
+    replaced: usize,
 }
 
-/// Its lock is only held to copy or swap pointers.
 #[derive(Default)]
-pub(super) struct Cache(Mutex<CacheState>);
+pub(super) struct Cache {
+    /// Its lock is only held to copy or swap pointers.
+    state: Mutex<CacheState>,
+    reservation: Mutex<Option<Reservation>>,
+}
 
 impl Cache {
     fn lock(&self) -> MutexGuard<'_, CacheState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn reservation(&self) -> MutexGuard<'_, Option<Reservation>> {
+        self.reservation.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the memory that it takes to catch up. Writes are far faster than the builder, so this can be most of the index.
+    fn unbuilt_bytes(&self, options: VectorOptions, dimension: usize) -> usize {
+        let state = self.lock();
+        let missing = |len: usize| state.target.len().saturating_sub(len);
+        let vectors = state.built.as_ref().map_or(missing(0), |built| {
+            missing(built.vectors.len())
+                + if built.hnsw.needs_rebuild() { missing(state.replaced) } else { 0 }
+        });
+        vectors * Hnsw::point_bytes(options, dimension) / RESERVATION_STEP_BYTES * RESERVATION_STEP_BYTES
     }
 
     pub(super) fn built(&self) -> Option<Arc<BuiltGraph>> {
@@ -111,6 +137,10 @@ impl Cache {
         state.behind_since.get_or_insert(transaction);
         let had_builder = std::mem::replace(&mut state.has_builder, true);
         drop(state);
+        if let Some(resize) = self.reservation().as_mut() {
+            // If this fails, so does the builder's next attempt.
+            resize(self.unbuilt_bytes(options, space.1));
+        }
         (!had_builder).then(|| HnswBuilder { cache: Arc::downgrade(self), space, options, replacement: None })
     }
 
@@ -149,6 +179,20 @@ pub struct HnswBuilder {
 }
 
 impl HnswBuilder {
+    /// Keeps the memory for the vectors that it has yet to add reserved through `resize`, which returns whether a
+    /// number of bytes is available.
+    pub fn set_reservation(&self, resize: impl FnMut(usize) -> bool + Send + 'static) {
+        self.cache.upgrade().inspect(|cache| *cache.reservation() = Some(Box::new(resize)));
+    }
+
+    /// Returns whether the remaining work fits in memory. If it does not, nothing stays reserved.
+    pub fn reserve(&self) -> bool {
+        let Some(cache) = self.cache.upgrade() else { return true };
+        // What fitted when it was reserved may not fit now, because a loading database ignores reservations.
+        (cache.reservation().as_mut())
+            .is_none_or(|resize| resize(0) && resize(cache.unbuilt_bytes(self.options, self.space.1)))
+    }
+
     /// Returns the number of the newest committed transaction, if nothing has been built or loaded yet.
     pub fn unbuilt_at(&self) -> Option<u64> {
         let cache = self.cache.upgrade()?;
@@ -202,6 +246,7 @@ impl HnswBuilder {
         let built = Arc::new(built);
         let mut state = cache.lock();
         state.built = Some(built);
+        state.replaced = self.replacement.as_ref().map_or(0, |replacement| replacement.vectors.len());
         if is_complete {
             state.behind_since = (!state.target.ptr_eq(&target)).then_some(target_at + 1);
         }
@@ -236,6 +281,7 @@ impl HnswBuilder {
 impl Drop for HnswBuilder {
     fn drop(&mut self) {
         if let Some(cache) = self.cache.upgrade() {
+            *cache.reservation() = None;
             cache.lock().has_builder = false;
         }
     }

@@ -26,6 +26,8 @@ const DESCENT_CANDIDATES: usize = 4;
 const SAMPLE_POINTS: usize = 256;
 /// An unfiltered search visits at least this many points per result.
 const VISITS_PER_RESULT_MIN: usize = 8;
+/// The memory of a point beyond its quantized vector and its links in layer 0.
+const POINT_OVERHEAD_BYTES: usize = 200;
 
 type Links = SmallVec<[u32; 32]>;
 
@@ -77,6 +79,11 @@ impl Hnsw {
             tombstones: 0,
             misplaced: 0,
         }
+    }
+
+    /// Estimates the memory of a point during a build. Its links count twice, because each step copies them.
+    pub(super) fn point_bytes(options: VectorOptions, dimension: usize) -> usize {
+        POINT_OVERHEAD_BYTES + dimension + 2 * size_of::<u32>() * (1 + links_max(options))
     }
 
     /// Returns true if more than a third of the points are tombstones, or a twentieth are misplaced.
