@@ -320,6 +320,12 @@ pub fn stopping() -> Failure {
     )
 }
 
+/// The local replica was closed while a transaction or result on it was open.
+pub fn closed_while_open() -> Failure {
+    let message = "Run the transaction again: its database was stopped, dropped or moved off this node. Nothing was committed.";
+    Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
+}
+
 /// The server failed and is about to exit, so drivers and forwarding members must try another node.
 pub fn server_failed(reason: &Fatal) -> Failure {
     Failure::new(

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -191,6 +191,7 @@ pub struct ReplicaState {
     pub apply_progress: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
     memory: OnceLock<Arc<MemoryPool>>,
+    closed_at: OnceLock<Instant>,
     host: Arc<dyn Host>,
 }
 
@@ -206,6 +207,7 @@ impl ReplicaState {
             host,
             vector_files: OnceLock::new(),
             memory: OnceLock::new(),
+            closed_at: OnceLock::new(),
             published: ArcSwap::from_pointee(Published {
                 view: View::default().with_deferred_builds(),
                 index: 0,
@@ -293,16 +295,18 @@ impl ReplicaState {
     /// index or outcome return immediately, since nothing more will be applied.
     pub fn close(self: &Arc<Self>) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
+        self.closed_at.get_or_init(|| self.host.now());
         self.clear_prepared();
         self.replace_published(|_| Published { view: View::default(), index, leader, is_closed: true });
         self.changed.send_replace(index);
         self.history.close();
     }
 
-    /// Waits until [`ReplicaState::close`] has been called.
-    pub async fn closed(&self) {
+    /// Waits until [`ReplicaState::close`] has been called, and returns when that was.
+    pub async fn closed(&self) -> Instant {
         // The sender is a field of `self`, so the wait cannot fail.
         let _ = self.changed.subscribe().wait_for(|_| self.is_closed()).await;
+        *self.closed_at.get_or_init(|| self.host.now())
     }
 
     fn is_closed(&self) -> bool {

@@ -245,7 +245,7 @@ fn read_index(
         Box::pin(async move {
             tokio::select! {
                 biased;
-                () = replica.closed() => Err(ReadError::Timeout),
+                _ = replica.closed() => Err(ReadError::Timeout),
                 response = request => response,
             }
         })

@@ -1,18 +1,24 @@
 //! Terminates transactions and unconsumed results that a client leaves open between requests.
 //!
-//! Both pin a view of the graph, and a transaction can block other writes. They end on timeout or by
-//! `TERMINATE TRANSACTIONS`. Without a timeout they can stay open indefinitely.
+//! Both pin a view of the graph, and a transaction can block other writes. They end on timeout, by
+//! `TERMINATE TRANSACTIONS`, or when their database is closed. Otherwise they can stay open indefinitely.
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use samyama_api::Failure;
+use samyama_replica::state::ReplicaState;
 
 use super::ClientSession;
 use super::statement::ResultState;
+use super::transaction::{Mode, Writing};
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
+
+/// Work on a closed replica may continue for this long, so that a move does not abort short transactions.
+const CLOSED_GRACE: Duration = Duration::from_secs(1);
 
 impl ClientSession {
     /// Waits for a timeout or termination, then drops the open work and saves the reason for the next
@@ -26,9 +32,17 @@ impl ClientSession {
                     None => pending().await,
                 }
             };
+            let viewed = self.viewed_replica();
+            let closed = async {
+                let Some(replica) = viewed else { return pending().await };
+                tokio::time::sleep_until((replica.closed().await + CLOSED_GRACE).into()).await;
+            };
             let reason = tokio::select! {
                 () = self.client.interrupt.raised() => self.interrupted(),
                 () = time => timed_out(by_client),
+                () = closed => Some(self.interrupted())
+                    .filter(|failure| !failure.is_terminated())
+                    .unwrap_or_else(failures::closed_while_open),
             };
             // Save the reason first, because the next request may cancel this future while it waits for the
             // leader.
@@ -54,6 +68,19 @@ impl ClientSession {
             _ => None,
         });
         failure.map_or_else(Failure::terminated, |failure| self.pipeline.extend_to_submitted(failure))
+    }
+
+    /// Returns the replica of which the open work keeps a view.
+    fn viewed_replica(&self) -> Option<Arc<ReplicaState>> {
+        let settings = match &self.open {
+            Some(open) => matches!(open.mode, Mode::Reading(Some(_)) | Mode::Writing(Writing::Local(_)))
+                .then_some(&open.settings),
+            None => self.results.iter().find_map(|(_, result)| match result {
+                ResultState::Running(running) => Some(&running.settings),
+                _ => None,
+            }),
+        };
+        settings.map(|settings| Arc::clone(&settings.database.replica))
     }
 
     /// Returns the deadline of the open transaction or result, if any, and whether the client set it.

@@ -153,7 +153,7 @@ pub fn leader_state(
     Handle::current().spawn(async move {
         tokio::select! {
             _ = ready.wait_for(|now| now.is_none_or(|(now, _)| now != leadership)) => {}
-            () = replica.closed() => {}
+            _ = replica.closed() => {}
         }
         // Freeing it is slow and may need the GIL.
         tokio::task::spawn_blocking(move || drop(owned));
