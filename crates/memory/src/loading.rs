@@ -4,7 +4,7 @@
 //! shrinks takes a snapshot, which bounds that excess. So only the final size must be within the limit itself.
 
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -41,6 +41,7 @@ pub struct Load {
     rejection: OnceLock<(Instant, u64)>,
     /// The part of that which was the database's.
     needed_bytes: OnceLock<u64>,
+    is_cancelled: AtomicBool,
 }
 
 impl Load {
@@ -53,6 +54,7 @@ impl Load {
             checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
             rejection: OnceLock::new(),
             needed_bytes: OnceLock::new(),
+            is_cancelled: AtomicBool::new(false),
         }
     }
 
@@ -61,11 +63,19 @@ impl Load {
         self.others_bytes.store(stored_bytes(&self.pool), Ordering::Relaxed);
     }
 
+    /// Makes the next check fail.
+    pub fn cancel(&self) {
+        self.is_cancelled.store(true, Ordering::Relaxed);
+    }
+
     /// Checks that the load may continue. Blocks briefly if it may not.
     ///
     /// # Errors
-    /// `OutOfMemory`, with what to do about it.
+    /// `OutOfMemory`, with what to do about it, or another error if the load was cancelled.
     pub fn admit(&self, demand: Demand) -> io::Result<()> {
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Err(io::Error::other("the load was cancelled"));
+        }
         let deadline = Instant::now() + WAIT_MAX;
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),

@@ -155,6 +155,20 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         log = follower.log_text().rpartition("the node has stopped")[2]
         assert log_bytes > MIB or log.index("database=small") < log.index("database=neo4j")
 
+        # A replica that only lacks memory is not kept for analysis.
+        rejections = follower.log_text().count("does not fit")
+        set_limit(cluster, follower, 200 * MIB)
+        follower.stop()
+        follower.start()
+        wait_until(
+            "the rejection",
+            lambda: follower.log_text().count("does not fit") > rejections,
+            TIMEOUT_S,
+        )
+        run(leader, "DROP DATABASE neo4j WAIT", "system")
+        wait_until("the deletion", lambda: "deleted the data" in follower.log_text(), TIMEOUT_S)
+        assert not list(follower.directory.glob("data/quarantine/*"))
+
 
 def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
     with Cluster(1) as cluster:
@@ -166,9 +180,12 @@ def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
         run(node, "START DATABASE neo4j", "system")
         run(node, "CREATE DATABASE small WAIT", "system")
         assert run(node, "SHOW DATABASE neo4j YIELD currentStatus", "system") == [["starting"]]
-        # The drop must wait for the load, which reads the files.
+        # Both commands cancel a load.
+        run(node, "STOP DATABASE neo4j WAIT", "system")
+        run(node, "START DATABASE neo4j", "system")
         run(node, "DROP DATABASE neo4j WAIT", "system")
         wait_until("the deletion", lambda: "deleted the data" in node.log_text(), TIMEOUT_S)
+        assert node.log_text().count("{database=neo4j}: members:") == 1, "it has loaded"
         assert "ERROR" not in node.log_text()
 
 
@@ -182,12 +199,19 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
         for _ in range(60):
             run(node, grow)
         grown_bytes = sum(consumers(node).values()) - initial_bytes
-        run(node, "DROP DATABASE neo4j WAIT", "system")
 
         def has_returned() -> bool:
             return sum(consumers(node).values()) - initial_bytes < grown_bytes / 4
 
-        wait_until("the memory to return", has_returned, TIMEOUT_S)
+        with BoltConnection(node.bolt) as reader, BoltConnection(node.bolt) as writer:
+            reader.begin(mode="r")
+            reader.run("MATCH (n) RETURN count(n)")
+            writer.begin()
+            writer.run("CREATE ()")
+            run(node, "DROP DATABASE neo4j WAIT", "system")
+            wait_until("the memory to return", has_returned, TIMEOUT_S)
+            with pytest.raises(BoltFailure, match="stopped, dropped or moved"):
+                reader.run("RETURN 1")
 
 
 def test_a_vector_index_is_built_within_the_limit() -> None:

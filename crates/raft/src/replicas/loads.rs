@@ -11,7 +11,7 @@ use openraft::AsyncRuntime;
 use tokio::sync::oneshot::{self, error::TryRecvError};
 use tracing::Instrument;
 
-use super::ReplicaManager;
+use super::{DesiredState, ReplicaHost, ReplicaManager};
 use crate::GroupId;
 use crate::member::Member;
 use crate::replica_records::{Phase, ReplicaRecord};
@@ -28,6 +28,7 @@ pub(super) struct Loads<T: Runtime>(BTreeMap<GroupId, Load<T>>);
 
 struct Load<T: Runtime> {
     stored_bytes: u64,
+    is_cancelled: bool,
     result: oneshot::Receiver<io::Result<Member<T>>>,
 }
 
@@ -67,18 +68,28 @@ impl<T: Runtime> Loads<T> {
         drop(T::Rt::spawn(task.in_current_span()));
         let early = T::Rt::timeout(FOREGROUND_TIME, &mut result).await.ok();
         if early.is_none() {
-            self.0.insert(group, Load { stored_bytes, result });
+            self.0.insert(group, Load { stored_bytes, is_cancelled: false, result });
         }
         early.map(|received| received.map_err(io::Error::other)?)
     }
 
-    /// Removes the loads that have ended, and returns their results.
-    pub(super) fn take_finished(&mut self) -> Vec<(GroupId, io::Result<Member<T>>)> {
+    /// Cancels the loads of the databases that were stopped or dropped.
+    pub(super) fn cancel_unwanted(&mut self, host: &dyn ReplicaHost<T>, desired: &DesiredState) {
+        for (group, load) in &mut self.0 {
+            if desired.groups.get(group).is_none_or(|database| database.is_stopped) {
+                load.is_cancelled = true;
+                host.cancel_load(*group);
+            }
+        }
+    }
+
+    /// Removes the loads that have ended. Returns their results, and whether they were cancelled.
+    pub(super) fn take_finished(&mut self) -> Vec<(GroupId, io::Result<Member<T>>, bool)> {
         let mut finished = Vec::new();
         self.0.retain(|group, load| match load.result.try_recv() {
             Err(TryRecvError::Empty) => true,
             received => {
-                finished.push((*group, received.map_err(io::Error::other).flatten()));
+                finished.push((*group, received.map_err(io::Error::other).flatten(), load.is_cancelled));
                 false
             }
         });
@@ -115,5 +126,12 @@ impl<T: Runtime> ReplicaManager<T> {
         self.open.lock().insert(group, member.clone());
         self.router.add(&member);
         Ok(member)
+    }
+
+    /// Reverses [`ReplicaManager::open_member`].
+    pub(super) async fn close_member(&self, group: GroupId, member: Member<T>) {
+        self.router.remove(group);
+        self.open.lock().remove(&group);
+        member.shutdown().await;
     }
 }

@@ -118,6 +118,14 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
 
+    /// Makes the opening of a replica fail soon.
+    fn cancel_load(&self, _group: GroupId) {}
+
+    /// Returns whether the last attempt to load a replica ran out of memory.
+    fn lacks_memory(&self, _group: GroupId) -> bool {
+        false
+    }
+
     /// Returns false if a replica ran out of memory, and too little has been freed since.
     fn may_fit_now(&self, _group: GroupId) -> bool {
         true

@@ -121,10 +121,7 @@ impl<T: Runtime> Reconciler<T> {
             tracing::warn!("could not record the quarantine of `system` yet: {error}");
         }
         let desired = self.node.desired();
-        for (group, opened) in self.loads.take_finished() {
-            let span = desired.groups.get(&group).map_or_else(tracing::Span::none, span);
-            self.finish_opening(group, opened).instrument(span).await;
-        }
+        self.collect_loads(&desired).await;
         for group in self.dropped(&desired) {
             let is_abandoned = desired.abandoned.contains(&(group, self.node.id()));
             match self.drop_group(group, is_abandoned).await {
@@ -307,6 +304,22 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
+    /// Handles the loads that have ended in the background.
+    async fn collect_loads(&mut self, desired: &DesiredState) {
+        self.loads.cancel_unwanted(&*self.node.host, desired);
+        for (group, opened, is_cancelled) in self.loads.take_finished() {
+            let span = desired.groups.get(&group).map_or_else(tracing::Span::none, span);
+            if !is_cancelled {
+                self.finish_opening(group, opened).instrument(span).await;
+                continue;
+            }
+            if let Ok(member) = opened {
+                self.node.close_member(group, member).instrument(span).await;
+            }
+            self.node.host.free(group);
+        }
+    }
+
     async fn finish_opening(&mut self, group: GroupId, opened: io::Result<Member<T>>) {
         let formed = async {
             let member = opened?;
@@ -337,9 +350,7 @@ impl<T: Runtime> Reconciler<T> {
     async fn close(&mut self, group: GroupId) {
         let Some(OpenReplica { member, .. }) = self.open.remove(&group) else { return };
         self.node.host.withdraw(group);
-        self.node.router.remove(group);
-        self.node.open.lock().remove(&group);
-        member.shutdown().await;
+        self.node.close_member(group, member).await;
         self.node.host.free(group);
         tracing::info!("the database is closed");
     }
@@ -537,6 +548,7 @@ impl<T: Runtime> Reconciler<T> {
             self.preserve_retry_at = preserved.is_err().then(|| T::now() + PRESERVE_RETRY_INTERVAL);
             preserved?;
         } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
+            && !self.node.host.lacks_memory(group)
             && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
         {
             tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");

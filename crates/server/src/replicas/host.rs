@@ -87,6 +87,14 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }
 
+    fn cancel_load(&self, group: GroupId) {
+        self.loads.lock().get(&group).inspect(|load| load.cancel());
+    }
+
+    fn lacks_memory(&self, group: GroupId) -> bool {
+        self.loads.lock().get(&group).is_some_and(|load| load.is_rejected())
+    }
+
     fn may_fit_now(&self, group: GroupId) -> bool {
         self.loads.lock().get(&group).is_none_or(|load| load.may_fit_now())
     }

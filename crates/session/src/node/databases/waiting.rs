@@ -64,7 +64,7 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
 
 enum WaitState {
     Done,
-    /// Other nodes still have a stopped or dropped database open.
+    /// Other nodes still have a stopped or dropped database open, or are loading it.
     Closing,
     /// The leadership is about to be transferred, which would abort the client's next transactions.
     Transferring,
@@ -144,8 +144,9 @@ async fn progress(node_context: &NodeContext, target: &WaitTarget) -> WaitState 
         Some(record) if !record.desired.is_stopped => running_state(record, &reports, target.sets_topology),
         _ => {
             let mut replicas = reports.0.values().flat_map(|report| &report.replicas);
-            let is_closing =
-                replicas.any(|(group, replica)| replica.state == ReplicaStatus::Online && !is_running(group));
+            let is_closing = replicas.any(|(group, replica)| {
+                matches!(replica.state, ReplicaStatus::Online | ReplicaStatus::Starting) && !is_running(group)
+            });
             if is_closing { WaitState::Closing } else { WaitState::Done }
         }
     }
