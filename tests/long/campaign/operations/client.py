@@ -76,7 +76,9 @@ def read_with_an_obsolete_bookmark(run: Run) -> None:
         bookmarks.add(f"{obsolete},samyama:other/1:7", sent="")
         run.trace(f"reading {database.name} with {bookmarks.merged}")
         try:
-            client.execute_query("RETURN 1", None, "r", database.name)
+            # The default level may be `stale`, which ignores bookmarks.
+            query = samyama.Query("RETURN 1", {"samyama.read": "bookmark"})
+            client.execute_query(query, None, "r", database.name)
         except ClientError as error:
             if error.code != codes.INVALID_BOOKMARK:
                 raise
