@@ -1,6 +1,7 @@
 //! A cache of historical graphs, shared by the readers of a database.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 
@@ -23,6 +24,7 @@ pub struct HistoricalGraphs {
     last: Mutex<Option<(Arc<HistoricalGraph>, Instant)>>,
     /// Held during reconstruction so that concurrent readers build a graph only once.
     pub(crate) building: Mutex<()>,
+    is_closed: AtomicBool,
 }
 
 impl HistoricalGraphs {
@@ -31,8 +33,18 @@ impl HistoricalGraphs {
     }
 
     pub(crate) fn insert(&self, graph: &Arc<HistoricalGraph>) {
-        let replaced = self.last.lock().replace((Arc::clone(graph), Instant::now()));
+        let mut last = self.last.lock();
+        if self.is_closed.load(Ordering::Relaxed) {
+            return;
+        }
+        let replaced = last.replace((Arc::clone(graph), Instant::now()));
         drop_in_background(replaced.filter(|(other, _)| !Arc::ptr_eq(other, graph)));
+    }
+
+    /// Stops caching. Idle sessions keep a closed database, and nothing would expire its graph.
+    pub(crate) fn close(&self) {
+        self.is_closed.store(true, Ordering::Relaxed);
+        drop_in_background(self.last.lock().take());
     }
 
     pub fn drop_unused(&self) {

@@ -299,6 +299,7 @@ impl NodeContext {
         if !database.is_composite() && is_archived {
             self.closed_histories.insert(database);
         }
+        database.historical_graphs.close();
         self.databases.remove(database);
     }
 
