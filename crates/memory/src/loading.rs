@@ -33,6 +33,8 @@ pub struct Load {
     pool: Arc<MemoryPool>,
     /// How far the node may exceed its limit until the load is complete.
     allowance_bytes: u64,
+    /// How far it may exceed it in the end.
+    final_allowance_bytes: u64,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
@@ -46,10 +48,11 @@ pub struct Load {
 
 impl Load {
     /// `shrink_bytes` is how far a small database may shrink without taking a snapshot.
-    pub fn begin(pool: &Arc<MemoryPool>, shrink_bytes: u64) -> Self {
+    pub fn begin(pool: &Arc<MemoryPool>, shrink_bytes: u64, was_serving: bool) -> Self {
         Self {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
+            final_allowance_bytes: if was_serving { pool.thresholds.restart_allowance } else { 0 },
             others_bytes: stored_bytes(pool).into(),
             checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
             rejection: OnceLock::new(),
@@ -80,7 +83,7 @@ impl Load {
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
             Demand::Transient(bytes) => (bytes, self.allowance_bytes.saturating_add(bytes)),
-            Demand::None => (0, 0),
+            Demand::None => (0, self.final_allowance_bytes),
         };
         loop {
             let checks = self.pool.load_checks.fetch_add(1, Ordering::Relaxed);
@@ -149,13 +152,21 @@ mod tests {
     fn a_rejected_load_is_retried_at_once_only_if_it_overlapped_with_another() {
         let pool = MemoryPool::new(1 << 40);
         let may_retry = |is_overlapping: bool| {
-            let load = Load::begin(&pool, 0);
+            let load = Load::begin(&pool, 0, false);
             if is_overlapping {
-                Load::begin(&pool, 0).admit(Demand::None).expect("it is empty");
+                Load::begin(&pool, 0, false).admit(Demand::None).expect("it is empty");
             }
             assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.is_rejected());
             load.may_fit_now()
         };
         assert_eq!([false, true].map(may_retry), [false, true]);
+    }
+
+    #[test]
+    fn only_a_database_that_was_serving_may_end_above_the_limit() {
+        let pool = MemoryPool::new(stored_bytes(&MemoryPool::new(0)) + 8 * MIB);
+        let loads = [false, true].map(|was_serving| Load::begin(&pool, 0, was_serving));
+        let _graph = std::hint::black_box(vec![1_u8; 32 << 20]);
+        assert_eq!(loads.map(|load| load.admit(Demand::None).is_ok()), [false, true]);
     }
 }

@@ -204,6 +204,7 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
             return sum(consumers(node).values()) - initial_bytes < grown_bytes / 4
 
         with BoltConnection(node.bolt) as reader, BoltConnection(node.bolt) as writer:
+            reader.run("MATCH (n) RETURN count(n)", tx_metadata={"samyama.as_of": 59})
             reader.begin(mode="r")
             reader.run("MATCH (n) RETURN count(n)")
             writer.begin()

@@ -116,7 +116,8 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     fn changes(&self) -> watch::Receiver<u128>;
 
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
-    fn create(&self, group: GroupId) -> Box<dyn StateMachine>;
+    /// `was_serving` is false if the replica was stopped or had failed.
+    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine>;
 
     /// Makes the opening of a replica fail soon.
     fn cancel_load(&self, _group: GroupId) {}

@@ -70,7 +70,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.catalog.changes()
     }
 
-    fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
+    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
         let replica = reconciler::replica(&self.config, &self.memory);
         // Retention only sees a replica once it has caught up, which may evict history before.
@@ -82,7 +82,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.states.lock().insert(group, Arc::clone(&replica));
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
-        let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes));
+        let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving));
         self.loads.lock().insert(group, Arc::clone(&load));
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }
