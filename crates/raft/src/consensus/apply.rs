@@ -7,6 +7,7 @@
 
 use std::io;
 use std::marker::PhantomData;
+use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -195,7 +196,24 @@ impl<T: Runtime> Machine<T> {
 
     /// Closes this replica if it outgrows the memory before it has caught up. Afterwards it applies every entry,
     /// because a spike on several members must not cost the group its quorum.
-    async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
+    async fn check_catch_up(
+        &mut self,
+        batch: RangeInclusive<LogIndex>,
+        bytes: u64,
+        is_quick: bool,
+    ) -> io::Result<()> {
+        let catch_up_index = self.inner.catch_up_index.load(Ordering::Relaxed);
+        let is_behind = *batch.end() < catch_up_index;
+        if is_behind {
+            self.catch_up_bytes += bytes;
+            if self.catch_up_bytes > EARLY_CATCH_UP_BYTES_MAX {
+                self.wait_for_other_replicas().await;
+            }
+        }
+        let is_complete = batch.contains(&catch_up_index) && catch_up_index > 0;
+        if !is_complete && (is_quick || !self.is_recovering && !is_behind) {
+            return Ok(());
+        }
         let checked =
             self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(is_complete)).await?;
         checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
@@ -299,6 +317,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let replay_cost = self.inner.with(|machine| machine.take_replay_cost())?;
             self.replay_cost.fetch_add(replay_cost, Ordering::Relaxed);
             self.traces.record_applied(last);
+            // The leader promotes a learner by its applied index, which must imply that it fits.
+            self.check_catch_up(first..=last, replay_cost.max(batch_bytes as u64), is_quick).await?;
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {
@@ -307,17 +327,6 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             }
             if !is_quick {
                 T::run_on_pool(Box::new(move || drop(pinned)));
-            }
-            let catch_up_index = self.inner.catch_up_index.load(Ordering::Relaxed);
-            if last < catch_up_index {
-                self.catch_up_bytes += replay_cost.max(batch_bytes as u64);
-                if self.catch_up_bytes > EARLY_CATCH_UP_BYTES_MAX {
-                    self.wait_for_other_replicas().await;
-                }
-            }
-            let is_complete = (first..=last).contains(&catch_up_index) && catch_up_index > 0;
-            if is_complete || !is_quick && (self.is_recovering || last < catch_up_index) {
-                self.check_memory(is_complete).await?;
             }
         }
     }

@@ -420,6 +420,7 @@ async fn promote<T: Runtime>(
         return Ok(());
     }
     check_caught_up(view, id)?;
+    check_applied(inner, view, id).await?;
     check_majority(inner, &voters).await?;
     if instead_of == Some(inner.id) {
         // Only a voter can become leader, so a sole voter's replacement is promoted first.
@@ -462,6 +463,22 @@ fn check_caught_up<T: Runtime>(view: &MembershipView<T>, id: MemberId) -> Change
             "node {id} has none of {last} entries yet: it can be promoted when it has caught up"
         ))),
     }
+}
+
+/// A learner with the whole log may still find that the state does not fit in its memory. As a voter, it would then
+/// cost the group its quorum.
+async fn check_applied<T: Runtime>(
+    inner: &Arc<MemberState<T>>,
+    view: &MembershipView<T>,
+    id: MemberId,
+) -> ChangeOutcome {
+    let index = *inner.watched.applied.borrow();
+    if view.voters.contains(&id) || inner.has_applied(id, index).await {
+        return Ok(());
+    }
+    Err(ChangeError::Retryable(format!(
+        "node {id} has not applied entry {index} yet: it can be promoted when it has"
+    )))
 }
 
 /// Whether a former voter is demoted or removed.

@@ -25,6 +25,12 @@ impl<T: Runtime> MemberState<T> {
             _ => Response::Rejected(format!("entry {index} is not applied here yet")),
         }
     }
+
+    /// Returns whether another member confirms within a second that it has applied an entry.
+    pub(crate) async fn has_applied(self: &Arc<Self>, member: MemberId, index: LogIndex) -> bool {
+        let reply = self.call(member, Channel::Read, &Request::Applied { index }, RESPONSE_TIMEOUT).await;
+        matches!(reply.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))
+    }
 }
 
 impl<T: Runtime> Replicas<T> {
@@ -34,13 +40,14 @@ impl<T: Runtime> Replicas<T> {
     pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, Vec<MemberId>> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
-            let call = |node| system.call(node, Channel::Read, &Request::Applied { index }, RESPONSE_TIMEOUT);
             let others = system.cluster_membership.others();
-            let responses = join_all(others.iter().copied().map(call)).await;
-            let unconfirmed = others.into_iter().zip(responses).filter_map(|(node, reply)| {
-                (!matches!(reply.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)
-            });
-            unconfirmed.collect()
+            let confirmed = join_all(others.iter().map(|node| system.has_applied(*node, index))).await;
+            others
+                .into_iter()
+                .zip(confirmed)
+                .filter(|(_, is_confirmed)| !is_confirmed)
+                .map(|(node, _)| node)
+                .collect()
         })
     }
 }

@@ -108,7 +108,8 @@ impl<T: Runtime> ReplicaManager<T> {
         let disks = Arc::clone(&self.disks);
         let (snapshots, history) =
             self.run_disk_io(move || Ok((disks.open(group)?, disks.open_history(group)?))).await?;
-        let machine = self.host.create(group, record.phase != Phase::Closed);
+        let was_serving = !*self.is_loaded.borrow() && record.phase != Phase::Closed;
+        let machine = self.host.create(group, was_serving);
         let mut config = self.system.inner.config.clone();
         let is_listed = initial_members.contains_key(&config.node_id);
         let is_initial_member = record.phase == Phase::InitialMember && (is_listed || machine.is_seeded());
