@@ -13,6 +13,8 @@ pub enum Consumer {
     Result,
     /// Index entries that a build has yet to allocate.
     IndexBuild,
+    /// The same for an HNSW graph. None of it is in use, so it adds to every measurement.
+    VectorBuild,
     /// Records that are being written to the history or read from it.
     History,
     /// What a session keeps between requests, such as parameters and uncommitted changes.
@@ -36,7 +38,7 @@ impl Consumer {
             Self::Compilation => "compilations",
             Self::Request => "requests",
             Self::UnsentRows | Self::Result => "results",
-            Self::IndexBuild => "index builds",
+            Self::IndexBuild | Self::VectorBuild => "index builds",
             Self::History => "history",
             Self::Transaction => "transactions",
             Self::Projection => "projections",

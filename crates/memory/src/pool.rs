@@ -34,6 +34,8 @@ struct Accounting {
     resident: u64,
     /// Outstanding reservations.
     reserved: u64,
+    /// Reservations that are known not to be in use.
+    promised: u64,
     /// Released memory that the allocator still holds.
     released: u64,
     /// An estimate of unreserved usage: the graph, log, caches and program.
@@ -54,17 +56,25 @@ impl Accounting {
     }
 
     fn used(&self) -> u64 {
-        self.unreserved + self.reserved
+        self.unreserved + self.reserved + self.promised
     }
 
-    fn take(&mut self, bytes: u64) {
-        self.reserved += bytes;
-        self.released = self.released.saturating_sub(bytes);
+    fn take(&mut self, consumer: Consumer, bytes: u64) {
+        if consumer == Consumer::VectorBuild {
+            self.promised += bytes;
+        } else {
+            self.reserved += bytes;
+            self.released = self.released.saturating_sub(bytes);
+        }
     }
 
-    fn release(&mut self, bytes: u64) {
-        self.reserved = self.reserved.saturating_sub(bytes);
-        self.released += bytes;
+    fn release(&mut self, consumer: Consumer, bytes: u64) {
+        if consumer == Consumer::VectorBuild {
+            self.promised -= bytes;
+        } else {
+            self.reserved = self.reserved.saturating_sub(bytes);
+            self.released += bytes;
+        }
     }
 }
 
@@ -89,6 +99,8 @@ pub struct MemoryPool {
     /// Whether there are fewer now.
     may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
+    /// Set when the databases have loaded at startup. Until then, caches must leave the memory to them.
+    pub is_started: AtomicBool,
     /// Counts the measurements of all loads.
     pub(crate) load_checks: AtomicU64,
     rejected: AtomicU64,
@@ -121,6 +133,7 @@ impl MemoryPool {
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
+            is_started: AtomicBool::new(false),
             load_checks: AtomicU64::new(0),
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
@@ -144,7 +157,7 @@ impl MemoryPool {
     fn with_measurement<T>(&self, read: impl FnOnce(&mut Accounting) -> T) -> T {
         let mut stats = self.stats.lock();
         let mut resident = self.meter.bytes();
-        if resident + stats.reserved > self.thresholds.pressure
+        if resident + stats.reserved + stats.promised > self.thresholds.pressure
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
             samyama_base::allocator::purge();
@@ -154,7 +167,10 @@ impl MemoryPool {
         stats.measure(resident);
         let result = read(&mut stats);
         let headroom = self.growth_bytes_max().checked_signed_diff(stats.used()).unwrap_or(i64::MAX);
-        self.idle_headroom.store(self.growth_bytes_max().saturating_sub(stats.unreserved), Ordering::Relaxed);
+        self.idle_headroom.store(
+            self.growth_bytes_max().saturating_sub(stats.unreserved + stats.promised),
+            Ordering::Relaxed,
+        );
         self.headroom.store(headroom, Ordering::Relaxed);
         result
     }
@@ -180,7 +196,7 @@ impl MemoryPool {
         let fits = self.with_measurement(|stats| {
             let fits = stats.used().saturating_add(bytes as u64) <= self.thresholds.limit;
             if fits {
-                stats.take(bytes as u64);
+                stats.take(consumer, bytes as u64);
             }
             fits
         });
@@ -193,7 +209,7 @@ impl MemoryPool {
     /// Like [`Budget::force`], on behalf of a database.
     pub fn force_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
         if !consumer.is_allocated() {
-            self.stats.lock().take(bytes as u64);
+            self.stats.lock().take(consumer, bytes as u64);
         }
         self.record(database, consumer, bytes.cast_signed());
     }
@@ -201,7 +217,7 @@ impl MemoryPool {
     /// Like [`Budget::release`], on behalf of a database.
     pub fn release_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
         if !consumer.is_allocated() {
-            self.stats.lock().release(bytes as u64);
+            self.stats.lock().release(consumer, bytes as u64);
         }
         self.record(database, consumer, -bytes.cast_signed());
     }
@@ -268,7 +284,8 @@ impl MemoryPool {
     }
 
     pub fn stats(&self) -> MemoryStats {
-        let (used_bytes, reserved_bytes) = self.with_measurement(|stats| (stats.used(), stats.reserved));
+        let (used_bytes, reserved_bytes) =
+            self.with_measurement(|stats| (stats.used(), stats.reserved + stats.promised));
         MemoryStats {
             bytes_max: self.thresholds.limit,
             used_bytes,
@@ -335,7 +352,7 @@ mod tests {
         let mut stats = Accounting::default();
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_000);
-        stats.take(250);
+        stats.take(Consumer::Query, 250);
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_250, "the reservation is still unused");
         stats.measure(1_250);
@@ -348,15 +365,15 @@ mod tests {
     fn memory_held_by_the_allocator_is_available() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.take(500);
+        stats.take(Consumer::Query, 500);
         stats.measure(1_500);
-        stats.release(500);
+        stats.release(Consumer::Query, 500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_000, "the allocator has not returned it yet");
-        stats.take(500);
+        stats.take(Consumer::Query, 500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_500);
-        stats.release(500);
+        stats.release(Consumer::Query, 500);
         stats.measure(1_000);
         assert_eq!((stats.used(), stats.released), (1_000, 0), "it has been returned");
     }
@@ -365,11 +382,19 @@ mod tests {
     fn unused_reservations_do_not_hide_growth() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.take(500);
-        stats.release(500);
+        stats.take(Consumer::Query, 500);
+        stats.release(Consumer::Query, 500);
         stats.measure(1_000);
         stats.measure(1_300);
         assert_eq!(stats.used(), 1_300);
+    }
+
+    #[test]
+    fn a_promise_does_not_hide_growth() {
+        let mut stats = Accounting::default();
+        stats.take(Consumer::VectorBuild, 500);
+        stats.measure(1_000);
+        assert_eq!(stats.used(), 1_500);
     }
 
     #[test]

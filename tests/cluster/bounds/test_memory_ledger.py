@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -170,6 +171,23 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         assert not list(follower.directory.glob("data/quarantine/*"))
 
 
+def test_a_new_replica_that_does_not_fit_gets_no_vote() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        run(cluster.nodes[0], "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT", "system")
+        primary = next(n for n in cluster if n.id == cluster.database_leaders()["single"])
+        others = [node for node in cluster if node is not primary]
+        for node in others:
+            set_limit(cluster, node, 150 * MIB)
+            node.restart()
+        for _ in range(12):
+            run(primary, GROW, "single")
+        run(primary, "ALTER DATABASE single SET TOPOLOGY 3 PRIMARIES", "system")
+        wait_until(
+            "the rejections", lambda: all("does not fit" in n.log_text() for n in others), TIMEOUT_S
+        )
+        assert run(primary, "CREATE () RETURN 1", "single") == [[1]]
+
+
 def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
     with Cluster(1) as cluster:
         [node] = cluster.nodes
@@ -215,6 +233,18 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
                 reader.run("RETURN 1")
 
 
+def test_stopping_a_database_terminates_a_running_query() -> None:
+    with Cluster(1) as cluster, ThreadPoolExecutor() as pool:
+        [node] = cluster.nodes
+        endless = "UNWIND range(1, 9999999) AS i UNWIND range(1, 9999999) AS j RETURN sum(i % j)"
+        running = pool.submit(run, node, endless)
+        listed = "SHOW TRANSACTIONS YIELD database WHERE database = 'neo4j' RETURN 1"
+        wait_until("the query", lambda: run(node, listed, "system"), TIMEOUT_S)
+        run(node, "STOP DATABASE neo4j WAIT", "system")
+        with pytest.raises(BoltFailure, match="terminated"):
+            running.result()
+
+
 def test_a_vector_index_is_built_within_the_limit() -> None:
     """The HNSW graph is built long after its vectors were accepted, and here is ten times as large."""
     with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
@@ -225,7 +255,7 @@ def test_a_vector_index_is_built_within_the_limit() -> None:
             for _ in range(100):
                 run(node, "UNWIND range(1, 2000) AS i CREATE (:V {v: [rand(), rand(), rand(), 1]})")
         run(node, "CALL db.awaitIndexes()")
-        assert peak_bytes(node) < 450 * MIB
+        assert peak_bytes(node) < 450 * MIB and "build is paused" not in node.log_text()
 
         set_limit(cluster, node, 150 * MIB)
         node.restart()

@@ -1,6 +1,7 @@
 //! Builds the HNSW graphs of vector indexes in the background. An index has a thread only while it has work.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use samyama_base::panics;
@@ -25,16 +26,23 @@ pub(super) fn start(
     files.inspect(|files| files.remove_dropped(view));
     for builder in view.request_vector_builds() {
         if let Some(memory) = memory {
-            let mut reservation = Reservation::empty(Arc::<MemoryPool>::clone(memory), Consumer::IndexBuild);
+            let mut reservation = Reservation::empty(Arc::<MemoryPool>::clone(memory), Consumer::VectorBuild);
             builder.set_reservation(move |bytes| reservation.try_resize(bytes));
         }
-        let files = files.cloned();
+        let (files, memory) = (files.cloned(), memory.cloned());
         // A builder changes only its own copy, so after a panic searches continue with the last complete one.
-        host.spawn_background(Box::new(move || _ = panics::contained(|| run(builder, files.as_deref()))));
+        host.spawn_background(Box::new(move || {
+            _ = panics::contained(|| run(builder, files.as_deref(), memory.as_deref()))
+        }));
     }
 }
 
-fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
+fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&MemoryPool>) {
+    while memory.is_some_and(|memory| !memory.is_started.load(Ordering::Relaxed))
+        && builder.unbuilt_at().is_some()
+    {
+        std::thread::sleep(BATCH_DELAY);
+    }
     wait_for_memory(&builder);
     files.inspect(|files| files.load(&mut builder));
     loop {
