@@ -114,8 +114,8 @@ pub const INLINE_BATCH_BYTES_MAX: usize = 2 << 20;
 /// The maximum number of ids in one SHOW TRANSACTIONS or TERMINATE TRANSACTIONS.
 pub const TRANSACTION_IDS_MAX: usize = 10_000;
 
-/// The connections of a removed user and the transactions of a closed database stay open for this long, so that
-/// clients get the outcomes of their last commits.
+/// The connections of a removed user stay open for this long, so that clients get the outcomes of their last
+/// commits.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 /// The most memory for the idempotency keys of a database.

@@ -300,10 +300,6 @@ impl NodeContext {
             self.closed_histories.insert(database);
         }
         database.historical_graphs.close();
-        let record = self.catalog().databases.get(&database.name).cloned();
-        if record.is_none_or(|record| !database.is(&record) || record.desired.is_stopped) {
-            self.registry.terminate_later(&database.name);
-        }
         self.databases.remove(database);
     }
 

@@ -81,8 +81,6 @@ struct ActiveTransaction {
     history_end: Option<(u64, u64)>,
     /// Whether an earlier statement has changed the graph on this node.
     has_written: bool,
-    /// Whether it runs on another member, and so keeps no view here.
-    is_forwarded: bool,
     undo_log: Option<Arc<dyn UndoLog>>,
 }
 
@@ -156,10 +154,6 @@ impl CurrentTransaction {
 
     pub fn mark_written(&self) {
         self.current.lock().iter_mut().for_each(|current| current.has_written = true);
-    }
-
-    pub fn set_forwarded(&self, is_forwarded: bool) {
-        self.current.lock().iter_mut().for_each(|current| current.is_forwarded = is_forwarded);
     }
 
     pub fn has_written(&self) -> bool {
@@ -378,7 +372,6 @@ impl SessionRegistry {
             changes: Vec::new(),
             history_end: None,
             has_written: false,
-            is_forwarded: false,
             undo_log: None,
         }
     }
@@ -411,27 +404,16 @@ impl SessionRegistry {
         }
     }
 
-    /// Returns the transactions that run on this node and have not been terminated.
+    /// Returns the active transactions that have not been terminated.
     pub(crate) fn view_holders(&self) -> Vec<ViewHolder> {
         let holder = |session: Arc<SessionActivity>| {
             let (number, database, views) = (session.current.lock().as_ref())
-                .filter(|current| !current.is_terminated && !current.is_forwarded)
+                .filter(|current| !current.is_terminated)
                 .map(|current| (current.number, Arc::clone(&current.database), current.results_open + 1))?;
             let principal = session.principal.lock().clone();
             Some(ViewHolder { number, database, principal, views, session })
         };
         self.sessions().into_iter().filter_map(holder).collect()
-    }
-
-    /// Terminates the current transactions of a database that was stopped or dropped, unless they end within
-    /// [`CLOSE_GRACE`]. They would keep its graph in memory.
-    pub(crate) fn terminate_later(&self, database: &str) {
-        let mut holders = self.view_holders();
-        holders.retain(|holder| *holder.database == *database);
-        tokio::spawn(async move {
-            tokio::time::sleep(CLOSE_GRACE).await;
-            holders.iter().for_each(ViewHolder::terminate);
-        });
     }
 
     /// Returns the number of local clients with a request or transaction in progress. Forwarded clients are

@@ -371,7 +371,6 @@ impl ClientSession {
             && let WriteTarget::Remote(node) = self.route_write(&mut pending.admitted).await?
         {
             *writing = Writing::Remote(Box::new(self.begin_at(node, database, &open.options).await?));
-            self.client.registration.transaction_handle().set_forwarded(true);
         }
         let transaction = match writing {
             Writing::Duplicate(duplicate) => {
@@ -543,8 +542,6 @@ impl submit::Transaction for OpenTransaction<'_> {
             }
             Err(attempt_error) => (Writing::Lost(Box::new(transcript)), Err(attempt_error)),
         };
-        let is_forwarded = !matches!(writing, Writing::Local(_));
-        self.session.client.registration.transaction_handle().set_forwarded(is_forwarded);
         self.open.mode = Mode::Writing(writing);
         result
     }
