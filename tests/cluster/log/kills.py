@@ -211,7 +211,10 @@ def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
     assert report.serials.passed, f"guarantees violated: {report.serials}"
     status = node.status()
     assert status.nodes == len(stored), f"{status.nodes} counted, {len(stored)} found"
+    # A snapshot may still finish and purge segments.
+    node.pause()
     replayed = replay(node.directory / "data", status.applied_index)
+    node.resume()
     fingerprint = f"{replayed.graph.fingerprint:032x}"
     assert fingerprint == status.fingerprint, (
         f"at index {status.applied_index} the node has {status.fingerprint}, its directory replays to {fingerprint}"
