@@ -43,10 +43,10 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&Me
     {
         std::thread::sleep(BATCH_DELAY);
     }
-    wait_for_memory(&builder);
+    wait_for_memory(&mut builder);
     files.inspect(|files| files.load(&mut builder));
     loop {
-        wait_for_memory(&builder);
+        wait_for_memory(&mut builder);
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));
         match progress {
@@ -57,7 +57,7 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&Me
     }
 }
 
-fn wait_for_memory(builder: &HnswBuilder) {
+fn wait_for_memory(builder: &mut HnswBuilder) {
     if builder.reserve() {
         return;
     }

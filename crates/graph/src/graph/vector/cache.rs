@@ -185,12 +185,20 @@ impl HnswBuilder {
         self.cache.upgrade().inspect(|cache| *cache.reservation() = Some(Box::new(resize)));
     }
 
-    /// Returns whether the remaining work fits in memory. If it does not, nothing stays reserved.
-    pub fn reserve(&self) -> bool {
+    /// Returns whether the remaining work fits in memory. If it does not, nothing stays reserved, and a graph that is
+    /// due for a rebuild is dropped, because its tombstones keep the deleted vectors.
+    pub fn reserve(&mut self) -> bool {
         let Some(cache) = self.cache.upgrade() else { return true };
         // What fitted when it was reserved may not fit now, because a loading database ignores reservations.
-        (cache.reservation().as_mut())
-            .is_none_or(|resize| resize(0) && resize(cache.unbuilt_bytes(self.options, self.space.1)))
+        let fits = (cache.reservation().as_mut())
+            .is_none_or(|resize| resize(0) && resize(cache.unbuilt_bytes(self.options, self.space.1)));
+        let mut state = cache.lock();
+        if let Some(dropped) = state.built.take_if(|built| !fits && built.hnsw.needs_rebuild()) {
+            state.behind_since = state.behind_since.or(Some(state.target_at));
+            drop(state);
+            drop((dropped, self.replacement.take()));
+        }
+        fits
     }
 
     /// Returns the number of the newest committed transaction, if nothing has been built or loaded yet.
@@ -284,5 +292,31 @@ impl Drop for HnswBuilder {
             *cache.reservation() = None;
             cache.lock().has_builder = false;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::{Similarity, Tuning};
+
+    #[test]
+    fn a_graph_is_dropped_if_its_replacement_does_not_fit() {
+        let options = VectorOptions { similarity: Similarity::Euclidean, tuning: Tuning::default() };
+        let vectors = |len: u64| -> Vectors {
+            (0..len).map(|id| (id, Vector::from_value(&vec![(id as f64).into()].into()).unwrap())).collect()
+        };
+        let cache = Arc::new(Cache::default());
+        let mut builder = cache.request(&vectors(6_000), (IndexId(0), 1), 1, options).unwrap();
+        while builder.step() == BuildProgress::Behind {}
+        cache.request(&vectors(3_000), (IndexId(0), 1), 2, options);
+        builder.set_reservation(|_| false);
+        while !cache.built().unwrap().hnsw.needs_rebuild() {
+            assert!(!builder.reserve());
+            builder.step();
+        }
+        assert!(!builder.reserve() && cache.built().is_none());
+        while builder.step() == BuildProgress::Behind {}
+        assert_eq!(cache.built().unwrap().vectors.len(), 3_000);
     }
 }
