@@ -24,8 +24,8 @@ pub enum Demand {
     Stored(u64),
     /// An estimate of what the next step takes briefly. Only the machine must have that much.
     Transient(u64),
-    /// Nothing: it is complete.
-    None,
+    /// It is complete, except for indexes that will take this much.
+    Final(u64),
 }
 
 /// The loading of one database.
@@ -83,7 +83,7 @@ impl Load {
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
             Demand::Transient(bytes) => (bytes, self.allowance_bytes.saturating_add(bytes)),
-            Demand::None => (0, self.final_allowance_bytes),
+            Demand::Final(bytes) => (bytes, self.final_allowance_bytes),
         };
         loop {
             let checks = self.pool.load_checks.fetch_add(1, Ordering::Relaxed);
@@ -154,7 +154,7 @@ mod tests {
         let may_retry = |is_overlapping: bool| {
             let load = Load::begin(&pool, 0, false);
             if is_overlapping {
-                Load::begin(&pool, 0, false).admit(Demand::None).expect("it is empty");
+                Load::begin(&pool, 0, false).admit(Demand::Final(0)).expect("it is empty");
             }
             assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.is_rejected());
             load.may_fit_now()
@@ -167,6 +167,6 @@ mod tests {
         let pool = MemoryPool::new(stored_bytes(&MemoryPool::new(0)) + 8 * MIB);
         let loads = [false, true].map(|was_serving| Load::begin(&pool, 0, was_serving));
         let _graph = std::hint::black_box(vec![1_u8; 32 << 20]);
-        assert_eq!(loads.map(|load| load.admit(Demand::None).is_ok()), [false, true]);
+        assert_eq!(loads.map(|load| load.admit(Demand::Final(0)).is_ok()), [false, true]);
     }
 }

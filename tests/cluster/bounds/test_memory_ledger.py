@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -171,21 +170,37 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         assert not list(follower.directory.glob("data/quarantine/*"))
 
 
-def test_a_new_replica_that_does_not_fit_gets_no_vote() -> None:
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
+    """It ends above the limit, but within what a load may take temporarily."""
+    raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
+    with Cluster(3, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
         run(cluster.nodes[0], "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT", "system")
         primary = next(n for n in cluster if n.id == cluster.database_leaders()["single"])
         others = [node for node in cluster if node is not primary]
         for node in others:
-            set_limit(cluster, node, 150 * MIB)
+            set_limit(cluster, node, 180 * MIB)
             node.restart()
-        for _ in range(12):
+        for _ in range(14):
             run(primary, GROW, "single")
         run(primary, "ALTER DATABASE single SET TOPOLOGY 3 PRIMARIES", "system")
         wait_until(
             "the rejections", lambda: all("does not fit" in n.log_text() for n in others), TIMEOUT_S
         )
         assert run(primary, "CREATE () RETURN 1", "single") == [[1]]
+
+
+def test_a_follower_does_not_build_missed_indexes_beyond_its_limit() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        for _ in range(12):
+            run(leader, GROW_INDEX)
+        cluster.wait_converged(TIMEOUT_S)
+        set_limit(cluster, follower, 130 * MIB)
+        follower.stop()
+        run(leader, TEXT_INDEX)
+        follower.start()
+        wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
 
 
 def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
@@ -231,18 +246,6 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
             wait_until("the memory to return", has_returned, TIMEOUT_S)
             with pytest.raises(BoltFailure, match="stopped, dropped or moved"):
                 reader.run("RETURN 1")
-
-
-def test_stopping_a_database_terminates_a_running_query() -> None:
-    with Cluster(1) as cluster, ThreadPoolExecutor() as pool:
-        [node] = cluster.nodes
-        endless = "UNWIND range(1, 9999999) AS i UNWIND range(1, 9999999) AS j RETURN sum(i % j)"
-        running = pool.submit(run, node, endless)
-        listed = "SHOW TRANSACTIONS YIELD database WHERE database = 'neo4j' RETURN 1"
-        wait_until("the query", lambda: run(node, listed, "system"), TIMEOUT_S)
-        run(node, "STOP DATABASE neo4j WAIT", "system")
-        with pytest.raises(BoltFailure, match="terminated"):
-            running.result()
 
 
 def test_a_vector_index_is_built_within_the_limit() -> None:

@@ -45,6 +45,15 @@ impl Graph {
         self.size_bytes() + self.index_bytes()
     }
 
+    /// Estimates what the populating indexes have yet to allocate. It visits their entities.
+    pub fn unbuilt_index_bytes(&self) -> u64 {
+        let remaining = self.populations().filter_map(|(_, build)| {
+            // The peak of a build is twice its result.
+            Some((self.build_bytes(build.index()?) / 2) as f64 * (1.0 - build.progress()))
+        });
+        remaining.sum::<f64>() as u64
+    }
+
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
         let type_indexes =

@@ -211,9 +211,13 @@ impl<T: Runtime> Machine<T> {
             }
         }
         let is_complete = batch.contains(&catch_up_index) && catch_up_index > 0;
-        if !is_complete && (is_quick || !self.is_recovering && !is_behind) {
-            return Ok(());
+        if is_complete || !is_quick && (self.is_recovering || is_behind) {
+            self.check_memory(is_complete).await?;
         }
+        Ok(())
+    }
+
+    async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
         let checked =
             self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(is_complete)).await?;
         checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
@@ -382,6 +386,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         };
         let last = meta.last_log_id.map(|id| id.index());
         self.inner.with_pooled::<T, _>(move |machine| machine.install(staged, last)).await?;
+        // No entry may follow, so this can be the end of the catch-up.
+        self.check_memory(true).await?;
         let ids_max = file.header()?.ids_max;
         self.record_installed(meta, Some(file), ids_max);
         Ok(())

@@ -475,7 +475,7 @@ impl StateMachine for Machine {
             build.set_ready(&self.state.view);
         }
         self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
-        self.admit(Demand::None)?;
+        self.admit(Demand::Final(0))?;
         (self.is_recovering, self.recovered_bytes) = (false, self.state.view.total_bytes());
         self.publish();
         Ok(())
@@ -484,14 +484,20 @@ impl StateMachine for Machine {
     fn check_memory(&self, is_complete: bool) -> io::Result<()> {
         let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
         let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
+        let unbuilt_bytes = if is_complete { self.state.view.unbuilt_index_bytes() } else { 0 };
         // A replica that has not grown is not to blame, and may be about to free memory.
         if !self.is_recovering
-            && self.state.view.total_bytes() + parts_bytes <= self.recovered_bytes + SMALL_DATABASE_BYTES
+            && self.state.view.total_bytes() + parts_bytes + unbuilt_bytes
+                <= self.recovered_bytes + SMALL_DATABASE_BYTES
         {
             return Ok(());
         }
         // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
-        self.admit(if is_complete { Demand::None } else { Demand::Transient(2 * parts_bytes) })
+        self.admit(if is_complete {
+            Demand::Final(unbuilt_bytes)
+        } else {
+            Demand::Transient(2 * parts_bytes)
+        })
     }
 
     fn take_replay_cost(&mut self) -> u64 {
