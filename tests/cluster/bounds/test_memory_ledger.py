@@ -254,11 +254,16 @@ def test_a_vector_index_is_built_within_the_limit() -> None:
         [node] = cluster.nodes
         options = "`vector.dimensions`: 4, `vector.hnsw.m`: 512, `vector.hnsw.ef_construction`: 4"
         run(node, f"CREATE VECTOR INDEX v FOR (n:V) ON n.v OPTIONS {{indexConfig: {{{options}}}}}")
-        with pytest.raises(BoltFailure, match="cannot grow"):
+
+        def fill() -> None:
             for _ in range(100):
                 run(node, "UNWIND range(1, 2000) AS i CREATE (:V {v: [rand(), rand(), rand(), 1]})")
+
+        with pytest.raises(BoltFailure, match="cannot grow"):
+            fill()
         run(node, "CALL db.awaitIndexes()")
-        assert peak_bytes(node) < 450 * MIB and "build is paused" not in node.log_text()
+        assert peak_bytes(node) < 450 * MIB
+        assert "build is paused" not in node.log_text()
 
         set_limit(cluster, node, 150 * MIB)
         node.restart()

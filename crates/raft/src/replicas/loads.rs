@@ -24,9 +24,9 @@ const OVERTAKE_RATIO: u64 = 2;
 const FOREGROUND_TIME: Duration = Duration::from_millis(100);
 
 /// The loads in progress. Dropping it cancels them.
-pub(super) struct Loads<T: Runtime>(BTreeMap<GroupId, Load<T>>);
+pub(super) struct Loads<T: Runtime>(BTreeMap<GroupId, RunningLoad<T>>);
 
-struct Load<T: Runtime> {
+struct RunningLoad<T: Runtime> {
     stored_bytes: u64,
     is_cancelled: bool,
     result: oneshot::Receiver<io::Result<Member<T>>>,
@@ -68,7 +68,7 @@ impl<T: Runtime> Loads<T> {
         drop(T::Rt::spawn(task.in_current_span()));
         let early = T::Rt::timeout(FOREGROUND_TIME, &mut result).await.ok();
         if early.is_none() {
-            self.0.insert(group, Load { stored_bytes, is_cancelled: false, result });
+            self.0.insert(group, RunningLoad { stored_bytes, is_cancelled: false, result });
         }
         early.map(|received| received.map_err(io::Error::other)?)
     }

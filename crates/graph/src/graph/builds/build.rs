@@ -37,14 +37,14 @@ pub struct SchemaBuild {
 }
 
 /// Owns the memory reserved for a build's entries. Calling it changes the amount, even if that exceeds the limit.
-type Reservation = Box<dyn FnMut(usize) + Send>;
+type Resize = Box<dyn FnMut(usize) + Send>;
 
 /// The memory for entries that no round has allocated yet.
 #[derive(Default)]
 struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
-    current: Vec<Reservation>,
-    later: Vec<Reservation>,
+    current: Vec<Resize>,
+    later: Vec<Resize>,
 }
 
 impl Reservations {

@@ -28,7 +28,7 @@ const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 const RESERVATION_STEP_BYTES: usize = 1 << 20;
 
 /// Owns the memory that a builder has yet to allocate. Calling it changes the amount, or returns false if that does not fit.
-type Reservation = Box<dyn FnMut(usize) -> bool + Send>;
+type TryResize = Box<dyn FnMut(usize) -> bool + Send>;
 
 /// An HNSW graph together with the vectors that it contains.
 #[derive(Clone)]
@@ -90,7 +90,7 @@ struct CacheState {
 pub(super) struct Cache {
     /// Its lock is only held to copy or swap pointers.
     state: Mutex<CacheState>,
-    reservation: Mutex<Option<Reservation>>,
+    reservation: Mutex<Option<TryResize>>,
 }
 
 impl Cache {
@@ -98,7 +98,7 @@ impl Cache {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn reservation(&self) -> MutexGuard<'_, Option<Reservation>> {
+    fn reservation(&self) -> MutexGuard<'_, Option<TryResize>> {
         self.reservation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
