@@ -188,7 +188,11 @@ fn a_rescan_reserves_the_current_size_of_the_index() {
     let (mut draft, held) = (populating(Some(IndexKind::Range)), Arc::new(AtomicUsize::new(0)));
     let build = Arc::clone(draft.population(INDEX).unwrap());
     let reserved = Arc::clone(&held);
-    build.reserve(1 << 30, |_| Ok::<_, ()>(move |bytes| reserved.store(bytes, Ordering::Relaxed))).unwrap();
+    let resize = move |bytes| {
+        reserved.store(bytes, Ordering::Relaxed);
+        true
+    };
+    build.reserve::<()>(1 << 30, |_| Ok(Box::new(resize))).unwrap();
     build.run_round(&draft, &|| true).unwrap();
     for scan in 1..3 {
         (scan * NODES..(scan + 1) * NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());

@@ -13,7 +13,7 @@ pub enum Consumer {
     Result,
     /// Index entries that a build has yet to allocate.
     IndexBuild,
-    /// The same for an HNSW graph. None of it is in use, so it adds to every measurement.
+    /// The same for an HNSW graph.
     VectorBuild,
     /// Records that are being written to the history or read from it.
     History,
@@ -24,11 +24,24 @@ pub enum Consumer {
     TimeTravel,
 }
 
+/// When a consumer allocates the memory that it reserves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Allocation {
+    /// The pool has measured it already, so it only counts towards a tenant's share.
+    Before,
+    /// A measurement may include any part of it.
+    WhileHeld,
+    /// None of it is in use, so it adds to every measurement.
+    AfterRelease,
+}
+
 impl Consumer {
-    /// Returns whether the consumer registers memory after allocating it. The pool has measured that already, so
-    /// it only counts towards a tenant's share.
-    pub fn is_allocated(self) -> bool {
-        matches!(self, Self::Transaction | Self::Projection | Self::TimeTravel)
+    pub fn allocation(self) -> Allocation {
+        match self {
+            Self::Transaction | Self::Projection | Self::TimeTravel => Allocation::Before,
+            Self::VectorBuild => Allocation::AfterRelease,
+            _ => Allocation::WhileHeld,
+        }
     }
 
     /// Returns its name in metrics and procedures.

@@ -11,9 +11,9 @@ mod reservation;
 mod thresholds;
 mod waiters;
 
-pub use consumer::Consumer;
+pub use consumer::{Allocation, Consumer};
 pub use loading::{Demand, Load, SMALL_DATABASE_BYTES};
-pub use pool::{MemoryPool, MemoryStats, run_measurements, track_entity_count};
+pub use pool::{MemoryPool, MemoryStats, run_measurements};
 pub use reservation::{Budget, Reservation};
 pub use thresholds::{Thresholds, limit_bytes};
 pub use waiters::{MemoryWaiter, MemoryWaiters};

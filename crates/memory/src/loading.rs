@@ -24,11 +24,13 @@ pub enum Demand {
     Stored(u64),
     /// An estimate of what the next step takes briefly. Only the machine must have that much.
     Transient(u64),
-    /// It is complete, except for indexes that will take this much.
-    Final(u64),
+    /// Nothing: the replica is about to be used.
+    Final,
+    /// Nothing: a replica that is already in use has caught up.
+    CaughtUp,
 }
 
-/// The loading of one database.
+/// The loading of one replica, including what it later catches up on.
 pub struct Load {
     pool: Arc<MemoryPool>,
     /// How far the node may exceed its limit until the load is complete.
@@ -39,15 +41,22 @@ pub struct Load {
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
     checks_if_alone: AtomicU64,
-    /// When it did not fit, and the node's usage plus the demand. That is 0 if the usage included another load.
-    rejection: OnceLock<(Instant, u64)>,
-    /// The part of that which was the database's.
+    rejection: OnceLock<Shortage>,
+    /// The part of [`Shortage::total_bytes`] that was the database's.
     needed_bytes: OnceLock<u64>,
     is_cancelled: AtomicBool,
 }
 
+struct Shortage {
+    at: Instant,
+    /// The node's usage plus the demand. None if the usage included another load.
+    total_bytes: Option<u64>,
+    message: String,
+}
+
 impl Load {
-    /// `shrink_bytes` is how far a small database may shrink without taking a snapshot.
+    /// `shrink_bytes` is how far a small database may shrink without taking a snapshot. A replica that `was_serving`
+    /// when the node stopped gets the restart allowance.
     pub fn begin(pool: &Arc<MemoryPool>, shrink_bytes: u64, was_serving: bool) -> Self {
         Self {
             pool: Arc::clone(pool),
@@ -83,33 +92,36 @@ impl Load {
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
             Demand::Transient(bytes) => (bytes, self.allowance_bytes.saturating_add(bytes)),
-            Demand::Final(bytes) => (bytes, self.final_allowance_bytes),
+            Demand::Final => (0, self.final_allowance_bytes),
+            Demand::CaughtUp => (0, self.pool.thresholds.restart_allowance),
         };
         loop {
+            if let Some(message) = self.rejection() {
+                return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
+            }
             let checks = self.pool.load_checks.fetch_add(1, Ordering::Relaxed);
             let is_alone = self.checks_if_alone.fetch_add(1, Ordering::Relaxed) == checks;
             let total_bytes = stored_bytes(&self.pool).saturating_add(remaining_bytes);
             let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
                 .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
-            let Some(limit) = exceeded.flatten() else {
-                return Ok(());
-            };
+            let Some(limit) = exceeded.flatten() else { return Ok(()) };
             if Instant::now() >= deadline {
-                self.rejection.get_or_init(|| (Instant::now(), if is_alone { total_bytes } else { 0 }));
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
                      memory, or stop another database. No data was lost",
                     total_bytes / MIB
                 );
-                return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
+                let total_bytes = is_alone.then_some(total_bytes);
+                self.rejection.get_or_init(|| Shortage { at: Instant::now(), total_bytes, message });
             }
             std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    pub fn is_rejected(&self) -> bool {
-        self.rejection.get().is_some()
+    /// Returns why a check has failed. All later ones fail too.
+    pub fn rejection(&self) -> Option<&str> {
+        self.rejection.get().map(|shortage| &*shortage.message)
     }
 
     /// Returns whether another attempt could succeed. A futile one would make the other databases reject writes
@@ -118,8 +130,10 @@ impl Load {
     /// Call it regularly. The usage just after the database was freed shows its size, even if others grew while it
     /// loaded.
     pub fn may_fit_now(&self) -> bool {
-        let Some((rejected_at, rejected_bytes @ 1..)) = self.rejection.get() else { return true };
-        if rejected_at.elapsed() < WAIT_MAX {
+        let Some(Shortage { at, total_bytes: Some(rejected_bytes), .. }) = self.rejection.get() else {
+            return true;
+        };
+        if at.elapsed() < WAIT_MAX {
             return false;
         }
         let others_bytes = stored_bytes(&self.pool);
@@ -154,9 +168,9 @@ mod tests {
         let may_retry = |is_overlapping: bool| {
             let load = Load::begin(&pool, 0, false);
             if is_overlapping {
-                Load::begin(&pool, 0, false).admit(Demand::Final(0)).expect("it is empty");
+                Load::begin(&pool, 0, false).admit(Demand::Final).expect("it is empty");
             }
-            assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.is_rejected());
+            assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.rejection().is_some());
             load.may_fit_now()
         };
         assert_eq!([false, true].map(may_retry), [false, true]);
@@ -167,6 +181,6 @@ mod tests {
         let pool = MemoryPool::new(stored_bytes(&MemoryPool::new(0)) + 8 * MIB);
         let loads = [false, true].map(|was_serving| Load::begin(&pool, 0, was_serving));
         let _graph = std::hint::black_box(vec![1_u8; 32 << 20]);
-        assert_eq!(loads.map(|load| load.admit(Demand::Final(0)).is_ok()), [false, true]);
+        assert_eq!(loads.map(|load| load.admit(Demand::Final).is_ok()), [false, true]);
     }
 }

@@ -7,14 +7,14 @@
 //! Log entries are always applied, because a follower that rejected one would diverge.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
 use crate::meter::Meter;
-use crate::{Budget, Consumer, MemoryWaiters, Thresholds, limit_bytes};
+use crate::{Allocation, Budget, Consumer, MemoryWaiters, Thresholds, limit_bytes};
 
 /// A statement that has added less than this to the graph relies on the last measurement.
 const GROWTH_UNMEASURED_BYTES: usize = 1 << 20;
@@ -59,21 +59,14 @@ impl Accounting {
         self.unreserved + self.reserved + self.promised
     }
 
-    fn take(&mut self, consumer: Consumer, bytes: u64) {
-        if consumer == Consumer::VectorBuild {
-            self.promised += bytes;
-        } else {
-            self.reserved += bytes;
-            self.released = self.released.saturating_sub(bytes);
-        }
-    }
-
-    fn release(&mut self, consumer: Consumer, bytes: u64) {
-        if consumer == Consumer::VectorBuild {
-            self.promised -= bytes;
-        } else {
-            self.reserved = self.reserved.saturating_sub(bytes);
-            self.released += bytes;
+    fn adjust(&mut self, consumer: Consumer, change_bytes: i64) {
+        match consumer.allocation() {
+            Allocation::Before => {}
+            Allocation::WhileHeld => {
+                self.reserved = self.reserved.saturating_add_signed(change_bytes);
+                self.released = self.released.saturating_sub_signed(change_bytes);
+            }
+            Allocation::AfterRelease => self.promised = self.promised.saturating_add_signed(change_bytes),
         }
     }
 }
@@ -99,8 +92,7 @@ pub struct MemoryPool {
     /// Whether there are fewer now.
     may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
-    /// Set when the databases have loaded at startup. Until then, caches must leave the memory to them.
-    pub is_started: AtomicBool,
+    is_started: AtomicBool,
     /// Counts the measurements of all loads.
     pub(crate) load_checks: AtomicU64,
     rejected: AtomicU64,
@@ -110,7 +102,6 @@ pub struct MemoryPool {
 /// The values for `/metrics`.
 #[derive(Clone, Copy, Debug)]
 pub struct MemoryStats {
-    pub bytes_max: u64,
     pub used_bytes: u64,
     pub reserved_bytes: u64,
     pub rejected: u64,
@@ -182,12 +173,10 @@ impl MemoryPool {
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
     fn record_entity_count(&self, count: impl FnOnce() -> u64) {
-        if self.stats.lock().unreserved <= self.thresholds.pressure {
-            self.entities_peak.store(0, Ordering::Relaxed);
-            return self.may_refill.store(false, Ordering::Relaxed);
-        }
-        let count = count();
-        let peak = self.entities_peak.fetch_max(count, Ordering::Relaxed);
+        let is_tracked = self.stats.lock().unreserved > self.thresholds.pressure;
+        let (count, peak) =
+            if is_tracked { (count(), self.entities_peak.load(Ordering::Relaxed)) } else { (0, 0) };
+        self.entities_peak.store(peak.max(count), Ordering::Relaxed);
         self.may_refill.store(count < peak, Ordering::Relaxed);
     }
 
@@ -195,39 +184,36 @@ impl MemoryPool {
     pub fn take_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) -> bool {
         let fits = self.with_measurement(|stats| {
             let fits = stats.used().saturating_add(bytes as u64) <= self.thresholds.limit;
-            if fits {
-                stats.take(consumer, bytes as u64);
-            }
+            stats.adjust(consumer, if fits { bytes as i64 } else { 0 });
             fits
         });
         if fits {
-            self.record(database, consumer, bytes.cast_signed());
+            self.record(database, consumer, bytes as i64);
         }
         fits
     }
 
-    /// Like [`Budget::force`], on behalf of a database.
-    pub fn force_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
-        if !consumer.is_allocated() {
-            self.stats.lock().take(consumer, bytes as u64);
-        }
-        self.record(database, consumer, bytes.cast_signed());
+    /// Like [`Budget::adjust`], on behalf of a database.
+    pub fn adjust_for(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: isize) {
+        self.stats.lock().adjust(consumer, change_bytes as i64);
+        self.record(database, consumer, change_bytes as i64);
     }
 
-    /// Like [`Budget::release`], on behalf of a database.
-    pub fn release_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) {
-        if !consumer.is_allocated() {
-            self.stats.lock().release(consumer, bytes as u64);
-        }
-        self.record(database, consumer, -bytes.cast_signed());
-    }
-
-    fn record(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: isize) {
+    fn record(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: i64) {
         let (mut holdings, holder) = (self.holdings.lock(), (database.cloned(), consumer));
-        match holdings.get(&holder).unwrap_or(&0).saturating_add_signed(change_bytes as i64) {
+        match holdings.get(&holder).unwrap_or(&0).saturating_add_signed(change_bytes) {
             0 => holdings.remove(&holder),
             bytes => holdings.insert(holder, bytes),
         };
+    }
+
+    /// Returns whether the databases have loaded at startup. Until then, caches must leave the memory to them.
+    pub fn is_started(&self) -> bool {
+        self.is_started.load(Ordering::Relaxed)
+    }
+
+    pub fn finish_startup(&self) {
+        self.is_started.store(true, Ordering::Relaxed);
     }
 
     /// Returns the memory of the interpreter and the engine, and of the worker processes.
@@ -287,7 +273,6 @@ impl MemoryPool {
         let (used_bytes, reserved_bytes) =
             self.with_measurement(|stats| (stats.used(), stats.reserved + stats.promised));
         MemoryStats {
-            bytes_max: self.thresholds.limit,
             used_bytes,
             reserved_bytes,
             rejected: self.rejected.load(Ordering::Relaxed),
@@ -301,33 +286,21 @@ impl Budget for MemoryPool {
         self.take_for(None, consumer, bytes)
     }
 
-    fn force(&self, consumer: Consumer, bytes: usize) {
-        self.force_for(None, consumer, bytes);
-    }
-
-    fn release(&self, consumer: Consumer, bytes: usize) {
-        self.release_for(None, consumer, bytes);
+    fn adjust(&self, consumer: Consumer, change_bytes: isize) {
+        self.adjust_for(None, consumer, change_bytes);
     }
 }
 
-/// Measures periodically until the pool is dropped. `trim_caches` runs before freed memory is returned.
-pub async fn run_measurements(pool: Weak<MemoryPool>, trim_caches: fn()) {
+/// Measures periodically until the node stops. `trim_caches` runs before freed memory is returned.
+pub async fn run_measurements(pool: Arc<MemoryPool>, entity_count: impl Fn() -> u64, trim_caches: fn()) {
     for round in 1_u64.. {
+        pool.record_entity_count(&entity_count);
         tokio::time::sleep(MEASURE_INTERVAL).await;
-        let Some(pool) = pool.upgrade() else { return };
         // Memory that the allocator has not released after a few seconds has been reused.
         pool.with_measurement(|stats| stats.released -= stats.released / 32);
         if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
             return_freed_memory(trim_caches);
         }
-    }
-}
-
-/// Tracks the entity count until the node stops.
-pub async fn track_entity_count(pool: Arc<MemoryPool>, count: impl Fn() -> u64) {
-    loop {
-        pool.record_entity_count(&count);
-        tokio::time::sleep(MEASURE_INTERVAL).await;
     }
 }
 
@@ -352,7 +325,7 @@ mod tests {
         let mut stats = Accounting::default();
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_000);
-        stats.take(Consumer::Query, 250);
+        stats.adjust(Consumer::Query, 250);
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_250, "the reservation is still unused");
         stats.measure(1_250);
@@ -365,15 +338,15 @@ mod tests {
     fn memory_held_by_the_allocator_is_available() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.take(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, 500);
         stats.measure(1_500);
-        stats.release(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, -500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_000, "the allocator has not returned it yet");
-        stats.take(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, 500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_500);
-        stats.release(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, -500);
         stats.measure(1_000);
         assert_eq!((stats.used(), stats.released), (1_000, 0), "it has been returned");
     }
@@ -382,8 +355,8 @@ mod tests {
     fn unused_reservations_do_not_hide_growth() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.take(Consumer::Query, 500);
-        stats.release(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, 500);
+        stats.adjust(Consumer::Query, -500);
         stats.measure(1_000);
         stats.measure(1_300);
         assert_eq!(stats.used(), 1_300);
@@ -392,7 +365,7 @@ mod tests {
     #[test]
     fn a_promise_does_not_hide_growth() {
         let mut stats = Accounting::default();
-        stats.take(Consumer::VectorBuild, 500);
+        stats.adjust(Consumer::VectorBuild, 500);
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_500);
     }

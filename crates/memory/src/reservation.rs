@@ -8,9 +8,8 @@ use crate::Consumer;
 pub trait Budget: Send + Sync {
     /// Reserves `bytes`. Returns false and reserves nothing if they are not available.
     fn take(&self, consumer: Consumer, bytes: usize) -> bool;
-    /// Reserves `bytes` even if that exceeds the limit.
-    fn force(&self, consumer: Consumer, bytes: usize);
-    fn release(&self, consumer: Consumer, bytes: usize);
+    /// Reserves memory even if that exceeds the limit, or releases it.
+    fn adjust(&self, consumer: Consumer, change_bytes: isize);
 }
 
 /// Reserved memory, released on drop.
@@ -29,6 +28,13 @@ impl Reservation {
     pub fn new(budget: Arc<dyn Budget>, consumer: Consumer, bytes: usize) -> Option<Self> {
         let mut reservation = Self::empty(budget, consumer);
         reservation.try_resize(bytes).then_some(reservation)
+    }
+
+    /// Grows an optional reservation to at least `bytes`. It is created only when it is needed, so that most
+    /// statements do not touch the budget.
+    #[must_use]
+    pub fn try_grow(slot: &mut Option<Self>, bytes: usize, create: impl FnOnce() -> Self) -> bool {
+        bytes <= slot.as_ref().map_or(0, Self::bytes) || slot.get_or_insert_with(create).try_resize(bytes)
     }
 
     pub fn bytes(&self) -> usize {
@@ -50,10 +56,8 @@ impl Reservation {
 
     /// Changes the size even if that exceeds the limit.
     pub fn resize(&mut self, bytes: usize) {
-        if bytes > self.bytes {
-            self.budget.force(self.consumer, bytes - self.bytes);
-        } else if bytes < self.bytes {
-            self.budget.release(self.consumer, self.bytes - bytes);
+        if bytes != self.bytes {
+            self.budget.adjust(self.consumer, bytes.wrapping_sub(self.bytes).cast_signed());
         }
         self.bytes = bytes;
     }

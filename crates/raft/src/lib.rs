@@ -63,8 +63,8 @@ pub use process::RaftProcess;
 pub use runtime::{Runtime, Tokio};
 pub use startup::{StartupGuard, StartupProgress, StartupState, StartupStep};
 pub use state_machine::{
-    Applied, CommittedEntry, Decode, Fingerprints, FreesSpace, HistoryFiles, LoadSnapshot, SnapshotSource,
-    StagedState, StateMachine,
+    Applied, CatchUpStage, CommittedEntry, Decode, Fingerprints, FreesSpace, HistoryFiles, LoadSnapshot,
+    SnapshotSource, StagedState, StateMachine,
 };
 pub use types::{
     ClusterId, GroupId, Leadership, LogIndex, MemberId, MemberStatus, MembershipState, NodeAddress,

@@ -29,6 +29,15 @@ pub enum Applied {
     Fenced,
 }
 
+/// How far a member has come with the entries that it missed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CatchUpStage {
+    Behind,
+    /// A learner is up to date for the first time. The leader may promote it once the check has passed.
+    Joined,
+    CaughtUp,
+}
+
 /// A state that was decoded from a snapshot and is not installed yet.
 pub type StagedState = Box<dyn Any + Send>;
 
@@ -90,11 +99,14 @@ pub trait StateMachine: Send + 'static {
         Ok(())
     }
 
-    /// Called during recovery and catch-up, and with `is_complete` at the end of a catch-up. It may block.
+    /// Called before each batch, with whether it has entries that were committed without this member.
+    fn set_catching_up(&mut self, _is_catching_up: bool) {}
+
+    /// Called after a batch during recovery and catch-up, and after a snapshot was installed. It may block.
     ///
     /// # Errors
     /// The state does not fit in memory.
-    fn check_memory(&self, _is_complete: bool) -> io::Result<()> {
+    fn check_memory(&mut self, _stage: CatchUpStage) -> io::Result<()> {
         Ok(())
     }
 

@@ -320,9 +320,10 @@ pub fn stopping() -> Failure {
     )
 }
 
-/// The local replica was closed while a transaction or result on it was open.
-pub fn closed_while_open() -> Failure {
-    let message = "Run the transaction again: its database was stopped, dropped or moved off this node. Nothing was committed.";
+/// The local graph was closed or replaced while a transaction or result on it was open.
+pub fn evicted() -> Failure {
+    let message = "Run the transaction again: its database was stopped, dropped or moved off this node, or reloaded from a \
+                   snapshot. Nothing was committed.";
     Failure::new(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, message)
 }
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -9,6 +11,7 @@ import pytest
 
 from samyama.testing import Cluster, Node, Timeout, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -21,6 +24,7 @@ TEXT_INDEX = "CREATE TEXT INDEX texts FOR (n:Text) ON n.text"
 GROW_INDEX = (
     "UNWIND range(1, 7000) AS i CREATE (:Text {text: randomUUID() + randomUUID() + randomUUID()})"
 )
+THREE_INDEXES = [f"CREATE TEXT INDEX FOR (n:{label}) ON n.text" for label in "ABC"]
 
 
 def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
@@ -190,17 +194,64 @@ def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
         assert run(primary, "CREATE () RETURN 1", "single") == [[1]]
 
 
-def test_a_follower_does_not_build_missed_indexes_beyond_its_limit() -> None:
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        leader, follower = cluster.leader(), cluster.followers()[0]
-        for _ in range(12):
-            run(leader, GROW_INDEX)
+@pytest.mark.parametrize(
+    ("leave", "rejoin", "missed"),
+    [
+        (Node.stop, Node.start, THREE_INDEXES),
+        (Node.pause, Node.resume, THREE_INDEXES),
+        (Node.pause, Node.resume, [GROW] * 15),
+    ],
+    ids=["restarted-indexes", "paused-indexes", "paused-nodes"],
+)
+def test_a_follower_stays_within_its_limit_when_it_returns(
+    leave: Callable[[Node], object], rejoin: Callable[[Node], object], missed: list[str]
+) -> None:
+    raft = {"snapshot_log_bytes": 32 * MIB, "snapshot_log_percent": 10_000}
+    with Cluster(3, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
+        follower = cluster.followers()[0]
+        set_limit(cluster, follower, 150 * MIB)
+        follower.restart()
+        leader = cluster.leader()
+        for _ in range(8):
+            run(leader, GROW_INDEX.replace(":Text", ":A:B:C"))
         cluster.wait_converged(TIMEOUT_S)
-        set_limit(cluster, follower, 130 * MIB)
-        follower.stop()
-        run(leader, TEXT_INDEX)
-        follower.start()
+        leave(follower)
+        for query in missed:
+            run(leader, query)
+        rejoin(follower)
         wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
+        assert peak_bytes(follower) < 300 * MIB
+
+
+def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
+    raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
+    settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(3, settings=settings, links=True) as cluster:
+        follower = cluster.followers()[0]
+        set_limit(cluster, follower, 300 * MIB)
+        follower.restart()
+        leader = cluster.leader()
+
+        def read_across_a_snapshot() -> None:
+            cluster.wait_converged(TIMEOUT_S)
+            with BoltConnection(follower.bolt) as reader:
+                reader.begin(mode="r")
+                before = reader.run("MATCH (n) RETURN count(n)").value
+                cluster.isolate(follower.id)
+                applied = follower.status().applied_index
+                while leader.status().purged_index <= applied + 1:
+                    run(leader, "MATCH (n) WITH n LIMIT 2000 SET n.text = $text + rand()")
+                cluster.heal()
+                cluster.wait_converged(TIMEOUT_S)
+                assert reader.run("MATCH (n) RETURN count(n)").value == before
+
+        run(leader, GROW)
+        read_across_a_snapshot()
+        for _ in range(12):
+            run(leader, GROW)
+        with pytest.raises(BoltFailure, match="reloaded from a snapshot"):
+            read_across_a_snapshot()
+        assert "does not fit" not in follower.log_text()
 
 
 def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
@@ -236,16 +287,34 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
         def has_returned() -> bool:
             return sum(consumers(node).values()) - initial_bytes < grown_bytes / 4
 
-        with BoltConnection(node.bolt) as reader, BoltConnection(node.bolt) as writer:
+        endless = "MATCH (a), (b) WHERE a.text + b.text = '' "
+        running = [
+            "MATCH (n) RETURN n",  # The client stops reading.
+            endless + "RETURN count(*)",
+            endless + "SET a.found = true",
+            endless + "CALL (a) { SET a.found = true } IN TRANSACTIONS",
+        ]
+        with ExitStack() as stack:
+            reader, writer, *clients = (
+                stack.enter_context(BoltConnection(node.bolt)) for _ in range(2 + len(running))
+            )
             reader.run("MATCH (n) RETURN count(n)", tx_metadata={"samyama.as_of": 59})
             reader.begin(mode="r")
             reader.run("MATCH (n) RETURN count(n)")
             writer.begin()
             writer.run("CREATE ()")
+            for client, query in zip(clients, running, strict=True):
+                client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
+            wait_until("all to start", lambda: len(run(node, "SHOW TRANSACTIONS")) == 7, TIMEOUT_S)
             run(node, "DROP DATABASE neo4j WAIT", "system")
             wait_until("the memory to return", has_returned, TIMEOUT_S)
             with pytest.raises(BoltFailure, match="stopped, dropped or moved"):
                 reader.run("RETURN 1")
+            for client in clients:
+                client.summary()
+                with pytest.raises(BoltFailure) as failure:
+                    client.summary([])
+                assert failure.value.code.startswith("Neo.TransientError")
 
 
 def test_a_vector_index_is_built_within_the_limit() -> None:

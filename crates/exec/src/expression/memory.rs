@@ -11,7 +11,7 @@
 use std::cell::Cell;
 
 use samyama_base::allocator::balance_bytes;
-use samyama_graph::{Graph, Value};
+use samyama_graph::Value;
 
 use super::shared_memory::{StatementBudget, UNTRACKED_BYTES};
 use crate::ExecError;
@@ -28,7 +28,8 @@ pub struct Memory<'a> {
     operators: Vec<OperatorMemory>,
     /// The running operator, when profiling.
     running: Option<usize>,
-    reservation: Option<StatementBudget<'a>>,
+    /// None if statements have no common memory limit.
+    pub(crate) budget: Option<StatementBudget<'a>>,
     /// Usage covered by the current shared memory reservation.
     covered_bytes: Cell<usize>,
     /// Rows retained by the caller, and graph changes. They use shared memory but have separate limits.
@@ -52,7 +53,7 @@ impl<'a> Memory<'a> {
             max_bytes,
             operators: Vec::new(),
             running: None,
-            reservation: None,
+            budget: None,
             covered_bytes: Cell::new(usize::MAX),
             retained_bytes: 0,
             spare_bytes: 0,
@@ -60,15 +61,15 @@ impl<'a> Memory<'a> {
     }
 
     /// Attaches this execution to the shared memory budget.
-    pub(crate) fn join(&mut self, reservation: StatementBudget<'a>) {
-        self.reservation = Some(reservation);
+    pub(crate) fn join(&mut self, budget: StatementBudget<'a>) {
+        self.budget = Some(budget);
         self.covered_bytes.set(UNTRACKED_BYTES);
     }
 
     /// Reserves shared memory for `bytes` in addition to the retained rows.
     fn cover(&self, bytes: usize) -> Result<(), ExecError> {
-        if let Some(reservation) = &self.reservation {
-            let covered = reservation.cover(bytes + self.retained_bytes)?;
+        if let Some(budget) = &self.budget {
+            let covered = budget.cover(bytes + self.retained_bytes)?;
             self.covered_bytes.set(covered - self.retained_bytes);
         }
         Ok(())
@@ -100,31 +101,6 @@ impl<'a> Memory<'a> {
     pub(crate) fn ensure_scratch(&self, list: &Value) -> Result<(), ExecError> {
         const ENTRY_BYTES: usize = 40;
         self.ensure_shared(ENTRY_BYTES * super::as_list(list).len())
-    }
-
-    /// Returns an error if the graph may not grow by `bytes`, and its indexes by `index_bytes`.
-    pub(crate) fn ensure_growth(
-        &self,
-        graph: &Graph,
-        bytes: usize,
-        index_bytes: usize,
-    ) -> Result<(), ExecError> {
-        self.reservation.as_ref().map_or(Ok(()), |reservation| reservation.grow(graph, bytes, index_bytes))
-    }
-
-    /// See [`SharedMemory::may_overwrite`](crate::SharedMemory::may_overwrite).
-    pub(crate) fn may_overwrite(&self, graph: &Graph) -> bool {
-        self.reservation.as_ref().is_none_or(|reservation| reservation.may_overwrite(graph))
-    }
-
-    /// Releases the reservation made by [`Memory::ensure_growth`] and returns its size.
-    pub(crate) fn release_growth(&self) -> usize {
-        self.reservation.as_ref().map_or(0, StatementBudget::release_growth)
-    }
-
-    /// Subtracts `bytes` from the growth counted by [`Memory::ensure_growth`].
-    pub(crate) fn undo_growth(&self, bytes: usize) {
-        self.reservation.iter().for_each(|reservation| reservation.shrink(bytes));
     }
 
     /// Attributes the next calls of `track` to `operator`. Returns the operator that was set before, so that

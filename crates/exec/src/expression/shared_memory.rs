@@ -4,7 +4,7 @@
 //! allowance is also reserved from a shared budget. If that is exhausted, the statement waits briefly for
 //! others to finish, then fails.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -30,49 +30,48 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The reservations of one statement.
 pub struct StatementBudget<'a> {
-    memory: &'a dyn SharedMemory,
+    memory: &'a Arc<dyn SharedMemory>,
     wait_limits: WaitLimits,
     /// Whether the statement can restart on a thread that may block.
     can_offload: bool,
-    reserved: RefCell<Reservation>,
+    holdings: RefCell<Holdings>,
+}
+
+#[derive(Default)]
+struct Holdings {
+    reserved: Option<Reservation>,
     /// An estimate of what the statement has added to the graph.
-    growth: Cell<usize>,
+    growth: usize,
     /// Further growth allowed before the next check.
-    growth_allowed: Cell<usize>,
+    growth_allowed: usize,
     /// Memory reserved for that growth, so concurrent statements cannot overcommit.
-    growth_reserved: RefCell<Reservation>,
+    growth_reserved: Option<Reservation>,
     /// Signals to other waiters that this memory is about to be freed.
-    timed_out: Cell<Option<MemoryWaiter>>,
+    timed_out: Option<MemoryWaiter>,
 }
 
 impl<'a> StatementBudget<'a> {
     pub(crate) fn new(memory: &'a Arc<dyn SharedMemory>, wait_limits: WaitLimits, can_offload: bool) -> Self {
-        let empty = || RefCell::new(Reservation::empty(Arc::clone(memory) as _, Consumer::Query));
-        let (growth, growth_allowed, timed_out) = Default::default();
-        let (memory, reserved, growth_reserved) = (&**memory, empty(), empty());
-        Self {
-            memory,
-            wait_limits,
-            can_offload,
-            reserved,
-            growth,
-            growth_allowed,
-            growth_reserved,
-            timed_out,
-        }
+        Self { memory, wait_limits, can_offload, holdings: RefCell::default() }
+    }
+
+    fn try_grow(&self, slot: &mut Option<Reservation>, bytes: usize) -> bool {
+        Reservation::try_grow(slot, bytes, || {
+            Reservation::empty(Arc::clone(self.memory) as _, Consumer::Query)
+        })
     }
 
     /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
-        let mut reserved = self.reserved.borrow_mut();
-        let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES).max(reserved.bytes());
-        if !reserved.try_resize(needed) {
-            self.wait_for(&mut reserved, needed)?;
+        let held = &mut *self.holdings.borrow_mut();
+        let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES);
+        if !self.try_grow(&mut held.reserved, needed) {
+            self.wait_for(held, needed)?;
         }
-        Ok(UNTRACKED_BYTES + needed)
+        Ok(UNTRACKED_BYTES + held.reserved.as_ref().map_or(0, Reservation::bytes))
     }
 
-    fn wait_for(&self, reserved: &mut Reservation, bytes: usize) -> Result<(), ExecError> {
+    fn wait_for(&self, held: &mut Holdings, bytes: usize) -> Result<(), ExecError> {
         if !self.wait_limits.may_wait {
             return Err(if self.can_offload {
                 ExecError::budget_exceeded()
@@ -80,9 +79,9 @@ impl<'a> StatementBudget<'a> {
                 self.memory.rejection()
             });
         }
-        self.timed_out.set(None);
+        held.timed_out = None;
         let (waiters, started) = (self.memory.waiters(), Instant::now());
-        let mut waiter = waiters.join(reserved.bytes());
+        let mut waiter = waiters.join(held.reserved.as_ref().map_or(0, Reservation::bytes));
         let mut until = started + TIMEOUT / waiters.count() as u32;
         loop {
             self.wait_limits.wait(POLL_INTERVAL)?;
@@ -90,12 +89,12 @@ impl<'a> StatementBudget<'a> {
             if waiter.should_keep_waiting() {
                 until = (now + TIMEOUT).min(started + WAIT_MAX);
             }
-            if reserved.try_resize(bytes) {
+            if self.try_grow(&mut held.reserved, bytes) {
                 return Ok(());
             }
             if now >= until {
                 waiter.time_out();
-                self.timed_out.set(Some(waiter));
+                held.timed_out = Some(waiter);
                 return Err(self.memory.rejection());
             }
         }
@@ -104,43 +103,35 @@ impl<'a> StatementBudget<'a> {
     /// Checks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. Index bytes
     /// are not accumulated: they are not logged, and the server measures them once allocated.
     pub(crate) fn grow(&self, graph: &Graph, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
-        let growth = self.growth.get() + bytes;
-        let counted = bytes + index_bytes;
-        let allowed = match self.growth_allowed.get().checked_sub(counted) {
+        let held = &mut *self.holdings.borrow_mut();
+        let (growth, next_bytes) = (held.growth + bytes, bytes + index_bytes);
+        held.growth_allowed = match held.growth_allowed.checked_sub(next_bytes) {
             Some(remaining @ 1..) => remaining,
             _ => {
                 let step = (2 * growth).clamp(UNTRACKED_BYTES, GROWTH_STEP_BYTES);
                 let next = index_bytes.max(step - UNTRACKED_BYTES);
-                self.memory.check_growth(Growth {
-                    graph,
-                    statement_bytes: growth + next,
-                    next_bytes: counted,
-                })?;
-                let mut reserved = self.growth_reserved.borrow_mut();
-                if next > reserved.bytes().max(UNTRACKED_BYTES) && !reserved.try_resize(next) {
+                self.memory.check_growth(Growth { graph, statement_bytes: growth + next, next_bytes })?;
+                if next > UNTRACKED_BYTES && !self.try_grow(&mut held.growth_reserved, next) {
                     return Err(self.memory.rejection());
                 }
                 step / 2
             }
         };
-        self.growth_allowed.set(allowed);
-        self.growth.set(growth);
+        held.growth = growth;
         Ok(())
     }
 
-    pub(crate) fn may_overwrite(&self, graph: &Graph) -> bool {
-        self.memory.may_overwrite(graph)
+    /// Releases the reservation made by [`StatementBudget::grow`] and returns its size.
+    pub(crate) fn release_growth(&mut self) -> usize {
+        let held = self.holdings.get_mut();
+        held.growth_allowed = 0;
+        held.growth_reserved.take().map_or(0, |reservation| reservation.bytes())
     }
 
-    pub(crate) fn release_growth(&self) -> usize {
-        let bytes = self.growth_reserved.borrow().bytes();
-        self.growth_allowed.set(0);
-        self.growth_reserved.borrow_mut().resize(0);
-        bytes
-    }
-
-    pub(crate) fn shrink(&self, bytes: usize) {
-        self.growth.set(self.growth.get().saturating_sub(bytes));
+    /// Subtracts `bytes` from the growth counted by [`StatementBudget::grow`].
+    pub(crate) fn shrink(&mut self, bytes: usize) {
+        let held = self.holdings.get_mut();
+        held.growth = held.growth.saturating_sub(bytes);
     }
 }
 

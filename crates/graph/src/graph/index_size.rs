@@ -3,6 +3,7 @@
 use std::collections::HashSet;
 use std::hash::BuildHasher;
 
+use super::vector::point_bytes;
 use crate::fulltext::{Analyzer, texts};
 use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
@@ -24,8 +25,9 @@ const UNCOUNTED_BYTES_MAX: usize = 1_024;
 const TERM_LENGTH: usize = 7;
 /// Maximum distinct terms tracked while counting. Others count as new on every occurrence.
 const COUNTED_TERMS_MAX: usize = 400_000;
-/// Memory per indexed vector beyond one byte per dimension, mostly neighbor links.
-const VECTOR_BYTES: usize = 300;
+
+/// Owns the memory that a build has yet to allocate. Calling it changes the amount, or returns false if that does not fit.
+pub(crate) type ReservedMemory = Box<dyn FnMut(usize) -> bool + Send>;
 
 impl Graph {
     /// Estimates total index memory, in time linear in the number of indexes.
@@ -43,15 +45,6 @@ impl Graph {
     /// Estimates the size of the graph with its indexes.
     pub fn total_bytes(&self) -> u64 {
         self.size_bytes() + self.index_bytes()
-    }
-
-    /// Estimates what the populating indexes have yet to allocate. It visits their entities.
-    pub fn unbuilt_index_bytes(&self) -> u64 {
-        let remaining = self.populations().filter_map(|(_, build)| {
-            // The peak of a build is twice its result.
-            Some((self.build_bytes(build.index()?) / 2) as f64 * (1.0 - build.progress()))
-        });
-        remaining.sum::<f64>() as u64
     }
 
     /// Estimates the peak index growth while an effect is applied.
@@ -92,10 +85,7 @@ impl Graph {
     /// Estimates the size of an index without visiting its entries.
     pub(super) fn estimate_bytes(&self, id: IndexId) -> u64 {
         let Some(index) = self.indexes.get(id.0) else { return 0 };
-        let vectors_bytes = self
-            .vectors
-            .get(id)
-            .map_or(0, |vectors| vectors.sizes().map(|(dimension, len)| len * vector_bytes(dimension)).sum());
+        let vectors_bytes = self.vectors.get(id).map_or(0, |vectors| vectors.estimate_bytes());
         (vectors_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
             + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
             + index.statistics().0 * entry_bytes(&index.definition)
@@ -137,11 +127,6 @@ pub(super) fn entry_bytes(index: &IndexDefinition) -> u64 {
     (index.keys.len() * ENTRY_BYTES / 2) as u64
 }
 
-/// Estimates the memory that a vector takes in an index.
-pub(super) fn vector_bytes(dimension: usize) -> usize {
-    VECTOR_BYTES + dimension
-}
-
 /// Estimates a value's index memory. Strings are shared with the graph, but their trigrams and words are not.
 pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
@@ -155,8 +140,10 @@ pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
         (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => {
             ENTRY_BYTES + TRIGRAM_BYTES * text.len()
         }
-        (IndexKind::Vector { .. }, Value::List(numbers)) => vector_bytes(numbers.len()),
-        (IndexKind::Vector { .. }, Value::Vector(vector)) => VECTOR_BYTES + 5 * vector.dimension(),
+        (IndexKind::Vector { options, .. }, Value::List(numbers)) => point_bytes(*options, numbers.len()),
+        (IndexKind::Vector { options, .. }, Value::Vector(vector)) => {
+            point_bytes(*options, vector.dimension()) + 4 * vector.dimension()
+        }
         // The index keeps an unpacked copy.
         (_, Value::List(items)) if FloatList::can_pack(items) => ENTRY_BYTES + size_of_val(&items[..]),
         (_, Value::Integer(_)) => INTEGER_ENTRY_BYTES,

@@ -7,7 +7,6 @@
 
 use std::io;
 use std::marker::PhantomData;
-use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -22,6 +21,7 @@ use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{self, PanicId};
 use samyama_base::watch;
 
+use super::catch_up::{CatchUp, MissedEntries};
 use super::convert::*;
 use super::snapshot_header::SnapshotHeader;
 use super::snapshots::{FAILED_VERIFICATION, NO_SPACE_RETRY, SnapshotData, SnapshotFile, SnapshotStore};
@@ -33,14 +33,12 @@ use crate::membership::ClusterMembership;
 use crate::runtime::{offloaded, pooled};
 use crate::startup::StartupProgress;
 use crate::types::MemberRecord;
-use crate::{Applied, CommittedEntry, Decode, LogIndex, SnapshotSource, StateMachine};
+use crate::{Applied, CatchUpStage, CommittedEntry, Decode, LogIndex, SnapshotSource, StateMachine};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
 const BATCH_MAX: usize = 1_024;
 /// A batch ends once it reaches this size, so that startup can abort before memory runs out.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// How far a replica catches up while its node still loads others.
-const EARLY_CATCH_UP_BYTES_MAX: u64 = 16 << 20;
 /// How often shutdown checks whether the last batch has been applied.
 const CLOSE_RETRY: Duration = Duration::from_millis(2);
 /// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
@@ -51,9 +49,7 @@ const PANIC_RETRY: Duration = Duration::from_secs(60);
 #[derive(Clone)]
 pub(crate) struct SharedMachine {
     machine: Arc<Mutex<Option<Box<dyn StateMachine>>>>,
-    /// The leader's commit index when it first sent entries after the last snapshot was loaded, or 0. Up to there,
-    /// this member is catching up.
-    pub(super) catch_up_index: Arc<AtomicU64>,
+    pub(super) missed: Arc<MissedEntries>,
 }
 
 impl SharedMachine {
@@ -123,8 +119,7 @@ pub(crate) struct Machine<T: Runtime> {
     pub(super) is_recovering: bool,
     /// See [`Machine::wait_for_other_replicas`].
     pub(crate) is_node_loaded: Option<watch::Receiver<bool>>,
-    /// The size and the replay cost of the entries with which it has caught up.
-    catch_up_bytes: u64,
+    catch_up: CatchUp,
     check: Decode,
     snapshots: Option<SnapshotStore>,
     last_applied: Option<OLogId<T>>,
@@ -170,13 +165,10 @@ impl<T: Runtime> Machine<T> {
         }
         Ok(Machine {
             check: inner.check_snapshot(),
-            inner: SharedMachine {
-                machine: Arc::new(Mutex::new(Some(inner))),
-                catch_up_index: Arc::default(),
-            },
+            inner: SharedMachine { machine: Arc::new(Mutex::new(Some(inner))), missed: Arc::default() },
             is_recovering: false,
             is_node_loaded: None,
-            catch_up_bytes: 0,
+            catch_up: CatchUp::default(),
             panicked: None,
             corruption: Arc::default(),
             applying: Arc::default(),
@@ -194,33 +186,29 @@ impl<T: Runtime> Machine<T> {
         })
     }
 
-    /// Closes this replica if it outgrows the memory before it has caught up. Afterwards it applies every entry,
-    /// because a spike on several members must not cost the group its quorum.
-    async fn check_catch_up(
-        &mut self,
-        batch: RangeInclusive<LogIndex>,
-        bytes: u64,
-        is_quick: bool,
-    ) -> io::Result<()> {
-        let catch_up_index = self.inner.catch_up_index.load(Ordering::Relaxed);
-        let is_behind = *batch.end() < catch_up_index;
-        if is_behind {
-            self.catch_up_bytes += bytes;
-            if self.catch_up_bytes > EARLY_CATCH_UP_BYTES_MAX {
-                self.wait_for_other_replicas().await;
-            }
+    /// Closes this replica if a replayed or missed batch has made it too large.
+    async fn check_batch(&mut self, bytes: u64, is_quick: bool) -> io::Result<()> {
+        let stage = match self.is_recovering {
+            true => Some(CatchUpStage::Behind),
+            false => self.catch_up.end_batch(bytes, self.is_voter(&self.membership)),
+        };
+        if self.catch_up.is_large() {
+            self.wait_for_other_replicas().await;
         }
-        let is_complete = batch.contains(&catch_up_index) && catch_up_index > 0;
-        if is_complete || !is_quick && (self.is_recovering || is_behind) {
-            self.check_memory(is_complete).await?;
+        match stage.filter(|stage| !is_quick || *stage != CatchUpStage::Behind) {
+            Some(stage) => self.check_memory(stage).await,
+            None => Ok(()),
         }
-        Ok(())
     }
 
-    async fn check_memory(&self, is_complete: bool) -> io::Result<()> {
-        let checked =
-            self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(is_complete)).await?;
+    async fn check_memory(&self, stage: CatchUpStage) -> io::Result<()> {
+        let checked = self.inner.with_pooled::<T, _>(move |machine| machine.check_memory(stage)).await?;
         checked.inspect_err(|error| _ = self.corruption.get_or_init(|| error.to_string()))
+    }
+
+    fn is_voter(&self, membership: &OMembership<T>) -> bool {
+        let node = self.cluster_membership.identity().node;
+        membership.membership().get_joint_config().iter().any(|voters| voters.contains(&node))
     }
 
     /// Delays a large catch-up during startup. The stored replicas fit in memory together, but one that must still
@@ -237,7 +225,6 @@ impl<T: Runtime> Machine<T> {
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
         self.replay_cost.store(0, Ordering::Relaxed);
-        self.inner.catch_up_index.store(0, Ordering::Relaxed);
         self.current.advance(meta, file);
         self.applied.send_replace(meta.last_log_id.map_or(0, |id| id.index()));
     }
@@ -302,7 +289,11 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             let first = batch.first().map_or(0, |entry| entry.index);
             let last = batch.last().map_or(0, |entry| entry.index);
             self.startup.advance(batch.len() as u64, batch_bytes as u64)?;
-            let is_quick = self.inner.with(|machine| machine.is_quick(&batch))?;
+            let is_missed = self.catch_up.begin_batch(&self.inner.missed, &(first..=last));
+            let is_quick = self.inner.with(|machine| {
+                machine.set_catching_up(is_missed);
+                machine.is_quick(&batch)
+            })?;
             let (panicked, applying) = (self.panicked.clone(), Arc::clone(&self.applying));
             let apply = move |machine: &mut dyn StateMachine| {
                 applying.step(|| apply_batch(machine, batch, panicked.as_deref()))
@@ -322,7 +313,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             self.replay_cost.fetch_add(replay_cost, Ordering::Relaxed);
             self.traces.record_applied(last);
             // The leader promotes a learner by its applied index, which must imply that it fits.
-            self.check_catch_up(first..=last, replay_cost.max(batch_bytes as u64), is_quick).await?;
+            self.check_batch(replay_cost.max(batch_bytes as u64), is_quick).await?;
             self.applied.send_replace(last);
             for (outcome, responder) in outcomes.into_iter().zip(responders) {
                 if let Some(responder) = responder {
@@ -387,7 +378,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let last = meta.last_log_id.map(|id| id.index());
         self.inner.with_pooled::<T, _>(move |machine| machine.install(staged, last)).await?;
         // No entry may follow, so this can be the end of the catch-up.
-        self.check_memory(true).await?;
+        self.check_memory(self.catch_up.final_stage(self.is_voter(&meta.last_membership))).await?;
         let ids_max = file.header()?.ids_max;
         self.record_installed(meta, Some(file), ids_max);
         Ok(())

@@ -6,6 +6,7 @@
 //! the network from [`crate::network::Transport`].
 
 pub(crate) mod apply;
+mod catch_up;
 pub(crate) mod config;
 pub(crate) mod convert;
 mod history_transfer;

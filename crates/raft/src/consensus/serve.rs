@@ -3,7 +3,6 @@
 use std::io;
 use std::marker::PhantomData;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use openraft::raft::{
@@ -104,8 +103,8 @@ impl<T: Runtime> Server<T> {
                 if let Some(reason) = self.disk_full_reason_for(&entries) {
                     return Err(reason.to_string());
                 }
-                if let Some(committed) = committed.filter(|_| !entries.is_empty()) {
-                    _ = self.machine.catch_up_index.compare_exchange(0, committed.index, Relaxed, Relaxed);
+                if let Some((first, committed)) = entries.first().zip(committed) {
+                    self.machine.missed.record_append(first.id.index, committed.index);
                 }
                 let entries: io::Result<Vec<_>> = entries.into_iter().map(to_openraft_entry::<T>).collect();
                 let request = AppendEntriesRequest {

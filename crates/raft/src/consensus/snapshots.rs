@@ -73,7 +73,11 @@ pub(crate) struct PartialSnapshot {
 
 /// Returns the size of the newest finished snapshot in a directory, or 0 if there is none.
 pub(crate) fn newest_bytes(disk: &dyn Disk) -> io::Result<u64> {
-    finished_names(disk)?.first().map_or(Ok(0), |name| disk.open(name)?.len())
+    first_bytes(disk, &finished_names(disk)?)
+}
+
+fn first_bytes(disk: &dyn Disk, names: &[String]) -> io::Result<u64> {
+    names.first().map_or(Ok(0), |name| disk.open(name)?.len())
 }
 
 fn finished_names(disk: &dyn Disk) -> io::Result<Vec<String>> {
@@ -243,8 +247,9 @@ impl SnapshotStore {
 
     /// Records the size of the newest snapshot, and returns the names of all, newest first.
     fn record_newest(&self) -> io::Result<Vec<String>> {
-        self.newest_bytes.store(newest_bytes(&*self.disk)?, Ordering::Relaxed);
-        self.names()
+        let names = self.names()?;
+        self.newest_bytes.store(first_bytes(&*self.disk, &names)?, Ordering::Relaxed);
+        Ok(names)
     }
 
     /// Returns the newest snapshot and its header.

@@ -16,7 +16,7 @@ use crate::{GroupId, LogIndex};
 /// The number of bytes that are read from a segment with one call, unless an entry is larger.
 const READ_BYTES: u64 = 1 << 20;
 /// Entries that are further apart are read separately. Otherwise each of many groups would read the whole log.
-const GAP_BYTES_MAX: u64 = 16 << 10;
+const GAP_BYTES_MAX: u64 = 4 << 10;
 
 /// The location of an entry: the number of its segment, its offset there in units of [`ALIGN_BYTES`], and its
 /// size.

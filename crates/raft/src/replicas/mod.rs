@@ -122,9 +122,9 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Makes the opening of a replica fail soon.
     fn cancel_load(&self, _group: GroupId) {}
 
-    /// Returns whether the last attempt to load a replica ran out of memory.
-    fn lacks_memory(&self, _group: GroupId) -> bool {
-        false
+    /// Returns the error if a replica ran out of memory while it loaded or caught up.
+    fn memory_error(&self, _group: GroupId) -> Option<String> {
+        None
     }
 
     /// Returns false if a replica ran out of memory, and too little has been freed since.

@@ -61,10 +61,11 @@ impl RecordMemory {
     }
 
     fn grow(&self, bytes: usize, reservation: &mut Option<Reservation>) -> bool {
-        let Some(node) = self.node.as_ref().filter(|_| bytes > 0) else { return true };
-        let held = reservation
-            .get_or_insert_with(|| Reservation::empty(Arc::<MemoryPool>::clone(node), Consumer::History));
-        held.try_resize(bytes.max(held.bytes()))
+        self.node.iter().all(|node| {
+            Reservation::try_grow(reservation, bytes, || {
+                Reservation::empty(Arc::clone(node) as _, Consumer::History)
+            })
+        })
     }
 }
 

@@ -2,7 +2,8 @@
 
 use std::sync::{Arc, Weak};
 
-use samyama_graph::{BuildRound, Draft, IndexId, SchemaBuild, View};
+use samyama_graph::{Draft, IndexId, SchemaBuild, View};
+use samyama_memory::{Demand, Load};
 
 use super::{Published, ReplicaState, vector_builds};
 use crate::limits::BUILD_POLL_INTERVAL;
@@ -12,13 +13,25 @@ const CONCURRENT_BUILDS_MAX: usize = 2;
 /// A build that does not converge yields to other builds.
 const ROUNDS_PER_TURN: usize = 4;
 
-/// Each token exists while a round for its index is queued or running.
-pub(super) type RunningRounds = Vec<(IndexId, Weak<()>)>;
+#[derive(Default)]
+pub(super) struct Rounds {
+    /// Each token exists while a round for its index is queued or running.
+    running: Vec<(IndexId, Weak<()>)>,
+    /// See [`ReplicaState::limit_new_builds`].
+    limited: Vec<(Weak<SchemaBuild>, Arc<Load>)>,
+}
+
+impl Rounds {
+    fn load_of(&self, build: &Arc<SchemaBuild>) -> Option<Arc<Load>> {
+        let found = self.limited.iter().find(|(other, _)| other.as_ptr() == Arc::as_ptr(build));
+        found.map(|(_, load)| Arc::clone(load))
+    }
+}
 
 impl ReplicaState {
     /// Replaces the published view. Installs the indexes that are ready, and starts or cancels the builds of the others.
     pub(super) fn replace_published(self: &Arc<Self>, next: impl FnOnce(&Published) -> Published) {
-        let mut running = self.publishing.lock();
+        let mut rounds = self.publishing.lock();
         let old = self.published();
         let next = next(&old);
         let view = next.view.with_ready_indexes();
@@ -28,9 +41,17 @@ impl ReplicaState {
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));
         ended.for_each(|(_, build)| build.set_scheduled(false));
-        self.start_rounds(&view, &mut running);
+        self.start_rounds(&view, &mut rounds);
         // Freeing the old view can be slow.
-        drop(running);
+        drop(rounds);
+    }
+
+    /// Makes the builds that a view is about to start part of a load. If one does not fit in memory, the load is
+    /// rejected, which closes the replica.
+    pub(crate) fn limit_new_builds(&self, view: &View, load: &Arc<Load>) {
+        for (_, build) in view.populations().filter(|(_, build)| !build.is_scheduled()) {
+            self.publishing.lock().limited.push((Arc::downgrade(build), Arc::clone(load)));
+        }
     }
 
     /// While the returned guard lives, an index that lags far behind the writer's next head cannot become
@@ -41,20 +62,26 @@ impl ReplicaState {
         Some(view)
     }
 
-    fn start_rounds(self: &Arc<Self>, view: &View, running: &mut RunningRounds) {
-        running.retain(|(_, token)| token.strong_count() > 0);
-        let mut idle: Vec<_> =
-            view.populations().filter(|(id, _)| running.iter().all(|(other, _)| other != id)).collect();
+    fn start_rounds(self: &Arc<Self>, view: &View, rounds: &mut Rounds) {
+        rounds.running.retain(|(_, token)| token.strong_count() > 0);
+        rounds.limited.retain(|(build, _)| build.strong_count() > 0);
+        if rounds.limited.iter().any(|(_, load)| load.rejection().is_some()) {
+            return;
+        }
+        let mut idle: Vec<_> = view
+            .populations()
+            .filter(|(id, _)| rounds.running.iter().all(|(other, _)| other != id))
+            .collect();
         // A ready index is about to be published by the round that built it.
         idle.retain(|(id, _)| view.ready_indexes().all(|ready| ready != *id));
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {
-            if running.len() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
-                let (build, view, replica, token) =
-                    (Arc::clone(build), view.clone(), Arc::downgrade(self), Arc::new(()));
-                running.push((id, Arc::downgrade(&token)));
+            if rounds.running.len() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
+                let (load, token) = (rounds.load_of(build), Arc::new(()));
+                let (build, view, replica) = (Arc::clone(build), view.clone(), Arc::downgrade(self));
+                rounds.running.push((id, Arc::downgrade(&token)));
                 self.host.spawn_background(Box::new(move || {
-                    run_round(&build, view, &replica);
+                    run_round(&build, view, load.as_deref(), &replica);
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
                 }));
@@ -63,15 +90,22 @@ impl ReplicaState {
     }
 }
 
-fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
+fn run_round(build: &SchemaBuild, view: View, load: Option<&Load>, replica: &Weak<ReplicaState>) {
+    let check = |demand| {
+        let is_wanted = build.is_scheduled() && replica.strong_count() > 0;
+        if is_wanted && load.is_none_or(|load| load.admit(demand).is_ok()) { Ok(()) } else { Err(()) }
+    };
     if !build.is_caught_up(&view) {
-        match build.run_round(&view, &|| build.is_scheduled() && replica.strong_count() > 0) {
-            Ok(BuildRound::Done) => {}
-            Ok(BuildRound::Busy | BuildRound::Interrupted) => return,
-            Err(error) => panic!("a committed constraint does not hold: {error}"),
+        match build.run_checked_round(&view, &|| check(Demand::Stored(0))) {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => panic!("a committed constraint does not hold: {error}"),
+            Err(()) => return,
         }
     }
     drop(view);
+    if check(Demand::CaughtUp).is_err() {
+        return;
+    }
     let Some(replica) = replica.upgrade() else { return };
     // In this order, because the upcoming view disappears once it is published.
     let upcoming = replica.upcoming.lock().upgrade();

@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -168,7 +168,7 @@ pub struct PreparedView {
 pub struct ReplicaState {
     published: ArcSwap<Published>,
     /// Held while `published` is replaced, which the index builder does too.
-    publishing: Mutex<index_builds::RunningRounds>,
+    publishing: Mutex<index_builds::Rounds>,
     /// See [`ReplicaState::announce`].
     upcoming: Mutex<Weak<View>>,
     outcomes: Mutex<Outcomes>,
@@ -191,8 +191,14 @@ pub struct ReplicaState {
     pub apply_progress: AtomicU64,
     vector_files: OnceLock<Arc<VectorFiles>>,
     memory: OnceLock<Arc<MemoryPool>>,
-    closed_at: OnceLock<Instant>,
+    /// See [`ReplicaState::generation`].
+    generation: AtomicU64,
     host: Arc<dyn Host>,
+}
+
+fn next_generation() -> u64 {
+    static NEXT: AtomicU64 = AtomicU64::new(0);
+    NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
 impl ReplicaState {
@@ -207,7 +213,7 @@ impl ReplicaState {
             host,
             vector_files: OnceLock::new(),
             memory: OnceLock::new(),
-            closed_at: OnceLock::new(),
+            generation: next_generation().into(),
             published: ArcSwap::from_pointee(Published {
                 view: View::default().with_deferred_builds(),
                 index: 0,
@@ -242,6 +248,16 @@ impl ReplicaState {
     pub fn memory_usage(&self) -> MemoryUsage {
         let old_views = self.versions.lock().in_use();
         self.published().view.memory_usage(&old_views)
+    }
+
+    /// Identifies the graph in this process. Opening a replica or installing a snapshot begins a higher generation,
+    /// which shares no memory with the earlier ones.
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn begin_generation(&self) {
+        self.generation.store(next_generation(), Ordering::Relaxed);
     }
 
     pub(crate) fn record_allocation(&self, bytes: isize) {
@@ -295,18 +311,16 @@ impl ReplicaState {
     /// index or outcome return immediately, since nothing more will be applied.
     pub fn close(self: &Arc<Self>) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
-        self.closed_at.get_or_init(|| self.host.now());
         self.clear_prepared();
         self.replace_published(|_| Published { view: View::default(), index, leader, is_closed: true });
         self.changed.send_replace(index);
         self.history.close();
     }
 
-    /// Waits until [`ReplicaState::close`] has been called, and returns when that was.
-    pub async fn closed(&self) -> Instant {
+    /// Waits until [`ReplicaState::close`] has been called.
+    pub async fn closed(&self) {
         // The sender is a field of `self`, so the wait cannot fail.
         let _ = self.changed.subscribe().wait_for(|_| self.is_closed()).await;
-        *self.closed_at.get_or_init(|| self.host.now())
     }
 
     fn is_closed(&self) -> bool {

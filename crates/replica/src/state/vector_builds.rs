@@ -1,7 +1,6 @@
 //! Builds the HNSW graphs of vector indexes in the background. An index has a thread only while it has work.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use samyama_base::panics;
@@ -38,9 +37,7 @@ pub(super) fn start(
 }
 
 fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&MemoryPool>) {
-    while memory.is_some_and(|memory| !memory.is_started.load(Ordering::Relaxed))
-        && builder.unbuilt_at().is_some()
-    {
+    while memory.is_some_and(|memory| !memory.is_started()) && builder.unbuilt_at().is_some() {
         std::thread::sleep(BATCH_DELAY);
     }
     wait_for_memory(&mut builder);

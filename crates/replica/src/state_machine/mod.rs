@@ -29,8 +29,8 @@ use samyama_graph::{Draft, View};
 use samyama_memory::{Demand, Load, SMALL_DATABASE_BYTES};
 use samyama_raft::disk::{Disk, is_corruption};
 use samyama_raft::{
-    Applied, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace, HistoryFiles,
-    LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
+    Applied, CatchUpStage, CommittedEntry, Decode, FAILED_VERIFICATION, Fingerprints, FreesSpace,
+    HistoryFiles, LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
 use self::snapshot::{Content, PartialEntry, SnapshotState};
@@ -68,8 +68,8 @@ pub struct Machine {
     catalog: Option<Arc<SharedCatalog>>,
     /// Limits what is loaded. None for `system`, which must always open.
     load: Option<Arc<Load>>,
-    /// The estimated size of the graph and its indexes when recovery ended.
-    recovered_bytes: u64,
+    /// While catching up, the estimated size of the graph and its indexes when that began.
+    bytes_before_catch_up: Option<u64>,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
 }
@@ -101,7 +101,7 @@ impl Machine {
             is_recovering: false,
             catalog: None,
             load: None,
-            recovered_bytes: 0,
+            bytes_before_catch_up: None,
             replay_cost: 0,
         }
     }
@@ -164,6 +164,9 @@ impl Machine {
         if !self.is_recovering {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
             self.catalog.iter().for_each(|catalog| catalog.update(view));
+            if let (Some(load), Some(_)) = (&self.load, self.bytes_before_catch_up) {
+                self.replica.limit_new_builds(view, load);
+            }
             self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
         }
         self.is_publishing = false;
@@ -267,6 +270,16 @@ impl Machine {
 
     fn admit(&self, demand: Demand) -> io::Result<()> {
         self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
+    }
+
+    /// Builds the populating indexes on this thread, and checks the final size.
+    fn finish_loading(&self) -> io::Result<()> {
+        for (_, build) in self.state.view.populations() {
+            // A violated constraint is reported when its index is installed.
+            drop(build.run_checked_round(&self.state.view, &|| self.admit(Demand::Stored(0)))?);
+            build.set_ready(&self.state.view);
+        }
+        self.admit(Demand::Final)
     }
 
     fn drop_parts(&mut self) {
@@ -469,35 +482,32 @@ impl StateMachine for Machine {
     fn finish_recovery(&mut self) -> io::Result<()> {
         // At startup, build the indexes created by the log as well as those in the snapshot. They may have
         // been online for days.
-        for (_, build) in self.state.view.populations() {
-            // A violated constraint is reported when its index is installed.
-            drop(build.run_checked_round(&self.state.view, &|| self.admit(Demand::Stored(0)))?);
-            build.set_ready(&self.state.view);
-        }
+        self.finish_loading()?;
         self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
-        self.admit(Demand::Final(0))?;
-        (self.is_recovering, self.recovered_bytes) = (false, self.state.view.total_bytes());
+        self.is_recovering = false;
         self.publish();
         Ok(())
     }
 
-    fn check_memory(&self, is_complete: bool) -> io::Result<()> {
+    fn set_catching_up(&mut self, is_catching_up: bool) {
+        let before = || self.bytes_before_catch_up.unwrap_or_else(|| self.state.view.total_bytes());
+        self.bytes_before_catch_up = is_catching_up.then(before);
+    }
+
+    fn check_memory(&mut self, stage: CatchUpStage) -> io::Result<()> {
         let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
         let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
-        let unbuilt_bytes = if is_complete { self.state.view.unbuilt_index_bytes() } else { 0 };
         // A replica that has not grown is not to blame, and may be about to free memory.
-        if !self.is_recovering
-            && self.state.view.total_bytes() + parts_bytes + unbuilt_bytes
-                <= self.recovered_bytes + SMALL_DATABASE_BYTES
-        {
-            return Ok(());
+        let has_grown = (self.bytes_before_catch_up.filter(|_| !self.is_recovering))
+            .is_none_or(|before| self.state.view.total_bytes() + parts_bytes > before + SMALL_DATABASE_BYTES);
+        self.bytes_before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
+        match stage {
+            CatchUpStage::Joined if self.load.is_some() => self.finish_loading().map(|()| self.publish()),
+            // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
+            CatchUpStage::Behind if has_grown => self.admit(Demand::Transient(2 * parts_bytes)),
+            CatchUpStage::CaughtUp if has_grown => self.admit(Demand::CaughtUp),
+            _ => Ok(()),
         }
-        // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
-        self.admit(if is_complete {
-            Demand::Final(unbuilt_bytes)
-        } else {
-            Demand::Transient(2 * parts_bytes)
-        })
     }
 
     fn take_replay_cost(&mut self) -> u64 {
@@ -565,10 +575,12 @@ impl StateMachine for Machine {
     }
 
     fn release(&mut self) {
+        self.set_catching_up(true);
         self.drop_parts();
         self.replica.clear_prepared();
         self.state.view = self.state.view.schema_only();
         self.publish();
+        self.replica.begin_generation();
     }
 
     fn install(&mut self, staged: StagedState, last: Option<LogIndex>) {

@@ -343,7 +343,7 @@ fn process(page: &mut MetricsPage<'_>, lifecycle: &Lifecycle, memory: &MemoryPoo
     );
     page.value("start_percent", started_percent);
     let usage = memory.stats();
-    page.value("memory_limit_bytes", usage.bytes_max);
+    page.value("memory_limit_bytes", memory.thresholds.limit);
     page.value("memory_used_bytes", usage.used_bytes);
     page.value("memory_reserved_bytes", usage.reserved_bytes);
 

@@ -26,7 +26,7 @@ use samyama_base::polling::Poller;
 use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_graph::View;
-use samyama_memory::{MemoryPool, run_measurements, track_entity_count};
+use samyama_memory::{MemoryPool, run_measurements};
 use samyama_raft::{GroupId, RaftProcess};
 use samyama_replica::catalog::{SYSTEM, SharedCatalog};
 use samyama_session::compile::frontend::Frontend;
@@ -357,15 +357,16 @@ async fn serve(
         logging::report_fatal_signals(&node_context)?;
         files::raise_limit()
     };
-    let memory = Arc::clone(&http_state.startup.memory);
-    tokio::spawn(run_measurements(Arc::downgrade(&memory), samyama_graph::release_unused_strings));
+    let (memory, counted) = (Arc::clone(&http_state.startup.memory), Arc::clone(&node_context));
+    tokio::spawn(run_measurements(
+        memory,
+        move || counted.entity_count(),
+        samyama_graph::release_unused_strings,
+    ));
 
     // Twice the peer connection timeout.
     let connect_timeout = Duration::from_millis(2 * config.raft.election_timeout_ms_max);
     let forwarder = Forwarder::new(raft, connect_timeout, config.limits.connections_max);
-
-    let counted = Arc::clone(&node_context);
-    tokio::spawn(track_entity_count(Arc::clone(&memory), move || counted.entity_count()));
 
     let backend = Arc::new(SessionFactory { node_context: Arc::clone(&node_context), forwarder });
     let statements = Arc::new(StatementMetrics::default());

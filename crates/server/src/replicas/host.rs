@@ -91,8 +91,8 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.loads.lock().get(&group).inspect(|load| load.cancel());
     }
 
-    fn lacks_memory(&self, group: GroupId) -> bool {
-        self.loads.lock().get(&group).is_some_and(|load| load.is_rejected())
+    fn memory_error(&self, group: GroupId) -> Option<String> {
+        self.loads.lock().get(&group)?.rejection().map(str::to_owned)
     }
 
     fn may_fit_now(&self, group: GroupId) -> bool {
@@ -131,7 +131,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     }
 
     fn free(&self, group: GroupId) {
-        self.loads.lock().retain(|other, load| *other != group || load.is_rejected());
+        self.loads.lock().retain(|other, load| *other != group || load.rejection().is_some());
         if let Some(replica) = self.states.lock().remove(&group) {
             // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use samyama_config::Config;
@@ -66,7 +65,7 @@ pub async fn load_databases(
             return Err(io::Error::other(reason.to_string()));
         }
     }
-    node_context.memory.is_started.store(true, Ordering::Relaxed);
+    node_context.memory.finish_startup();
     match node_context.database(DEFAULT_DATABASE) {
         // An embedded database has no other node to fall back on.
         DatabaseLookup::Quarantined(_, reason) if config.is_embedded() => {

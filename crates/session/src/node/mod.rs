@@ -300,6 +300,7 @@ impl NodeContext {
             self.closed_histories.insert(database);
         }
         database.historical_graphs.close();
+        old_views::evict_later(self, database);
         self.databases.remove(database);
     }
 

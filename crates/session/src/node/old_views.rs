@@ -4,6 +4,9 @@
 //! graph and opens a transaction each time can therefore use unbounded memory that no statement is charged
 //! for. Nothing is terminated while memory is plentiful, and a single old view per database is allowed until
 //! the node is nearly full.
+//!
+//! A view of a graph that was closed, or replaced by a snapshot, pins all of it. Its transaction is evicted,
+//! whoever the user is.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,8 +14,11 @@ use std::time::Duration;
 
 use super::NodeContext;
 use super::sessions::ViewHolder;
+use crate::database::Database;
 
 const INTERVAL: Duration = Duration::from_millis(100);
+/// Work on a closed replica may continue for this long, so that a move does not abort short transactions.
+const CLOSED_GRACE: Duration = Duration::from_secs(1);
 
 /// The database's cumulative allocation when each transaction was first seen, by transaction number.
 type FirstSeen = HashMap<u64, u64>;
@@ -22,6 +28,9 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let (memory, mut first_seen) = (&node_context.memory, FirstSeen::new());
     loop {
         tokio::time::sleep(INTERVAL).await;
+        if memory.headroom() < memory.thresholds.old_view_termination.cast_signed() {
+            evict_from_replaced_graphs(&node_context);
+        }
         if memory.headroom() >= memory.thresholds.old_view_tracking.cast_signed() {
             first_seen.clear();
         } else if let Some((bytes, oldest_first)) = largest_holders(&node_context, &mut first_seen)
@@ -37,6 +46,29 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
             victims.iter().for_each(ViewHolder::terminate);
         }
     }
+}
+
+fn evict_from_replaced_graphs(node_context: &NodeContext) {
+    let databases = node_context.databases();
+    let generations: HashMap<_, _> =
+        databases.iter().map(|open| (&open.name, open.replica.generation())).collect();
+    let mut holders = node_context.registry.view_holders();
+    holders.retain(|holder| {
+        generations.get(&holder.database).is_some_and(|current| holder.generation < *current)
+    });
+    holders.iter().for_each(ViewHolder::evict);
+}
+
+/// Evicts the transactions that still use a database [`CLOSED_GRACE`] after it was closed.
+pub(super) fn evict_later(node_context: &NodeContext, database: &Database) {
+    let (registry, name, replica) =
+        (Arc::clone(&node_context.registry), Arc::clone(&database.name), Arc::clone(&database.replica));
+    tokio::spawn(async move {
+        tokio::time::sleep(CLOSED_GRACE).await;
+        let mut holders = registry.view_holders();
+        holders.retain(|holder| holder.database == name && holder.generation <= replica.generation());
+        holders.iter().for_each(ViewHolder::evict);
+    });
 }
 
 /// Finds the database whose old views may take the most memory. Returns that upper bound, and the transactions that hold them.

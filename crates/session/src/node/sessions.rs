@@ -18,6 +18,7 @@ use samyama_exec::expression::map_bytes;
 use samyama_graph::{DateTime, Duration, Map, Value, Zone};
 use samyama_replica::catalog::SharedCatalog;
 use samyama_replica::engine::TransactionListing;
+use samyama_replica::state::ReplicaState;
 
 use super::Row;
 use super::interrupt::Interrupt;
@@ -75,6 +76,10 @@ struct ActiveTransaction {
     is_explicit: bool,
     /// Whether an operator terminated it.
     is_terminated: bool,
+    /// Whether it was terminated because it kept a closed or replaced graph in memory.
+    is_evicted: bool,
+    /// The generation of the local graph of which it may keep a view. None while it runs on another member.
+    generation: Option<u64>,
     /// Its commands' changes, for the audit log.
     changes: Vec<AuditedChange>,
     /// The arguments of the first call of [`CurrentTransaction::pin_history_end`].
@@ -89,6 +94,7 @@ pub(crate) struct ViewHolder {
     pub(crate) number: u64,
     pub(crate) database: Arc<str>,
     pub(crate) principal: Principal,
+    pub(crate) generation: u64,
     /// An upper bound on the number of its views.
     pub(crate) views: u64,
     session: Arc<SessionActivity>,
@@ -98,13 +104,24 @@ impl ViewHolder {
     pub(crate) fn terminate(&self) {
         self.session.terminate_if(|current| current.number == self.number);
     }
+
+    /// Terminates it with a retryable error, unless it has been forwarded since.
+    pub(crate) fn evict(&self) {
+        self.session.terminate_if(|current| {
+            current.is_evicted |=
+                current.number == self.number && current.generation == Some(self.generation);
+            current.is_evicted
+        });
+    }
 }
 
 impl SessionActivity {
     /// Terminates the session's transaction if it matches, and returns whether it did.
-    fn terminate_if(&self, is_target: impl FnOnce(&ActiveTransaction) -> bool) -> bool {
+    fn terminate_if(&self, is_target: impl FnOnce(&mut ActiveTransaction) -> bool) -> bool {
         let mut current = self.current.lock();
-        let Some(current) = current.as_mut().filter(|current| is_target(current)) else { return false };
+        let Some(current) = current.as_mut().and_then(|current| is_target(current).then_some(current)) else {
+            return false;
+        };
         current.is_terminated = true;
         self.interrupt.raise();
         true
@@ -282,6 +299,22 @@ impl SessionRegistration {
         self.activity.current.lock().as_ref().is_some_and(|current| current.is_terminated)
     }
 
+    pub fn is_evicted(&self) -> bool {
+        self.activity.current.lock().as_ref().is_some_and(|current| current.is_evicted)
+    }
+
+    /// Records that the current transaction may keep a view of a replica. Its first view is the oldest.
+    pub fn set_local(&self, replica: &ReplicaState) {
+        if let Some(current) = self.activity.current.lock().as_mut() {
+            current.generation.get_or_insert_with(|| replica.generation());
+        }
+    }
+
+    /// Records that the current transaction continues on another member.
+    pub fn set_forwarded(&self) {
+        self.activity.current.lock().iter_mut().for_each(|current| current.generation = None);
+    }
+
     /// Records the end of an auto-commit statement or, with `transaction`, of any transaction.
     pub fn end(&self, transaction: bool) {
         let mut current = self.activity.current.lock();
@@ -369,6 +402,8 @@ impl SessionRegistry {
             parent_session: None,
             is_explicit,
             is_terminated: false,
+            is_evicted: false,
+            generation: None,
             changes: Vec::new(),
             history_end: None,
             has_written: false,
@@ -404,14 +439,20 @@ impl SessionRegistry {
         }
     }
 
-    /// Returns the active transactions that have not been terminated.
+    /// Returns the transactions that run on this node and have not been terminated.
     pub(crate) fn view_holders(&self) -> Vec<ViewHolder> {
         let holder = |session: Arc<SessionActivity>| {
-            let (number, database, views) = (session.current.lock().as_ref())
-                .filter(|current| !current.is_terminated)
-                .map(|current| (current.number, Arc::clone(&current.database), current.results_open + 1))?;
             let principal = session.principal.lock().clone();
-            Some(ViewHolder { number, database, principal, views, session })
+            let current = session.current.lock();
+            let current = current.as_ref().filter(|current| !current.is_terminated)?;
+            Some(ViewHolder {
+                number: current.number,
+                database: Arc::clone(&current.database),
+                principal,
+                generation: current.generation?,
+                views: current.results_open + 1,
+                session: Arc::clone(&session),
+            })
         };
         self.sessions().into_iter().filter_map(holder).collect()
     }
@@ -509,7 +550,7 @@ impl SessionRegistry {
         let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
         let terminate = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id must be a string.") };
-            let is_target = |current: &ActiveTransaction| current.id() == id.as_ref();
+            let is_target = |current: &mut ActiveTransaction| current.id() == id.as_ref();
             let is_found = is_permitted(id)
                 && sessions.get(&**id).is_some_and(|activity| activity.terminate_if(is_target));
             (

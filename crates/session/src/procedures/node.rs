@@ -215,7 +215,7 @@ fn node(node_context: &NodeContext) -> Row {
         ),
         ("change", optional_string(status.change)),
         ("memoryUsed", number(memory.used_bytes)),
-        ("memoryLimit", number(memory.bytes_max)),
+        ("memoryLimit", number(node_context.memory.thresholds.limit)),
         ("residentMemory", number(os_usage::measure().resident_bytes)),
         ("diskFree", number(disk.map(|disk| disk.free_bytes))),
         ("diskTotal", number(disk.map(|disk| disk.total_bytes))),

@@ -54,12 +54,14 @@ impl ContainedSession {
         done: Result<Result<T, Failure>, PanicId>,
         may_commit: bool,
     ) -> Result<T, Failure> {
-        self.handle_panic(done, may_commit).inspect_err(|failure| {
-            let client = &self.0.client;
-            if client.registration.connection().is_some() && !client.identity.is_forwarded() {
-                client.record_rejection(failure);
-            }
-        })
+        self.handle_panic(done, may_commit).map_err(|failure| self.0.explain_eviction(failure)).inspect_err(
+            |failure| {
+                let client = &self.0.client;
+                if client.registration.connection().is_some() && !client.identity.is_forwarded() {
+                    client.record_rejection(failure);
+                }
+            },
+        )
     }
 
     /// Turns a panic into a failure. With `may_commit`, the call may have committed something before it

@@ -5,20 +5,14 @@
 
 use std::convert::Infallible;
 use std::future::pending;
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use samyama_api::Failure;
-use samyama_replica::state::ReplicaState;
 
 use super::ClientSession;
 use super::statement::ResultState;
-use super::transaction::{Mode, Writing};
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
-
-/// Work on a closed replica may continue for this long, so that a move does not abort short transactions.
-const CLOSED_GRACE: Duration = Duration::from_secs(1);
 
 impl ClientSession {
     /// Waits for a timeout or termination, then drops the open work and saves the reason for the next
@@ -32,17 +26,9 @@ impl ClientSession {
                     None => pending().await,
                 }
             };
-            let viewed = self.viewed_replica();
-            let closed = async {
-                let Some(replica) = viewed else { return pending().await };
-                tokio::time::sleep_until((replica.closed().await + CLOSED_GRACE).into()).await;
-            };
             let reason = tokio::select! {
-                () = self.client.interrupt.raised() => self.interrupted(),
+                () = self.client.interrupt.raised() => self.explain_eviction(self.interrupted()),
                 () = time => timed_out(by_client),
-                () = closed => Some(self.interrupted())
-                    .filter(|failure| !failure.is_terminated())
-                    .unwrap_or_else(failures::closed_while_open),
             };
             // Save the reason first, because the next request may cancel this future while it waits for the
             // leader.
@@ -70,17 +56,13 @@ impl ClientSession {
         failure.map_or_else(Failure::terminated, |failure| self.pipeline.extend_to_submitted(failure))
     }
 
-    /// Returns the replica of which the open work keeps a view.
-    fn viewed_replica(&self) -> Option<Arc<ReplicaState>> {
-        let settings = match &self.open {
-            Some(open) => matches!(open.mode, Mode::Reading(Some(_)) | Mode::Writing(Writing::Local(_)))
-                .then_some(&open.settings),
-            None => self.results.iter().find_map(|(_, result)| match result {
-                ResultState::Running(running) => Some(&running.settings),
-                _ => None,
-            }),
-        };
-        settings.map(|settings| Arc::clone(&settings.database.replica))
+    /// Makes the failure of an evicted transaction retryable. See `node/old_views.rs`.
+    pub(super) fn explain_eviction(&self, failure: Failure) -> Failure {
+        if failure.is_terminated() && self.client.registration.is_evicted() {
+            failures::evicted()
+        } else {
+            failure
+        }
     }
 
     /// Returns the deadline of the open transaction or result, if any, and whether the client set it.

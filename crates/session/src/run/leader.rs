@@ -103,6 +103,7 @@ impl ClientSession {
         node: MemberId,
         database: &SessionDatabase,
     ) -> Result<ForwardConnection, ForwardError> {
+        self.client.registration.set_forwarded();
         let bookmark_prefix = Arc::clone(&database.bookmark_prefix);
         self.forwarder
             .open(

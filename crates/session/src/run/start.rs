@@ -59,6 +59,8 @@ impl ClientSession {
             Box::pin(self.finish_command(command, &mut state)).await?;
         }
         if let ResultState::Running(running) = &mut state {
+            // A pipelined write ran before it became the current statement.
+            self.client.registration.set_local(&running.settings.database.replica);
             let is_auto_commit = (self.open.is_none() || running.prepared.plan.is_batched()) && !running.read;
             // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
             self.set_committed(

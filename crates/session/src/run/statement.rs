@@ -264,6 +264,7 @@ impl ClientSession {
         transaction_ns: i128,
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
+        self.client.registration.set_local(&settings.database.replica);
         let inherited_ns = settings.is_subquery.then(|| GraphQuery::clocks_ns(parameters)).flatten();
         let mut waits = CompletedWaits::default();
         if self.client.info.forwarded_by.is_some() {

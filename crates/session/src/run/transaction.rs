@@ -310,6 +310,7 @@ impl ClientSession {
             _ => self.read_view(&open.settings, Instant::now()).await?.0,
         };
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
+        self.client.registration.set_local(&open.settings.database.replica);
         self.client.replan(&mut pending.admitted).await?;
         let mut statement = self.statement(&pending, open.started_ns);
         statement.security = self.client.current_security(&pending.admitted)?;

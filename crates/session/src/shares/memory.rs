@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use samyama_api::OutputMemory;
 use samyama_exec::{ExecError, Growth, SharedMemory};
 use samyama_graph::Graph;
-use samyama_memory::{Budget, Consumer, MemoryWaiters, Reservation};
+use samyama_memory::{Allocation, Budget, Consumer, MemoryWaiters, Reservation};
 
 use super::Shares;
 use super::isolation::ClientClass;
@@ -109,23 +109,19 @@ impl TenantMemory {
         self.tenant.database.as_ref().map(|database| &database.name)
     }
 
-    /// Changes the memory of a consumer unconditionally. Returns whether the shared counters have changed.
-    fn adjust(&self, consumer: Consumer, change_bytes: isize) -> bool {
+    /// Like [`Budget::adjust`]. Returns whether the shared counters have changed.
+    fn change(&self, consumer: Consumer, change_bytes: isize) -> bool {
         // Held to the end, so that the counters see the steps of a session in order.
         let mut held = (consumer == Consumer::Transaction).then(|| self.transaction_bytes.lock());
-        let bytes = held.as_deref_mut().map_or(change_bytes.unsigned_abs(), |held| {
+        let change_bytes = held.as_deref_mut().map_or(change_bytes, |held| {
             let before = std::mem::replace(held, held.saturating_add_signed(change_bytes));
-            (*held / STEP_BYTES).abs_diff(before / STEP_BYTES) * STEP_BYTES
+            (*held / STEP_BYTES * STEP_BYTES).wrapping_sub(before / STEP_BYTES * STEP_BYTES).cast_signed()
         });
-        let Shares { memory, memory_usage, .. } = &*self.shares;
-        if bytes > 0 && change_bytes > 0 {
-            memory.force_for(self.database(), consumer, bytes);
-            memory_usage.lock().add(&self.tenant, bytes as u64);
-        } else if bytes > 0 {
-            memory.release_for(self.database(), consumer, bytes);
-            memory_usage.lock().remove(&self.tenant, bytes as u64);
+        if change_bytes != 0 {
+            self.shares.memory.adjust_for(self.database(), consumer, change_bytes);
+            self.shares.memory_usage.lock().adjust(&self.tenant, change_bytes as i64);
         }
-        bytes > 0
+        change_bytes != 0
     }
 
     /// Adds to the usage of the tenant. Returns false, and adds nothing, if that would be more than its share.
@@ -135,7 +131,7 @@ impl TenantMemory {
         let mut usage = memory_usage.lock();
         let fits = usage.allows(&self.tenant, bytes, |used| used.saturating_add_signed(headroom).max(min));
         if fits {
-            usage.add(&self.tenant, bytes);
+            usage.adjust(&self.tenant, bytes.cast_signed());
         }
         fits
     }
@@ -193,10 +189,10 @@ impl TenantMemory {
 
 impl Budget for TenantMemory {
     fn take(&self, consumer: Consumer, bytes: usize) -> bool {
-        if consumer.is_allocated() {
-            let fits = !self.adjust(consumer, bytes.cast_signed()) || self.add_usage(0);
+        if consumer.allocation() == Allocation::Before {
+            let fits = !self.change(consumer, bytes.cast_signed()) || self.add_usage(0);
             if !fits {
-                self.release(consumer, bytes);
+                self.change(consumer, -bytes.cast_signed());
             }
             return fits;
         }
@@ -207,24 +203,17 @@ impl Budget for TenantMemory {
         if memory.take_for(self.database(), consumer, bytes) {
             return true;
         }
-        if memory_usage
-            .lock()
-            .administrator_usage(&self.tenant)
-            .is_some_and(|used| used <= ADMINISTRATOR_RESERVE_BYTES)
-        {
-            memory.force_for(self.database(), consumer, bytes);
+        let administrator_bytes = memory_usage.lock().administrator_usage(&self.tenant);
+        if administrator_bytes.is_some_and(|used| used <= ADMINISTRATOR_RESERVE_BYTES) {
+            memory.adjust_for(self.database(), consumer, bytes.cast_signed());
             return true;
         }
-        memory_usage.lock().remove(&self.tenant, bytes as u64);
+        memory_usage.lock().adjust(&self.tenant, (bytes as i64).wrapping_neg());
         false
     }
 
-    fn force(&self, consumer: Consumer, bytes: usize) {
-        self.adjust(consumer, bytes.cast_signed());
-    }
-
-    fn release(&self, consumer: Consumer, bytes: usize) {
-        self.adjust(consumer, -bytes.cast_signed());
+    fn adjust(&self, consumer: Consumer, change_bytes: isize) {
+        self.change(consumer, change_bytes);
     }
 }
 

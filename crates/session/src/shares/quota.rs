@@ -65,7 +65,7 @@ impl Quota {
     }
 
     fn grant(self: &Arc<Self>, usage: &mut Usage, tenant: &Arc<Tenant>, amount: u64) -> Permit {
-        usage.add(tenant, amount);
+        usage.adjust(tenant, amount.cast_signed());
         Permit { quota: Arc::clone(self), tenant: Arc::clone(tenant), amount }
     }
 
@@ -82,7 +82,7 @@ impl Quota {
 impl Drop for Permit {
     fn drop(&mut self) {
         let (mut state, mut granted) = (self.quota.state.lock(), Vec::new());
-        state.usage.remove(&self.tenant, self.amount);
+        state.usage.adjust(&self.tenant, -self.amount.cast_signed());
         while let Some(at) = self.quota.next_waiter(&state) {
             let (tenant, sender) = state.waiting.remove(at);
             granted.push((sender, self.quota.grant(&mut state.usage, &tenant, 1)));

@@ -90,15 +90,8 @@ impl Usage {
         tenant.is_administrator || tenant.owners().into_iter().zip(self.get(tenant)).all(fits)
     }
 
-    pub fn add(&mut self, tenant: &Tenant, amount: u64) {
-        self.change(tenant, |used| used + amount);
-    }
-
-    pub fn remove(&mut self, tenant: &Tenant, amount: u64) {
-        self.change(tenant, |used| used - amount);
-    }
-
-    fn change(&mut self, tenant: &Tenant, change: impl Fn(u64) -> u64) {
+    pub fn adjust(&mut self, tenant: &Tenant, amount: i64) {
+        let change = |used: u64| used.wrapping_add_signed(amount);
         self.total = change(self.total);
         for (amounts, owner) in self.by_owner.iter_mut().zip(tenant.owners()) {
             let Some(ShareOwner { name, .. }) = owner else { continue };

@@ -9,10 +9,11 @@ from tests.long.campaign.check import check_all
 from tests.long.campaign.generators import draw_batch, draw_write, new_batch
 from tests.long.campaign.model import DEFAULT, Database
 from tests.long.campaign.registry import operation
-from tests.long.campaign.run import Run
+from tests.long.campaign.run import Finding, Run
 
 from samyama.testing import classify_error
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt.connection import PULL, RUN
 
 
 def _pick(run: Run, databases: Iterable[Database]) -> Database:
@@ -112,6 +113,28 @@ def stop_database_during_a_write(run: Run) -> None:
 
     run.recover()
     write.record(run.send(action).value or "rejected")
+
+
+@operation(0.5)
+def stop_database_during_a_read(run: Run) -> None:
+    """The read must fail, because it would keep the graph in memory."""
+    database = run.pick(run.model.started())
+
+    def action(connection: BoltConnection) -> None:
+        connection.begin(db=database.name, mode="r")
+        connection.send((RUN, "CALL apoc.util.sleep(3600000)", {}, {}), (PULL, {"n": -1}))
+        connection.summary()
+        run.administer("STOP DATABASE $name WAIT", name=database.name)
+        database.is_stopped = True
+        try:
+            connection.summary([])
+        except ConnectionLost as error:
+            raise Finding("hang", f"a read outlived its database: {error}") from error
+        except BoltFailure as failure:
+            run.trace(str(failure))
+
+    run.recover()
+    run.send(action)
 
 
 @operation(5)

@@ -52,7 +52,11 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
 fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
     build.reserve(bytes, |bytes| {
         let mut reservation = memory.reserve(Consumer::IndexBuild, bytes)?;
-        Ok(move |bytes| reservation.resize(bytes))
+        // A committed index is built regardless of the limit.
+        Ok(Box::new(move |bytes| {
+            reservation.resize(bytes);
+            true
+        }))
     })
 }
 
@@ -75,8 +79,9 @@ impl Context<'_> {
     pub(super) fn start_build(&mut self, build: Arc<SchemaBuild>, effect: &Effect) -> Result<(), ExecError> {
         if build.is_validation() {
             self.await_content(&build, |error| errors::from_apply_error(self.graph(), effect, error))?;
-        } else if let Some(memory) = &self.caller.resources.memory {
-            reserve(&build, self.memory.release_growth(), memory)?;
+        } else if let (Some(memory), Some(budget)) = (&self.caller.resources.memory, &mut self.memory.budget)
+        {
+            reserve(&build, budget.release_growth(), memory)?;
         }
         self.statement.builds.push(build);
         Ok(())

@@ -53,7 +53,7 @@ impl Context<'_> {
             self.memory.ensure(growth)?;
         }
         let index_growth = self.graph().index_growth_bytes(effect);
-        let Err(rejection) = self.memory.ensure_growth(self.graph(), growth, index_growth) else {
+        let Err(rejection) = self.grow(growth, index_growth) else {
             add_to_balance(-owned_bytes(effect).cast_signed());
             return Ok(());
         };
@@ -61,8 +61,12 @@ impl Context<'_> {
         let Some(undo) = overwritten_by(effect, self.graph()) else { return Err(rejection) };
         let fits = growth <= growth_of(&undo)
             && index_growth <= self.graph().index_growth_bytes(&undo)
-            && self.memory.may_overwrite(self.graph());
+            && self.caller.resources.memory.iter().all(|memory| memory.may_overwrite(self.graph()));
         if fits { Ok(()) } else { Err(rejection) }
+    }
+
+    fn grow(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
+        self.memory.budget.iter().try_for_each(|budget| budget.grow(self.graph(), bytes, index_bytes))
     }
 
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
@@ -93,7 +97,7 @@ impl Context<'_> {
         }
         // An effect's growth also depends on its nodes' labels and relationship types.
         if let added @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
-            self.memory.ensure_growth(self.graph(), added as usize, 0)?;
+            self.grow(added as usize, 0)?;
         }
         if self.has_ticked() || self.graph().has_many_names() { self.check() } else { self.memory.check() }
     }
@@ -130,7 +134,7 @@ impl Context<'_> {
         if let (Access::Write(draft), Some(last)) = (&mut self.access, effects.last()) {
             untracked(|| draft.discard_overwritten_value(last));
         }
-        self.memory.undo_growth(growth_of(&effects[at]));
+        self.memory.budget.iter_mut().for_each(|budget| budget.shrink(growth_of(&effects[at])));
         // The value belongs to the statement again, which may still have it in a row.
         add_to_balance(owned_bytes(&effects[at]).cast_signed());
         if let Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } =

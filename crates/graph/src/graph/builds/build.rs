@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
 
 use super::content::{BuildTarget, BuiltContent};
+use crate::graph::index_size::ReservedMemory;
 use crate::graph::size::property_bytes;
 use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 
@@ -36,21 +37,18 @@ pub struct SchemaBuild {
     unreserved_bytes: AtomicUsize,
 }
 
-/// Owns the memory reserved for a build's entries. Calling it changes the amount, even if that exceeds the limit.
-type Resize = Box<dyn FnMut(usize) + Send>;
-
 /// The memory for entries that no round has allocated yet.
 #[derive(Default)]
 struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
-    current: Vec<Resize>,
-    later: Vec<Resize>,
+    current: Vec<ReservedMemory>,
+    later: Vec<ReservedMemory>,
 }
 
 impl Reservations {
     fn resize_current(&mut self, bytes: usize) {
         self.current.truncate(1);
-        self.current.iter_mut().for_each(|resize| resize(bytes));
+        self.current.iter_mut().for_each(|resize| _ = resize(bytes));
     }
 }
 
@@ -247,17 +245,16 @@ impl SchemaBuild {
     }
 
     /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
-    /// That returns a function that owns the memory and changes its amount.
-    pub fn reserve<R: FnMut(usize) + Send + 'static, E>(
+    pub fn reserve<E>(
         &self,
         bytes: usize,
-        take: impl FnOnce(usize) -> Result<R, E>,
+        take: impl FnOnce(usize) -> Result<ReservedMemory, E>,
     ) -> Result<(), E> {
         let before = self.unreserved_bytes.fetch_add(bytes, Ordering::Relaxed);
         if before + bytes >= RESERVATION_BYTES_MIN {
             let reservation = take(self.unreserved_bytes.swap(0, Ordering::Relaxed))
                 .inspect_err(|_| self.unreserved_bytes.store(before, Ordering::Relaxed))?;
-            lock(&self.reservations).later.push(Box::new(reservation));
+            lock(&self.reservations).later.push(reservation);
         }
         Ok(())
     }

@@ -9,9 +9,10 @@ use imbl::ordmap::DiffItem;
 
 use samyama_bytes::FormatError;
 
-use super::hnsw::Hnsw;
+use super::hnsw::{Hnsw, point_bytes};
 use super::{APPROXIMATE_MIN, Vector, VectorOptions};
 use crate::IndexId;
+use crate::graph::index_size::ReservedMemory;
 
 /// An index's vectors of one dimension, by entity id.
 pub(super) type Vectors = OrdMap<u64, Vector>;
@@ -26,9 +27,6 @@ const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 
 /// Memory is reserved in multiples of this, rounded down, so that small updates reserve nothing.
 const RESERVATION_STEP_BYTES: usize = 1 << 20;
-
-/// Owns the memory that a builder has yet to allocate. Calling it changes the amount, or returns false if that does not fit.
-type TryResize = Box<dyn FnMut(usize) -> bool + Send>;
 
 /// An HNSW graph together with the vectors that it contains.
 #[derive(Clone)]
@@ -90,7 +88,7 @@ struct CacheState {
 pub(super) struct Cache {
     /// Its lock is only held to copy or swap pointers.
     state: Mutex<CacheState>,
-    reservation: Mutex<Option<TryResize>>,
+    reservation: Mutex<Option<ReservedMemory>>,
 }
 
 impl Cache {
@@ -98,7 +96,7 @@ impl Cache {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn reservation(&self) -> MutexGuard<'_, Option<TryResize>> {
+    fn reservation(&self) -> MutexGuard<'_, Option<ReservedMemory>> {
         self.reservation.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -110,7 +108,7 @@ impl Cache {
             missing(built.vectors.len())
                 + if built.hnsw.needs_rebuild() { missing(state.replaced) } else { 0 }
         });
-        vectors * Hnsw::point_bytes(options, dimension) / RESERVATION_STEP_BYTES * RESERVATION_STEP_BYTES
+        vectors * point_bytes(options, dimension) / RESERVATION_STEP_BYTES * RESERVATION_STEP_BYTES
     }
 
     pub(super) fn built(&self) -> Option<Arc<BuiltGraph>> {

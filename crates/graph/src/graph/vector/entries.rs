@@ -6,8 +6,8 @@ use std::sync::Arc;
 use imbl::OrdMap;
 
 use super::cache::{Cache, HnswBuilder, Vectors};
+use super::point_bytes;
 use super::{Vector, VectorOptions};
-use crate::graph::index_size::vector_bytes;
 use crate::graph::indexing::FREED_BYTES_PER_UPDATE;
 use crate::index::source::{IndexSource, Report};
 use crate::store::heap_size::{HeapSize, SeenPages, map_bytes};
@@ -72,9 +72,12 @@ impl VectorIndexes {
 }
 
 impl VectorIndex {
-    /// Yields each dimension with its number of vectors.
-    pub(crate) fn sizes(&self) -> impl Iterator<Item = (usize, usize)> {
-        self.spaces.iter().map(|(dimension, space)| (*dimension, space.vectors.len()))
+    /// Estimates its memory, without visiting the vectors.
+    pub(crate) fn estimate_bytes(&self) -> usize {
+        self.spaces
+            .iter()
+            .map(|(dimension, space)| space.vectors.len() * point_bytes(self.options, *dimension))
+            .sum()
     }
 
     /// Collects the vectors of a graph. Returns None if the index is of another kind.
@@ -180,7 +183,7 @@ impl Graph {
             let vector = index.read(self, id);
             let stored = index.stored(id);
             if stored != vector.as_ref() {
-                let freed_bytes = stored.map_or(0, |old| vector_bytes(old.numbers().len()));
+                let freed_bytes = stored.map_or(0, |old| point_bytes(index.options, old.numbers().len()));
                 self.updates += freed_bytes as u64 / FREED_BYTES_PER_UPDATE;
                 self.vectors.all_mut()[position].set(id, vector);
             }

@@ -20,6 +20,7 @@ pub use self::nearest::VectorSearch;
 pub use self::numbers::Vector;
 pub use crate::schema::{Similarity, Tuning, VectorOptions};
 
+pub(super) use self::hnsw::point_bytes;
 use crate::Value;
 
 /// Smaller indexes use exact search.

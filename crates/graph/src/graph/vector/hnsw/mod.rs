@@ -81,11 +81,6 @@ impl Hnsw {
         }
     }
 
-    /// Estimates the memory of a point during a build. Its links count twice, because each step copies them.
-    pub(super) fn point_bytes(options: VectorOptions, dimension: usize) -> usize {
-        POINT_OVERHEAD_BYTES + dimension + 2 * size_of::<u32>() * (1 + links_max(options))
-    }
-
     /// Returns true if more than a third of the points are tombstones, or a twentieth are misplaced.
     pub(super) fn needs_rebuild(&self) -> bool {
         self.tombstones * 3 > self.points.len() || self.misplaced * 20 > self.points.len()
@@ -263,6 +258,11 @@ impl Hnsw {
 }
 
 /// Returns the maximum links per point and layer. By default, they and their count take 128 bytes.
+/// Estimates the memory of a point during a build. Its links count twice, because each step copies them.
+pub(crate) fn point_bytes(options: VectorOptions, dimension: usize) -> usize {
+    POINT_OVERHEAD_BYTES + dimension + 2 * size_of::<u32>() * (1 + links_max(options))
+}
+
 fn links_max(options: VectorOptions) -> usize {
     2 * usize::from(options.tuning.m) - 1
 }

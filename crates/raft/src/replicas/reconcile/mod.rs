@@ -4,13 +4,14 @@
 //! decides which nodes create an empty replica for the leader to add, and which ones check whether they are
 //! still needed.
 
+mod deletion;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 use tokio::sync::oneshot;
 use tracing::Instrument;
@@ -20,7 +21,7 @@ use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, DesiredGroup, DesiredState, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
 use crate::consensus::apply::apply_panic_message;
 use crate::consensus::serve::LOST_WRITES;
-use crate::disk::{is_corruption, is_no_space};
+use crate::disk::is_corruption;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
 use crate::replica_records::{Phase, ReplicaRecord, ReplicaRecords, Tombstone};
@@ -31,9 +32,6 @@ use crate::{GroupId, Leadership};
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// For this long after a replica was opened, the task frequently checks whether its leader has added it.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
-/// Each failed attempt to copy a log fills the disk for a moment.
-const PRESERVE_RETRY_INTERVAL: Duration = Duration::from_secs(15);
-const ABANDONED: &str = "another replica was promoted while this one was unavailable";
 
 struct Reconciler<T: Runtime> {
     node: Arc<ReplicaManager<T>>,
@@ -42,6 +40,8 @@ struct Reconciler<T: Runtime> {
     open: BTreeMap<GroupId, OpenReplica<T>>,
     /// Nothing else is done to these replicas until they have loaded.
     loads: Loads<T>,
+    /// The size on disk of each replica that waits to be loaded.
+    waiting: BTreeMap<GroupId, u64>,
     failures: BTreeMap<GroupId, Failure>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
@@ -83,6 +83,7 @@ struct Failure {
     reason: Arc<str>,
     /// Whether its files are corrupt, so that reopening it cannot help.
     is_corrupt: bool,
+    is_out_of_memory: bool,
     delay: Duration,
     retry_at: Instant,
 }
@@ -90,9 +91,9 @@ struct Failure {
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
-    let (open, failures, erased, preserve_retry_at) = Default::default();
+    let (open, waiting, failures, erased, preserve_retry_at) = Default::default();
     let mut reconciler =
-        Reconciler { node, records, open, loads: Loads::new(), failures, erased, preserve_retry_at };
+        Reconciler { node, records, open, loads: Loads::new(), waiting, failures, erased, preserve_retry_at };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -241,9 +242,12 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     async fn close_if_due(&mut self, group: GroupId, desired: &DesiredGroup) -> io::Result<()> {
-        if let Some(reason) = self.open.get(&group).and_then(OpenReplica::failure)
-            && reason == LOST_WRITES
-        {
+        // An index that is built in the background can run out of memory while the member keeps running.
+        let mut failure = self
+            .open
+            .get(&group)
+            .and_then(|open| open.failure().or_else(|| self.node.host.memory_error(group)));
+        if let Some(reason) = failure.take_if(|reason| reason == LOST_WRITES) {
             self.node.quarantine(group, reason);
         }
         self.record_divergence(group).await?;
@@ -253,7 +257,7 @@ impl<T: Runtime> Reconciler<T> {
                 self.close(group).await;
             }
             Some(Phase::InitialMember | Phase::Member | Phase::Closed) => {
-                if let Some(reason) = self.open.get(&group).and_then(OpenReplica::failure) {
+                if let Some(reason) = failure {
                     self.fail(group, reason, false).await;
                 }
             }
@@ -279,12 +283,16 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Opens replicas, the smallest first. At startup, those that were serving get their memory before the others.
     async fn open_due(&mut self, desired: &DesiredState) {
-        let mut due = Vec::new();
+        let (mut due, waiting) = (Vec::new(), std::mem::take(&mut self.waiting));
         for (group, database) in
             desired.groups.iter().filter(|(group, database)| self.is_due(**group, database))
         {
             let was_closed = self.phase(*group) == Some(&Phase::Closed);
-            due.push(((was_closed, self.node.stored_bytes(*group).await), *group, database));
+            let stored_bytes = match waiting.get(group) {
+                Some(bytes) => *bytes,
+                None => self.node.stored_bytes(*group).await,
+            };
+            due.push(((was_closed, stored_bytes), *group, database));
         }
         due.sort_by_key(|(rank, ..)| *rank);
         for ((_, stored_bytes), group, database) in due {
@@ -292,6 +300,8 @@ impl<T: Runtime> Reconciler<T> {
             {
                 self.open(group, stored_bytes, database).instrument(span(database)).await;
                 self.update(group, database).await;
+            } else {
+                self.waiting.insert(group, stored_bytes);
             }
         }
     }
@@ -343,8 +353,9 @@ impl<T: Runtime> Reconciler<T> {
         tracing::error!("this replica is quarantined, because {reason}");
         let delay =
             self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.delay));
+        let (is_out_of_memory, retry_at) = (self.node.host.memory_error(group).is_some(), T::now() + delay);
         self.failures
-            .insert(group, Failure { reason: reason.into(), is_corrupt, delay, retry_at: T::now() + delay });
+            .insert(group, Failure { reason: reason.into(), is_corrupt, is_out_of_memory, delay, retry_at });
     }
 
     async fn close(&mut self, group: GroupId) {
@@ -434,138 +445,5 @@ impl<T: Runtime> Reconciler<T> {
         log.close().await;
         queued?;
         saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
-    }
-
-    /// Deletes the replicas that are not placed here, or that are to be rebuilt, if their groups
-    /// do not need them.
-    async fn delete_removed(&mut self, desired: &DesiredState) {
-        let node = Arc::clone(&self.node);
-        let is_quarantined =
-            |group: &GroupId| matches!(node.state(*group), Some(ReplicaStatus::Quarantined(_)));
-        node.requests.lock().rebuild.retain(is_quarantined);
-        let mut rebuilds = node.requests.lock().rebuild.clone();
-        let is_damaged = |group: &GroupId| {
-            matches!(self.phase(*group), Some(Phase::Quarantined(_)))
-                || self.failures.get(group).is_some_and(|failure| failure.is_corrupt)
-        };
-        let damaged = desired.groups.keys().copied().filter(is_damaged).filter(is_quarantined);
-        rebuilds.extend(damaged.filter(|group| node.may_rebuild_automatically(*group)));
-        rebuilds.retain(|group| {
-            !matches!(self.phase(*group), Some(Phase::Discarded(_))) && !self.loads.contains(*group)
-        });
-        let is_removable = |(group, database): &(&GroupId, &DesiredGroup)| {
-            rebuilds.contains(group) || self.open.contains_key(group) && !database.includes(node.id())
-        };
-        let candidates: Vec<_> = desired.groups.iter().filter(is_removable).collect();
-        let calls =
-            candidates.iter().map(|(group, _)| node.confirmed_members(**group, rebuilds.contains(group)));
-        let responses = join_all(calls).await;
-        for ((group, database), reply) in candidates.into_iter().zip(responses) {
-            if reply.is_none_or(|members| members.contains(node.id())) {
-                continue;
-            }
-            if let Err(error) = self.delete(*group).instrument(span(database)).await {
-                tracing::warn!(database = %database.name, "could not delete the local replica yet: {error}");
-            }
-            self.publish(*group, database);
-        }
-    }
-
-    /// Deletes a replica by the rules in [`super::tombstone`]. If it stays, the next round opens it again.
-    async fn delete(&mut self, group: GroupId) -> io::Result<()> {
-        // The leader may have added the replica again since its last response. Only a response after the
-        // close counts.
-        self.close(group).await;
-        let confirmed = self.node.confirmed_members(group, false).await;
-        let Some(confirmed) = confirmed.filter(|members| !members.contains(self.node.id())) else {
-            return Ok(());
-        };
-        let log = self.node.environment.log.group(group)?;
-        let local_vote = log.vote();
-        log.close().await;
-        let removed_by = confirmed.committed;
-        let vote = local_vote.map_or(removed_by.leader, |local| local.leader.max(removed_by.leader));
-        let phase = match self.node.state(group) {
-            Some(ReplicaStatus::Quarantined(reason)) => Phase::Discarded(reason.to_string()),
-            _ => Phase::Removed,
-        };
-        let record = ReplicaRecord { phase, tombstone: Some(Tombstone { vote, removed_by }) };
-        self.record(|records| drop(records.groups.insert(group, record))).await?;
-        self.failures.remove(&group);
-        self.node.requests.lock().quarantine.remove(&group);
-        self.erase(group).await?;
-        tracing::info!("deleted the local replica: this node was removed from the group");
-        Ok(())
-    }
-
-    /// Deletes the log and the snapshots of a replica that is closed.
-    async fn erase(&mut self, group: GroupId) -> io::Result<()> {
-        if self.erased.contains(&group) {
-            return Ok(());
-        }
-        if let (Some(Phase::Discarded(reason)), Some(tombstone)) = (self.phase(group), self.tombstone(group))
-        {
-            self.node.preserve(group, tombstone.removed_by.index, reason.clone()).await?;
-            self.set_phase(group, Phase::Removed).await?;
-        }
-        let (environment, disks) = (&self.node.environment, Arc::clone(&self.node.disks));
-        // Snapshots are deleted first, because the log may need their space to record the deletion.
-        self.node.run_disk_io(move || disks.remove(group)).await?;
-        environment.log.drop_group(group)?.await;
-        environment.transport.set_members(group, &BTreeMap::new());
-        self.erased.insert(group);
-        Ok(())
-    }
-
-    /// Returns the dropped groups that still have data on this node. A group id above the catalog's highest
-    /// does not count as dropped: the local catalog is stale, for example after a restart.
-    fn dropped(&self, desired: &DesiredState) -> BTreeSet<GroupId> {
-        let known = self.records.groups.keys().copied().chain(self.node.environment.log.groups());
-        known
-            .filter(|group| {
-                (1..=desired.last_group).contains(&group.0) && !desired.groups.contains_key(group)
-            })
-            .collect()
-    }
-
-    /// Returns false if that has to wait.
-    async fn drop_group(&mut self, group: GroupId, is_abandoned: bool) -> io::Result<bool> {
-        if self.loads.contains(group) {
-            return Ok(false);
-        }
-        self.close(group).await;
-        // What may be the only copy of acknowledged writes is never deleted.
-        let reason_to_keep = match self.phase(group) {
-            Some(Phase::SoleCopy) => Some(LOST_WRITES),
-            Some(Phase::Removed) | None => None,
-            Some(_) => is_abandoned.then_some(ABANDONED),
-        };
-        if let Some(reason) = reason_to_keep {
-            if self.preserve_retry_at.is_some_and(|at| T::now() < at) {
-                return Ok(false);
-            }
-            let preserved = self.node.preserve(group, 0, reason.into()).await;
-            self.preserve_retry_at = preserved.is_err().then(|| T::now() + PRESERVE_RETRY_INTERVAL);
-            preserved?;
-        } else if let Some(ReplicaStatus::Quarantined(reason)) = self.node.state(group)
-            && !self.node.host.lacks_memory(group)
-            && let Err(error) = self.node.preserve(group, 0, reason.to_string()).await
-        {
-            tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");
-        }
-        self.failures.remove(&group);
-        self.node.states.lock().remove(&group);
-        self.node.preserve_errors.lock().remove(&group);
-        self.node.requests.lock().quarantine.remove(&group);
-        // After a restart a stale catalog may briefly contain the group again, and the tombstone keeps a
-        // half-deleted replica closed. The tombstone is optional on a full disk, where dropping a database
-        // must still free space.
-        match self.set_phase(group, Phase::Removed).await {
-            Err(error) if !is_no_space(&error) => return Err(error),
-            _ => self.erase(group).await?,
-        }
-        self.record(|records| drop(records.groups.remove(&group))).await?;
-        self.erased.remove(&group);
-        Ok(true)
     }
 }
