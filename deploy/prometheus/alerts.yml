@@ -337,8 +337,8 @@ groups:
       summary: '{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph
         cannot grow.'
       description: If this node leads, writes that make the graph grow fail with `Neo.TransientError.General.OutOfMemoryError`.
-        Reads and deletes continue. A follower applies everything, so one with less
-        memory than the leader may be killed.
+        Reads and deletes continue. Above 100 %, they also fail in the databases that
+        it only follows.
       runbook: docs/operations/alerts/memory_full.md
   - alert: SamyamaSlowStatements
     expr: sum by (job, instance) (increase(samyama_slow_statements_total[10m])) >

@@ -78,3 +78,23 @@ pub fn purge() {
     // SAFETY: The function has no preconditions. Any thread may call it, and it touches no block that is in use.
     unsafe { libmimalloc_sys::mi_collect(true) };
 }
+
+/// Runs `free` on a new thread. When that exits, mimalloc returns the freed memory that an idle process would
+/// otherwise keep forever.
+pub fn purge_in_background(free: fn()) {
+    let run = move || {
+        free();
+        drop(std::hint::black_box(vec![0_u8; 64]));
+    };
+    // If the thread cannot be spawned, a later call retries.
+    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
+}
+
+/// Turns transparent huge pages off for the process. With them, the sparse heap of each thread takes ten times the
+/// memory that its statement is charged for.
+pub fn disable_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
+    }
+}

@@ -248,7 +248,8 @@ impl ExecError {
     pub fn shared_memory_exhausted(bytes_max: u64) -> Self {
         let message = format!(
             "The graph and the running statements together need more memory than limits.memory_bytes_max \
-             ({bytes_max} bytes). This statement had no effect. Retry under lower load, or raise the limit."
+             ({bytes_max} bytes). This statement had no effect. Retry under lower load, write less in one \
+             transaction, or raise the limit."
         );
         let code = codes::MEMORY_POOL_OUT_OF_MEMORY_ERROR;
         ExecError { code, error_type: "MemoryPoolOutOfMemoryError", ..Self::memory_limit(message) }

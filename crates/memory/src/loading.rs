@@ -44,12 +44,14 @@ pub struct Load {
     rejection: OnceLock<Shortage>,
     /// The part of [`Shortage::total_bytes`] that was the database's.
     needed_bytes: OnceLock<u64>,
+    /// Set once the replica is in use. Readers can then pin memory that reopening it would not need.
+    is_open: AtomicBool,
     is_cancelled: AtomicBool,
 }
 
 struct Shortage {
     at: Instant,
-    /// The node's usage plus the demand. None if the usage included another load.
+    /// The node's usage plus the demand. None if that says little about the size of the database.
     total_bytes: Option<u64>,
     message: String,
 }
@@ -62,17 +64,18 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             final_allowance_bytes: if was_serving { pool.thresholds.restart_allowance } else { 0 },
-            others_bytes: stored_bytes(pool).into(),
-            checks_if_alone: pool.load_checks.load(Ordering::Relaxed).into(),
+            others_bytes: pool.stored_bytes().into(),
+            checks_if_alone: pool.load_checks.lock().0.into(),
             rejection: OnceLock::new(),
             needed_bytes: OnceLock::new(),
+            is_open: AtomicBool::new(false),
             is_cancelled: AtomicBool::new(false),
         }
     }
 
     /// Starts again, after the previous state of the database was dropped.
     pub fn restart(&self) {
-        self.others_bytes.store(stored_bytes(&self.pool), Ordering::Relaxed);
+        self.others_bytes.store(self.pool.stored_bytes(), Ordering::Relaxed);
     }
 
     /// Makes the next check fail.
@@ -99,20 +102,23 @@ impl Load {
             if let Some(message) = self.rejection() {
                 return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
             }
-            let checks = self.pool.load_checks.fetch_add(1, Ordering::Relaxed);
+            let checks = self.pool.count_load_check();
             let is_alone = self.checks_if_alone.fetch_add(1, Ordering::Relaxed) == checks;
-            let total_bytes = stored_bytes(&self.pool).saturating_add(remaining_bytes);
+            let total_bytes = self.pool.stored_bytes().saturating_add(remaining_bytes);
             let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
                 .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
-            let Some(limit) = exceeded.flatten() else { return Ok(()) };
+            let Some(limit) = exceeded.flatten() else {
+                self.is_open.fetch_or(matches!(demand, Demand::Final), Ordering::Relaxed);
+                return Ok(());
+            };
             if Instant::now() >= deadline {
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
                      memory, or stop another database. No data was lost",
                     total_bytes / MIB
                 );
-                let total_bytes = is_alone.then_some(total_bytes);
+                let total_bytes = (is_alone && !self.is_open.load(Ordering::Relaxed)).then_some(total_bytes);
                 self.rejection.get_or_init(|| Shortage { at: Instant::now(), total_bytes, message });
             }
             std::thread::sleep(POLL_INTERVAL);
@@ -136,7 +142,7 @@ impl Load {
         if at.elapsed() < WAIT_MAX {
             return false;
         }
-        let others_bytes = stored_bytes(&self.pool);
+        let others_bytes = self.pool.stored_bytes();
         let needed_bytes = *self.needed_bytes.get_or_init(|| {
             rejected_bytes.saturating_sub(others_bytes.max(self.others_bytes.load(Ordering::Relaxed)))
         });
@@ -152,10 +158,18 @@ impl Load {
     }
 }
 
-/// Reservations do not count: queries must not keep a database closed.
-fn stored_bytes(pool: &MemoryPool) -> u64 {
-    let stats = pool.stats();
-    stats.used_bytes - stats.reserved_bytes
+impl MemoryPool {
+    /// Returns whether the node is above its limit, other than by a load, which ends by itself if it does not fit.
+    pub fn is_overloaded(&self) -> bool {
+        let (_, checked_at) = *self.load_checks.lock();
+        self.is_above_limit() && checked_at.is_none_or(|at| at.elapsed() > WAIT_MAX)
+    }
+
+    /// Returns the number of earlier checks.
+    fn count_load_check(&self) -> u64 {
+        let checks = &mut *self.load_checks.lock();
+        std::mem::replace(checks, (checks.0 + 1, Some(Instant::now()))).0
+    }
 }
 
 #[cfg(test)]
@@ -163,22 +177,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rejected_load_is_retried_at_once_only_if_it_overlapped_with_another() {
+    fn a_rejected_load_is_retried_at_once_if_it_overlapped_with_another_or_had_opened() {
         let pool = MemoryPool::new(1 << 40);
-        let may_retry = |is_overlapping: bool| {
-            let load = Load::begin(&pool, 0, false);
-            if is_overlapping {
-                Load::begin(&pool, 0, false).admit(Demand::Final).expect("it is empty");
-            }
+        let may_retry = |completed: Option<usize>| {
+            let loads = [(); 2].map(|()| Load::begin(&pool, 0, false));
+            completed.iter().for_each(|at| loads[*at].admit(Demand::Final).expect("it is empty"));
+            let [load, _] = loads;
             assert!(load.admit(Demand::Stored(1 << 41)).is_err() && load.rejection().is_some());
             load.may_fit_now()
         };
-        assert_eq!([false, true].map(may_retry), [false, true]);
+        assert_eq!([None, Some(0), Some(1)].map(may_retry), [false, true, true]);
     }
 
     #[test]
     fn only_a_database_that_was_serving_may_end_above_the_limit() {
-        let pool = MemoryPool::new(stored_bytes(&MemoryPool::new(0)) + 8 * MIB);
+        let pool = MemoryPool::new(MemoryPool::new(0).stored_bytes() + 8 * MIB);
         let loads = [false, true].map(|was_serving| Load::begin(&pool, 0, was_serving));
         let _graph = std::hint::black_box(vec![1_u8; 32 << 20]);
         assert_eq!(loads.map(|load| load.admit(Demand::Final).is_ok()), [false, true]);

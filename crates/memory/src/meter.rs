@@ -60,7 +60,7 @@ impl fmt::Display for MemoryLimit {
 }
 
 /// Returns a limit under which the system would be close to killing this process after another `bytes`.
-pub fn exceeded_limit(bytes: u64) -> Option<MemoryLimit> {
+pub(crate) fn exceeded_limit(bytes: u64) -> Option<MemoryLimit> {
     // A tenth must stay free. The cap lets a small graph load on a busy machine.
     let spare_bytes = |limit: &MemoryLimit| (limit.bytes / 10).min(256 << 20);
     memory_limits().into_iter().find(|limit| limit.available_bytes < spare_bytes(limit).saturating_add(bytes))

@@ -12,6 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use samyama_base::allocator;
 
 use crate::meter::Meter;
 use crate::{Allocation, Budget, Consumer, MemoryWaiters, Thresholds, limit_bytes};
@@ -24,9 +25,6 @@ const MEASUREMENTS_PER_PURGE: u64 = 12;
 
 /// Under memory pressure, freed memory is returned at most this often.
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
-
-/// Below this limit, a node trades some speed for lower memory overhead.
-const LARGE_NODE_BYTES_MIN: u64 = 4 << 30;
 
 #[derive(Clone, Copy, Debug, Default)]
 struct Accounting {
@@ -93,8 +91,8 @@ pub struct MemoryPool {
     may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
     is_started: AtomicBool,
-    /// Counts the measurements of all loads.
-    pub(crate) load_checks: AtomicU64,
+    /// The number of measurements by all loads, and the time of the last one.
+    pub(crate) load_checks: Mutex<(u64, Option<Instant>)>,
     rejected: AtomicU64,
     growth_rejected: AtomicU64,
 }
@@ -125,23 +123,12 @@ impl MemoryPool {
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
             is_started: AtomicBool::new(false),
-            load_checks: AtomicU64::new(0),
+            load_checks: Mutex::default(),
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
         };
         pool.with_measurement(|_| ());
         Arc::new(pool)
-    }
-
-    /// Turns transparent huge pages off for the process if its limit is low. With them, the sparse heap of each thread takes ten times
-    /// the memory that its statement is charged for, so a few dozen statements fill a small node.
-    pub fn limit_huge_pages(&self) {
-        #[cfg(target_os = "linux")]
-        if self.thresholds.limit < LARGE_NODE_BYTES_MIN
-            && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
-        {
-            tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
-        }
     }
 
     /// Takes a measurement, then gives access to the accounting state.
@@ -151,7 +138,7 @@ impl MemoryPool {
         if resident + stats.reserved + stats.promised > self.thresholds.pressure
             && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
         {
-            samyama_base::allocator::purge();
+            allocator::purge();
             (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
             stats.released = 0;
         }
@@ -224,6 +211,16 @@ impl MemoryPool {
     /// Returns the bytes that each consumer holds.
     pub fn holdings(&self) -> Vec<(Holder, u64)> {
         self.holdings.lock().clone().into_iter().collect()
+    }
+
+    /// Returns the usage without reservations, which are short-lived.
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        self.with_measurement(|stats| stats.unreserved)
+    }
+
+    /// Returns whether memory that the node could not refuse, such as applied entries, has taken it past its limit.
+    pub fn is_above_limit(&self) -> bool {
+        self.is_full() && self.stored_bytes() > self.thresholds.limit
     }
 
     /// Returns whether writes that grow the graph are rejected, as of the last measurement.
@@ -299,21 +296,10 @@ pub async fn run_measurements(pool: Arc<MemoryPool>, entity_count: impl Fn() -> 
         // Memory that the allocator has not released after a few seconds has been reused.
         pool.with_measurement(|stats| stats.released -= stats.released / 32);
         if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
-            return_freed_memory(trim_caches);
+            // Startup, bulk writes and deletes all free unreserved memory, so the pool cannot tell whether there is any.
+            allocator::purge_in_background(trim_caches);
         }
     }
-}
-
-/// Makes the allocator return freed memory to the system, which it does on thread exit. An idle process would
-/// otherwise keep it forever. The pool cannot tell whether there is any, because startup, bulk writes and
-/// deletes all free unreserved memory.
-fn return_freed_memory(trim_caches: fn()) {
-    let run = move || {
-        trim_caches();
-        drop(std::hint::black_box(vec![0_u8; 64]));
-    };
-    // If the thread cannot be spawned, a later call retries.
-    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
 }
 
 #[cfg(test)]

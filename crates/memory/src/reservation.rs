@@ -61,6 +61,14 @@ impl Reservation {
         }
         self.bytes = bytes;
     }
+
+    /// Wraps [`Reservation::resize`] for an index build, whose crate does not know the pool.
+    pub fn into_forced_resizer(mut self) -> Box<dyn FnMut(usize) -> bool + Send> {
+        Box::new(move |bytes| {
+            self.resize(bytes);
+            true
+        })
+    }
 }
 
 impl Drop for Reservation {

@@ -61,7 +61,7 @@ pub use member::environment::MemberEnvironment;
 pub use network::stream::StreamHandler;
 pub use process::RaftProcess;
 pub use runtime::{Runtime, Tokio};
-pub use startup::{StartupGuard, StartupProgress, StartupState, StartupStep};
+pub use startup::{StartupProgress, StartupState, StartupStep};
 pub use state_machine::{
     Applied, CatchUpStage, CommittedEntry, Decode, Fingerprints, FreesSpace, HistoryFiles, LoadSnapshot,
     SnapshotSource, StagedState, StateMachine,

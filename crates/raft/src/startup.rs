@@ -1,11 +1,7 @@
 //! Startup progress. Reading the log and the snapshot of a large graph takes minutes, and operators and
 //! probes need to see progress.
 
-use std::fmt;
-use std::io;
 use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
-
-use parking_lot::Mutex;
 
 /// The startup steps, in order. The last two run for each replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,29 +28,12 @@ pub struct StartupState {
     pub total: u64,
 }
 
-/// Decides whether startup may continue, given its progress and the size in bytes of the next read.
-pub type StartupGuard = Box<dyn Fn(StartupState, u64) -> bool + Send + Sync>;
-
-/// The guard is consulted each time this many bytes have been read.
-const GUARD_INTERVAL_BYTES: u64 = 1 << 20;
-
 /// Tracks startup progress. Other threads read it concurrently.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub struct StartupProgress {
     step: AtomicU8,
     done: AtomicU64,
     total: AtomicU64,
-
-    /// Bytes read since the guard was last consulted.
-    unchecked_bytes: AtomicU64,
-    /// None after startup, or if there is no guard.
-    guard: Mutex<Option<StartupGuard>>,
-}
-
-impl fmt::Debug for StartupProgress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("StartupProgress").field(&self.state()).finish()
-    }
 }
 
 impl StartupProgress {
@@ -64,33 +43,16 @@ impl StartupProgress {
         self.step.store(step as u8, Ordering::Release);
     }
 
-    /// Advances the progress by `count` units, which take `bytes` on disk. May be called just before the
-    /// work.
-    ///
-    /// # Errors
-    /// The guard aborted startup.
-    pub(crate) fn advance(&self, count: u64, bytes: u64) -> io::Result<()> {
+    /// Advances the progress by `count` units of the current step.
+    pub(crate) fn advance(&self, count: u64) {
         self.done.fetch_add(count, Ordering::Relaxed);
-        if self.unchecked_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < GUARD_INTERVAL_BYTES {
-            return Ok(());
-        }
-        self.unchecked_bytes.store(0, Ordering::Relaxed);
-        match &*self.guard.lock() {
-            Some(may_continue) if !may_continue(self.state(), bytes) => {
-                Err(io::Error::new(io::ErrorKind::OutOfMemory, "startup was aborted"))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// Like [`Self::advance`], for a read from disk. A replay reads too, but is counted in entries.
-    pub(crate) fn record_read(&self, bytes: u64) -> io::Result<()> {
-        self.advance(if self.state().step == StartupStep::ReplayLog { 0 } else { bytes }, bytes)
-    }
-
-    /// Installs a guard that can abort startup. Pass None when startup is complete.
-    pub fn guard(&self, guard: Option<StartupGuard>) {
-        *self.guard.lock() = guard;
+    pub(crate) fn record_read(&self, bytes: u64) {
+        if self.state().step != StartupStep::ReplayLog {
+            self.advance(bytes);
+        }
     }
 
     pub fn state(&self) -> StartupState {
@@ -106,21 +68,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_is_capped_and_startup_can_be_aborted() {
+    fn progress_is_capped_and_a_replay_counts_only_entries() {
         let progress = StartupProgress::default();
         assert_eq!(progress.state().step, StartupStep::Open);
         progress.begin(StartupStep::ReadSnapshot, 10);
-        assert!(progress.advance(7, 7).is_ok());
+        progress.record_read(7);
         assert_eq!(progress.state().done, 7);
-        assert!(progress.advance(7, 7).is_ok(), "files may be read twice");
-        assert_eq!(progress.state().done, 10);
-        progress.guard(Some(Box::new(|_, next_bytes| next_bytes < 2 * GUARD_INTERVAL_BYTES)));
-        assert!(progress.advance(1, GUARD_INTERVAL_BYTES).is_ok());
-        assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_err());
-        progress.guard(None);
+        progress.record_read(7);
+        assert_eq!(progress.state().done, 10, "files may be read twice");
         progress.begin(StartupStep::ReplayLog, 10);
-        assert!(progress.record_read(7).is_ok());
-        assert_eq!(progress.state().done, 0);
-        assert!(progress.advance(1, 2 * GUARD_INTERVAL_BYTES).is_ok(), "startup is complete");
+        progress.record_read(7);
+        progress.advance(1);
+        assert_eq!(progress.state().done, 1);
     }
 }

@@ -5,17 +5,22 @@
 //! too large for one record of the log is proposed in numbered parts, and takes effect with the last part
 //! (`state_machine/mod.rs`). The parts may be split at any byte; a [`BodyReader`] reassembles them.
 
+use std::sync::Arc;
+
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_checksum};
+use samyama_exec::expression::growth_of;
+use samyama_exec::{ExecError, SharedMemory};
 use samyama_graph::{Effect, Value};
+use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{Leadership, LogIndex};
 
 use crate::history::anomalies::Anomalies;
 use crate::history::record::{Description, Record};
 use crate::history::segment::{EntryRecords, Position};
 use crate::keys::KeyRecord;
-use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
+use crate::limits::{ENTRY_BYTES_TARGET, FOLLOWED_BYTES_UNRESERVED, PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
 const VERSION: u8 = 5;
@@ -79,10 +84,28 @@ pub fn payload_checksum(payload: &[u8]) -> u32 {
     payload.last_chunk::<CRC_BYTES>().and_then(|crc| (&crc[..]).take_u32().ok()).unwrap_or(0)
 }
 
+/// Reserves the memory for committing effects, unless they are small.
+///
+/// The leaders of other databases may commit as much at the same moment, and this node cannot refuse what it
+/// follows. So it also reserves that for each of them.
+pub(crate) fn reserve_commit(
+    effects: &[Effect],
+    memory: &Arc<dyn SharedMemory>,
+) -> Result<Option<Reservation>, ExecError> {
+    let own_bytes = encoding_bytes(effects);
+    let others_bytes = match memory.other_leaders() {
+        0 => 0,
+        // A follower has the graph, and the entry in its log, as parts and in its history.
+        leaders => leaders * (effects.iter().map(growth_of).sum::<usize>() + own_bytes / 2 * 3),
+    };
+    let bytes = own_bytes + others_bytes.saturating_sub(FOLLOWED_BYTES_UNRESERVED);
+    (bytes > ENTRY_BYTES_TARGET).then(|| memory.reserve(Consumer::Query, bytes)).transpose()
+}
+
 /// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts.
 /// That can be far more than the effects take, because many of them can share one value. Deletions count as
 /// zero, so that a full node accepts them.
-pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
+fn encoding_bytes(effects: &[Effect]) -> usize {
     fn encoded_value_bytes(value: &Value) -> usize {
         match value {
             Value::String(text) => text.len(),
@@ -184,6 +207,12 @@ impl EntryBuilder {
         };
         (header, chunks.map(part).collect())
     }
+}
+
+/// Returns a part that is never the next one of an entry, and so makes all members drop the parts that they hold.
+pub(crate) fn stray_part(epoch: WriterEpoch, first: u64) -> Bytes {
+    let header = EntryHeader { epoch, first, count: u32::MAX, has_keys: false, parts: 2 };
+    seal(vec![0; HEADER_BYTES + 1], &header, 1)
 }
 
 /// Fills in the header reserved at the start of `bytes` and appends the CRC.

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
-from contextlib import ExitStack
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
+from urllib.request import Request, urlopen
 
 import pytest
 
@@ -24,12 +28,22 @@ TEXT_INDEX = "CREATE TEXT INDEX texts FOR (n:Text) ON n.text"
 GROW_INDEX = (
     "UNWIND range(1, 7000) AS i CREATE (:Text {text: randomUUID() + randomUUID() + randomUUID()})"
 )
+#: Adds about 12 MB, but only 1 MB to the log.
+GROW_LONG_TEXTS = """UNWIND range(1, 1000) AS i
+    CREATE (:Text {text: reduce(text = '', _ IN range(1, 27) | text + randomUUID())})"""
 THREE_INDEXES = [f"CREATE TEXT INDEX FOR (n:{label}) ON n.text" for label in "ABC"]
 
 
 def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
     with BoltConnection(node.bolt) as connection:
         return connection.run(query, {"text": "x" * 1_000}, db=database).rows
+
+
+def succeeds(node: Node, query: str) -> bool:
+    with suppress(BoltFailure):
+        run(node, query)
+        return True
+    return False
 
 
 def consumers(node: Node) -> dict[tuple[str, ...], int]:
@@ -200,8 +214,9 @@ def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
         (Node.stop, Node.start, THREE_INDEXES),
         (Node.pause, Node.resume, THREE_INDEXES),
         (Node.pause, Node.resume, [GROW] * 15),
+        (Node.pause, Node.resume, [GROW_LONG_TEXTS] * 10),
     ],
-    ids=["restarted-indexes", "paused-indexes", "paused-nodes"],
+    ids=["restarted-indexes", "paused-indexes", "paused-nodes", "paused-long-texts"],
 )
 def test_a_follower_stays_within_its_limit_when_it_returns(
     leave: Callable[[Node], object], rejoin: Callable[[Node], object], missed: list[str]
@@ -214,6 +229,7 @@ def test_a_follower_stays_within_its_limit_when_it_returns(
         leader = cluster.leader()
         for _ in range(8):
             run(leader, GROW_INDEX.replace(":Text", ":A:B:C"))
+        run(leader, TEXT_INDEX)
         cluster.wait_converged(TIMEOUT_S)
         leave(follower)
         for query in missed:
@@ -221,6 +237,89 @@ def test_a_follower_stays_within_its_limit_when_it_returns(
         rejoin(follower)
         wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
         assert peak_bytes(follower) < 300 * MIB
+
+
+def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        follower, absent = cluster.followers()
+        set_limit(cluster, follower, 200 * MIB)
+        follower.restart()
+        absent.stop()
+        leader = cluster.leader()
+        for _ in range(10):
+            run(leader, GROW_INDEX.replace(":Text", ":A:B:C"))
+        for query in THREE_INDEXES:
+            run(leader, query)
+        wait_until("a build to pause", lambda: "is paused" in follower.log_text(), TIMEOUT_S)
+        for [name] in run(leader, "SHOW TEXT INDEXES YIELD name"):
+            run(leader, f"DROP INDEX {name}")
+
+        def fill() -> None:
+            for _ in range(100):
+                run(leader, GROW)
+                # Memory must not grow faster than the nodes exchange their reports.
+                time.sleep(0.2)
+
+        with BoltConnection(follower.bolt) as idle:
+            idle.send((RUN, "RETURN $text", {"text": "x" * 9 * MIB}, {}))
+            idle.summary()
+            with pytest.raises(BoltFailure, match=f"node {follower.id}, which has a replica"):
+                fill()
+            # What an administrator's sessions keep does not use up the reserve for repairs.
+            assert consumers(follower)["neo4j", "transactions"] > 8 * MIB
+        assert peak_bytes(follower) < 330 * MIB
+        run(leader, "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS")
+        wait_until("growth to resume", lambda: succeeds(leader, "CREATE ()"), TIMEOUT_S)
+
+
+def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
+    with Cluster(3, settings={"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
+        for name in ("second", "third"):
+            run(cluster.nodes[0], f"CREATE DATABASE {name} WAIT", "system")
+        with pytest.raises(BoltFailure, match="write less in one transaction"):
+            run(cluster.nodes[0], GROW.replace("10000", "45000"))
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(partial(run, cluster.nodes[0], GROW), ("neo4j", "second", "third")))
+
+
+def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        follower = cluster.followers()[0]
+        set_limit(cluster, follower, 360 * MIB)
+        follower.restart()
+        leader = cluster.leader()
+        for _ in range(15):
+            run(leader, GROW)
+        with BoltConnection(follower.bolt) as reader:
+            reader.begin(mode="r")
+            reader.run("MATCH (n) RETURN count(n)")
+
+            def overwrite_and_read(first: int, last: int) -> None:
+                for i in range(first, last, 500):
+                    query = f"MATCH (n) WHERE {i} < n.i <= {i + 500} SET n.text = $text + rand()"
+                    wait_until("an update", partial(succeeds, leader, query), TIMEOUT_S)
+                cluster.wait_converged(TIMEOUT_S)
+                reader.run("RETURN 1")
+
+            overwrite_and_read(0, 1_000)
+            with pytest.raises(BoltFailure, match="terminated"):
+                overwrite_and_read(1_000, 10_000)
+        assert "does not fit" not in follower.log_text()
+
+
+def test_a_batched_statement_does_not_continue_on_a_stopped_database() -> None:
+    query = """CALL apoc.util.sleep(900) MATCH (m:Missing) CALL (m) { DELETE m } IN TRANSACTIONS
+        WITH count(*) AS deleted MATCH (n) RETURN count(n)"""
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as client:
+        client.run("CREATE ()")
+        client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
+        time.sleep(0.2)
+        run(cluster.nodes[0], "STOP DATABASE neo4j WAIT", "system")
+        client.summary()
+        rows: list[list[Any]] = []
+        with suppress(BoltFailure):
+            client.summary(rows)
+        assert rows in ([], [[1]])
 
 
 def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
@@ -315,6 +414,20 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
                 with pytest.raises(BoltFailure) as failure:
                     client.summary([])
                 assert failure.value.code.startswith("Neo.TransientError")
+
+
+def test_a_stalled_backup_does_not_keep_its_database_from_restarting() -> None:
+    settings = {"limits": {"memory_bytes_max": 450 * MIB}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(1, settings=settings | {"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        for _ in range(19):
+            wait_until("a write", partial(succeeds, node, GROW), TIMEOUT_S)
+        with urlopen(
+            Request(f"http://{node.http}/backup/neo4j/1", b"", {"X-Samyama-Request": "1"})
+        ):
+            run(node, "STOP DATABASE neo4j WAIT", "system")
+            run(node, "START DATABASE neo4j WAIT", "system")
+            assert run(node, "MATCH (n) RETURN count(n)") == [[190_000]]
 
 
 def test_a_vector_index_is_built_within_the_limit() -> None:

@@ -216,6 +216,8 @@ pub trait SharedMemory: Budget {
     /// That can still take memory, because other entities or older views may share the old value, and index
     /// pages may split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
+    /// Returns how many other nodes may lead a database that this node follows.
+    fn other_leaders(&self) -> usize;
     /// Counts a failed reservation and returns the error for it.
     fn rejection(&self) -> ExecError;
     fn waiters(&self) -> &MemoryWaiters;

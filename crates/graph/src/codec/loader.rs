@@ -47,8 +47,9 @@ impl Loader {
     fn load_properties(&mut self, is_node: bool, records: &Records) -> Result<(), ApplyError> {
         self.graph.track_fact(records.fingerprint, true);
         if records.has_properties() {
-            for (record, id) in records.ids.iter().enumerate() {
-                self.graph.append_properties(is_node, *id, records.properties(record), &mut self.strings)?;
+            for run in runs(&records.ids, |_, _| true) {
+                let entities = run.map(|record| (records.ids[record], records.properties(record)));
+                self.graph.append_properties(is_node, entities, &mut self.strings)?;
             }
         }
         Ok(())

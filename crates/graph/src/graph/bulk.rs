@@ -46,20 +46,24 @@ impl Graph {
         Ok(())
     }
 
-    /// Adds the properties of an entity that was just appended. Their keys must be ascending.
-    pub(crate) fn append_properties(
+    /// Adds the properties of entities that were just appended, and share a page. The keys of each must be ascending.
+    pub(crate) fn append_properties<'p>(
         &mut self,
         is_node: bool,
-        id: u64,
-        properties: &Properties,
+        entities: impl Iterator<Item = (u64, &'p Properties)> + Clone,
         strings: &mut BulkInterner,
     ) -> Result<(), ApplyError> {
-        self.check_sorted_properties(properties)?;
-        for (key, value) in properties {
-            self.track_property_size((is_node, id, *key), value, true);
+        let mut page = 0;
+        for (id, properties) in entities.clone() {
+            self.check_sorted_properties(properties)?;
+            for (key, value) in properties {
+                self.track_property_size((is_node, id, *key), value, true);
+            }
+            page = locate(id).0;
         }
         let store = if is_node { &mut self.node_properties } else { &mut self.relationship_properties };
-        store.insert(id, properties.iter().map(|(key, value)| (*key, strings.intern(value))));
+        let all = entities.flat_map(|(id, properties)| properties.iter().map(move |property| (id, property)));
+        store.insert_all(page, all.map(|(id, (key, value))| (locate(id).1, *key, strings.intern(value))));
         Ok(())
     }
 

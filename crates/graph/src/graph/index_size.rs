@@ -14,8 +14,6 @@ use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexId, Inde
 const ENTRY_BYTES: usize = 2 * 40;
 const INTEGER_ENTRY_BYTES: usize = 2 * 16;
 const TRIGRAM_BYTES: usize = 2 * 12;
-/// Memory for the trigrams of a short string.
-const TEXT_ENTRY_BYTES: usize = 310;
 /// Peak memory per new full-text term, and memory per occurrence.
 const TERM_BYTES: usize = 260;
 const OCCURRENCE_BYTES: usize = 12;
@@ -32,13 +30,8 @@ pub(crate) type ReservedMemory = Box<dyn FnMut(usize) -> bool + Send>;
 impl Graph {
     /// Estimates total index memory, in time linear in the number of indexes.
     pub fn index_bytes(&self) -> u64 {
-        let bytes = |index: &Index| {
-            let entry_bytes =
-                if index.definition.kind == IndexKind::Text { TEXT_ENTRY_BYTES } else { ENTRY_BYTES / 2 };
-            index.statistics().0 * entry_bytes as u64
-                + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
-                + index.definition.name.len() as u64
-        };
+        let bytes =
+            |index: &Index| self.estimate_bytes(index.definition.id) + index.definition.name.len() as u64;
         self.indexes.iter().map(bytes).sum()
     }
 
@@ -86,7 +79,7 @@ impl Graph {
     pub(super) fn estimate_bytes(&self, id: IndexId) -> u64 {
         let Some(index) = self.indexes.get(id.0) else { return 0 };
         let vectors_bytes = self.vectors.get(id).map_or(0, |vectors| vectors.estimate_bytes());
-        (vectors_bytes + index.trigrams.len_max() * TRIGRAM_BYTES / 2) as u64
+        (vectors_bytes + index.trigrams.len() * TRIGRAM_BYTES / 2) as u64
             + index.fields.iter().map(|field| field.memory_bytes).sum::<u64>()
             + index.statistics().0 * entry_bytes(&index.definition)
     }

@@ -20,7 +20,10 @@ const LISTS_MAX: usize = 8;
 const LINEAR_SKIP_MAX: usize = 32;
 
 #[derive(Clone, Default)]
-pub(crate) struct Trigrams(SortedSet<TrigramEntry, 84>);
+pub(crate) struct Trigrams {
+    entries: SortedSet<TrigramEntry, 84>,
+    len: usize,
+}
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(C, packed(4))]
@@ -48,22 +51,27 @@ pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = TrigramEnt
 }
 
 impl Trigrams {
-    pub(crate) fn len_max(&self) -> usize {
-        self.0.capacity()
+    pub(crate) fn len(&self) -> usize {
+        self.len
     }
 
     /// Builds the lists from the results of [`entries_of`].
     pub(crate) fn from_entries(entries: Sorter<TrigramEntry>, report: Report<'_>) -> Self {
-        Trigrams(entries.into_set(report))
+        let entries = entries.into_set(report);
+        Trigrams { len: entries.after(|_| false).count(), entries }
     }
 
     pub(crate) fn insert(&mut self, text: &str, id: u64) {
-        entries_of(text, id).for_each(|entry| self.0.insert(entry));
+        for entry in entries_of(text, id) {
+            self.entries.insert(entry);
+            self.len += 1;
+        }
     }
 
     pub(crate) fn remove(&mut self, text: &str, id: u64) {
         for entry in entries_of(text, id) {
-            assert!(self.0.remove(&entry), "a text index lacks a trigram of entity {id}");
+            assert!(self.entries.remove(&entry), "a text index lacks a trigram of entity {id}");
+            self.len -= 1;
         }
     }
 
@@ -78,7 +86,7 @@ impl Trigrams {
     }
 
     fn entries_from(&self, first: TrigramEntry) -> impl Iterator<Item = TrigramEntry> {
-        self.0.after(|entry| *entry < first).copied()
+        self.entries.after(|entry| *entry < first).copied()
     }
 
     fn list(&self, trigram: u32) -> impl Iterator<Item = u64> {
@@ -106,13 +114,13 @@ impl Trigrams {
 
 impl PartialEq for Trigrams {
     fn eq(&self, other: &Self) -> bool {
-        self.0.after(|_| false).eq(other.0.after(|_| false))
+        self.len == other.len && self.entries.after(|_| false).eq(other.entries.after(|_| false))
     }
 }
 
 impl HeapSize for Trigrams {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
-        self.0.heap_bytes(seen)
+        self.entries.heap_bytes(seen)
     }
 }
 

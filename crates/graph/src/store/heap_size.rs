@@ -18,9 +18,10 @@ pub(crate) trait HeapSize {
     }
 }
 
-/// Returns the size class of an allocation. There are four for each power of two, and large blocks take whole pages.
+/// Returns the size class of an allocation. There are four for each power of two. Of a large block, only the
+/// pages that it touches are resident.
 pub(crate) fn allocation_bytes(bytes: usize) -> u64 {
-    let step = (bytes.next_power_of_two() / 8).clamp(16, 64 << 10);
+    let step = (bytes.next_power_of_two() / 8).clamp(16, 4 << 10);
     bytes.next_multiple_of(step) as u64
 }
 

@@ -4,6 +4,9 @@
 //! A key therefore costs nothing in the pages that do not use it, however many keys the graph has. A change
 //! copies the list of columns of one page, and the values of one column.
 
+use std::collections::hash_map::Entry;
+
+use rustc_hash::FxHashMap;
 use triomphe::Arc;
 
 use super::column::PropertyColumn;
@@ -135,6 +138,25 @@ impl PropertyStore {
         }
         if !new.is_empty() {
             *page = new_page(columns.iter().cloned().chain(new));
+        }
+    }
+
+    /// Sets properties of the entities of one page, given by slot. Unlike [`Self::insert`], it builds the page once.
+    pub(crate) fn insert_all(&mut self, page: u64, properties: impl Iterator<Item = (usize, KeyId, Value)>) {
+        let mut columns: FxHashMap<_, _> = self
+            .columns(page)
+            .iter()
+            .filter(|column| !column.is_gap())
+            .map(|column| (column.key, column.clone()))
+            .collect();
+        for (slot, key, value) in properties {
+            match columns.entry(key) {
+                Entry::Occupied(mut column) => column.get_mut().set(slot, value),
+                Entry::Vacant(missing) => _ = missing.insert(PropertyColumn::new(key, slot, value)),
+            }
+        }
+        if !columns.is_empty() {
+            *self.pages.get_mut(page) = new_page(columns.into_values());
         }
     }
 

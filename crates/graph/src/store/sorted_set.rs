@@ -319,20 +319,6 @@ impl<'a, T: Ord + Clone + Default, const N: usize> Iterator for Items<'a, T, N> 
     }
 }
 
-impl<T, const N: usize> SortedSet<T, N> {
-    /// Returns how many items its leaves can hold, without reading them.
-    pub(crate) fn capacity(&self) -> usize {
-        fn leaves<T, const N: usize>(tree: &Tree<T, N>) -> usize {
-            match tree {
-                Tree::Empty => 0,
-                Tree::Leaf(_) => 1,
-                Tree::Inner(inner) => inner.children.items.iter().map(leaves).sum(),
-            }
-        }
-        N * leaves(&self.root)
-    }
-}
-
 impl<T: HeapSize, const N: usize> HeapSize for SortedSet<T, N> {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.root.heap_bytes(seen)

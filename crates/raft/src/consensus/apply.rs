@@ -288,7 +288,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             }
             let first = batch.first().map_or(0, |entry| entry.index);
             let last = batch.last().map_or(0, |entry| entry.index);
-            self.startup.advance(batch.len() as u64, batch_bytes as u64)?;
+            self.startup.advance(batch.len() as u64);
             let is_missed = self.catch_up.begin_batch(&self.inner.missed, &(first..=last));
             let is_quick = self.inner.with(|machine| {
                 machine.set_catching_up(is_missed);

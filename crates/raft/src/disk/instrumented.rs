@@ -67,7 +67,8 @@ struct InstrumentedFile {
 impl DiskFile for InstrumentedFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.inner.read_exact_at(buffer, offset)?;
-        self.metrics.startup.record_read(buffer.len() as u64)
+        self.metrics.startup.record_read(buffer.len() as u64);
+        Ok(())
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -1,4 +1,4 @@
-//! What nodes learn about each other besides Raft: clocks, stalls and rolled-back disks
+//! What nodes learn about each other besides Raft: clocks, stalls, memory and rolled-back disks
 //! (`docs/architecture/verification.md`). `member/health_checks.rs` sends the requests.
 
 mod clocks;
@@ -41,6 +41,7 @@ pub struct NodeHealth {
     pub(crate) disk: Option<Arc<dyn Disk>>,
     is_stalled: AtomicBool,
     is_cut_off: AtomicBool,
+    is_out_of_memory: AtomicBool,
     /// The evidence that this node's disk was rolled back.
     pub(crate) rollback: OnceLock<String>,
     /// Its steps are the writes of `GENERATIONS`, which show whether the file system responds.
@@ -66,6 +67,7 @@ struct PeerHealth {
     failures: u32,
     is_cut_off: bool,
     is_stalled: bool,
+    is_out_of_memory: bool,
     is_rolled_back: bool,
     probation_until: Duration,
     reading: Option<Reading>,
@@ -113,6 +115,22 @@ impl NodeHealth {
     /// A node that is cut off from the system group also transfers its leaderships.
     pub fn set_cut_off(&self, is_cut_off: bool) {
         self.is_cut_off.store(is_cut_off, Ordering::Relaxed);
+    }
+
+    /// While a node is out of memory, its peers reject the growth of the databases that it replicates.
+    pub fn set_out_of_memory(&self, is_out_of_memory: bool) {
+        self.is_out_of_memory.store(is_out_of_memory, Ordering::Relaxed);
+    }
+
+    /// Returns the running peers that have reported that they are out of memory.
+    pub fn peers_out_of_memory(&self) -> Vec<MemberId> {
+        let table = self.table.lock();
+        table
+            .peers
+            .iter()
+            .filter(|(_, peer)| peer.is_out_of_memory && !peer.is_down)
+            .map(|(id, _)| *id)
+            .collect()
     }
 
     pub fn is_cut_off(&self) -> bool {
@@ -215,6 +233,7 @@ impl NodeHealth {
                 .map(|epoch_us| epoch_us.saturating_add(signed_us(T::lease_clock()))),
             is_stalled: self.is_stalled.load(Ordering::Relaxed),
             is_cut_off: self.is_cut_off(),
+            is_out_of_memory: self.is_out_of_memory.load(Ordering::Relaxed),
             is_rolled_back: self.rollback.get().is_some(),
         }
     }
@@ -252,6 +271,7 @@ impl NodeHealth {
         (peer.is_down, peer.is_stalled, peer.is_rolled_back) =
             (false, report.is_stalled, report.is_rolled_back);
         (peer.has_reported, peer.failures, peer.is_cut_off) = (true, 0, report.is_cut_off);
+        peer.is_out_of_memory = report.is_out_of_memory;
         if report.is_stalled {
             peer.probation_until = now + PROBATION;
         }

@@ -89,4 +89,6 @@ pub struct HealthReport {
     pub is_rolled_back: bool,
     /// Whether it cannot serve, because it has no contact with the leader of the system group.
     pub is_cut_off: bool,
+    /// Whether it is above its memory limit.
+    pub is_out_of_memory: bool,
 }

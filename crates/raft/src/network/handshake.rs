@@ -31,7 +31,7 @@ use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
 /// The peer protocol version of this build.
-pub const PEER_PROTOCOL_VERSION: u16 = 14;
+pub const PEER_PROTOCOL_VERSION: u16 = 15;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const ACCEPTED: u8 = 0;
 pub(super) const REJECTED: u8 = 1;

@@ -23,11 +23,11 @@ use samyama_memory::{Consumer, Reservation};
 
 use self::contained::panic_error;
 use self::cores::CORES;
-use crate::entry::encoding_bytes;
+use crate::entry::reserve_commit;
 use crate::history::record::Origin;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
-use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, UNRESERVED_ROWS_BYTES, WRITER_BUDGET};
+use crate::limits::{INLINE_READ_BUDGET, UNRESERVED_ROWS_BYTES, WRITER_BUDGET};
 
 pub enum Program {
     Plan(Arc<Plan>),
@@ -355,15 +355,12 @@ fn execute_write(
             }
         }
         let finished = execution.finish();
-        let reserve = |bytes: usize, unreserved_bytes: usize| {
-            let memory = statement.resources.memory.as_ref().filter(|_| bytes > unreserved_bytes);
-            memory
-                .map(|memory| memory.reserve(Consumer::Query, bytes))
-                .transpose()
-                .map_err(|error| Failed { error, dirty: true })
-        };
-        result.rows_memory = reserve(bytes, UNRESERVED_ROWS_BYTES)?;
-        result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
+        if let Some(memory) = &statement.resources.memory {
+            let failed = |error| Failed { error, dirty: true };
+            let rows_memory = (bytes > UNRESERVED_ROWS_BYTES).then(|| memory.reserve(Consumer::Query, bytes));
+            result.rows_memory = rows_memory.transpose().map_err(failed)?;
+            result.entry_memory = reserve_commit(&finished.effects, memory).map_err(failed)?;
+        }
         (result.effects, result.builds) = (finished.effects, finished.builds);
         result.draft_bytes = finished.draft_bytes;
         (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
@@ -464,6 +461,7 @@ pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
     if !graph.is_schema_only() {
         return Ok(());
     }
-    let reason = "This node is loading a snapshot of the database. Try again, or use another node.";
+    let reason =
+        "This node is loading a snapshot of the database, or has closed it. Try again, or use another node.";
     Err(ExecError::database_error(codes::UNAVAILABLE, gql::DATABASE_UNAVAILABLE, reason))
 }

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Weak};
 
 use samyama_graph::{Draft, IndexId, SchemaBuild, View};
-use samyama_memory::{Demand, Load};
+use samyama_memory::{Consumer, Demand, Load, MemoryPool, Reservation, SMALL_DATABASE_BYTES};
 
 use super::{Published, ReplicaState, vector_builds};
-use crate::limits::BUILD_POLL_INTERVAL;
+use crate::limits::{BUILD_POLL_INTERVAL, MEMORY_POLL_INTERVAL};
 
 /// The index of a constraint may exceed this by one, because writes would wait for it after a failover.
 const CONCURRENT_BUILDS_MAX: usize = 2;
@@ -80,13 +80,48 @@ impl ReplicaState {
                 let (load, token) = (rounds.load_of(build), Arc::new(()));
                 let (build, view, replica) = (Arc::clone(build), view.clone(), Arc::downgrade(self));
                 rounds.running.push((id, Arc::downgrade(&token)));
+                let memory = self.memory.get().cloned();
                 self.host.spawn_background(Box::new(move || {
-                    run_round(&build, view, load.as_deref(), &replica);
+                    let bytes = memory.as_ref().map_or(0, |_| build.unreserved_size_bytes(&view));
+                    // A small index is not worth closing its replica.
+                    let load = load.filter(|_| bytes as u64 > SMALL_DATABASE_BYTES);
+                    match memory.filter(|memory| load.is_none() && !reserve(&build, bytes, memory)) {
+                        None => run_round(&build, view, load.as_deref(), &replica),
+                        Some(memory) => {
+                            drop(view);
+                            wait_for_memory(&build, bytes, &memory, &replica);
+                        }
+                    }
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
                 }));
             }
         }
+    }
+}
+
+/// Reserves memory for a build that another node admitted, perhaps while this one admitted others.
+fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<MemoryPool>) -> bool {
+    let take = |bytes| {
+        let reservation = Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes);
+        reservation.map(Reservation::into_forced_resizer).ok_or(())
+    };
+    bytes == 0 || build.reserve(bytes, take).is_ok()
+}
+
+fn wait_for_memory(
+    build: &SchemaBuild,
+    bytes: usize,
+    memory: &Arc<MemoryPool>,
+    replica: &Weak<ReplicaState>,
+) {
+    tracing::warn!(
+        index = build.index().map(|index| &*index.name),
+        "an index does not fit in memory (limits.memory_bytes_max), so its build is paused on this node. Add \
+         memory, or drop the index"
+    );
+    while build.is_scheduled() && replica.strong_count() > 0 && !reserve(build, bytes, memory) {
+        std::thread::sleep(MEMORY_POLL_INTERVAL);
     }
 }
 

@@ -11,7 +11,7 @@ mod write_options;
 
 use std::collections::VecDeque;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ pub struct Published {
     pub index: LogIndex,
     /// The leader of the last applied entry.
     pub leader: Option<Leadership>,
-    /// Whether the database was closed. The view is then empty, and nothing may be read from it.
+    /// Whether the database was closed. The view is then empty, and statements on it fail.
     pub is_closed: bool,
 }
 
@@ -189,6 +189,8 @@ pub struct ReplicaState {
     versions: Mutex<Versions>,
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
     pub apply_progress: AtomicU64,
+    /// Whether the state machine holds the first parts of a large entry.
+    pub(crate) has_partial_entry: AtomicBool,
     vector_files: OnceLock<Arc<VectorFiles>>,
     memory: OnceLock<Arc<MemoryPool>>,
     /// See [`ReplicaState::generation`].
@@ -231,6 +233,7 @@ impl ReplicaState {
             allocated_bytes: AtomicU64::new(0),
             versions: Mutex::default(),
             apply_progress: AtomicU64::new(0),
+            has_partial_entry: AtomicBool::new(false),
         })
     }
 
@@ -312,7 +315,8 @@ impl ReplicaState {
     pub fn close(self: &Arc<Self>) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
         self.clear_prepared();
-        self.replace_published(|_| Published { view: View::default(), index, leader, is_closed: true });
+        let view = View::default().schema_only();
+        self.replace_published(|_| Published { view, index, leader, is_closed: true });
         self.changed.send_replace(index);
         self.history.close();
     }

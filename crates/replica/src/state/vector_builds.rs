@@ -10,10 +10,10 @@ use samyama_memory::{Consumer, MemoryPool, Reservation};
 
 use super::vector_files::VectorFiles;
 use crate::host::Host;
+use crate::limits::MEMORY_POLL_INTERVAL;
 
 /// How long a caught-up builder waits in order to batch further writes.
 const BATCH_DELAY: Duration = Duration::from_millis(50);
-const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Starts updating the HNSW graphs to a committed view, without waiting.
 pub(super) fn start(

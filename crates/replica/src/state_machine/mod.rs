@@ -161,6 +161,7 @@ impl Machine {
             }
         }
         self.records.drain(..).for_each(|records| self.replica.history.append(records));
+        self.replica.has_partial_entry.store(self.state.parts.is_some(), Ordering::Relaxed);
         if !self.is_recovering {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
             self.catalog.iter().for_each(|catalog| catalog.update(view));

@@ -1,6 +1,12 @@
 //! An open transaction between two of its statements.
 
+use std::sync::Arc;
+
+use samyama_exec::{ExecError, SharedMemory};
+use samyama_memory::Reservation;
+
 use super::{Transaction, WriterHandle};
+use crate::entry::reserve_commit;
 
 /// Owns a transaction on the local writer. Dropping it rolls back.
 pub struct HeldTransaction {
@@ -10,9 +16,12 @@ pub struct HeldTransaction {
 }
 
 impl HeldTransaction {
-    /// Estimates the memory that a commit needs for its entry.
-    pub fn encoding_bytes(&self) -> usize {
-        self.transaction.as_ref().map_or(0, |transaction| crate::entry::encoding_bytes(&transaction.effects))
+    /// Reserves the memory for its commit.
+    ///
+    /// # Errors
+    /// Not enough memory is available.
+    pub fn reserve_commit(&self, memory: &Arc<dyn SharedMemory>) -> Result<Option<Reservation>, ExecError> {
+        self.transaction.as_ref().map_or(Ok(None), |transaction| reserve_commit(&transaction.effects, memory))
     }
 
     pub fn new(transaction: Option<Box<Transaction>>, writer: WriterHandle) -> Self {

@@ -20,7 +20,7 @@ use super::job::{Job, JobKind, Receivers, Rejection, Reply, reject};
 use super::locks::LockSettings;
 use super::metrics::WriterMetrics;
 use crate::engine::{Failed, RunOn, Statement, WriteResult};
-use crate::entry::{EntryHeader, WriterEpoch};
+use crate::entry::{EntryHeader, WriterEpoch, stray_part};
 use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_TARGET, ENTRY_BYTES_TARGET, ENTRY_FLUSH_BYTES, LEADER_WAIT,
@@ -469,6 +469,11 @@ impl Writer {
         }
         tracing::debug!(term = leader.term, index = published.index, "opening the writer");
         self.core.open(epoch, &published, self.limits);
+        if self.replica.has_partial_entry.load(Ordering::Relaxed) {
+            // The last epoch abandoned a large entry, which would stay in memory until the next write.
+            let proposal = self.log.propose(stray_part(epoch, published.view.transaction_number() + 1));
+            self.host.spawn(Box::pin(async move { drop(proposal.await) }));
+        }
         self.last_epoch = Some(epoch);
         self.appended = false;
         self.metrics.epochs.fetch_add(1, Ordering::Relaxed);

@@ -193,5 +193,11 @@ pub async fn history(
     let segments = segments.ok_or_else(|| {
         error_response(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
-    Ok(backup::send(move |out| log_file::write(&segments, out), slot, permission, database_id))
+    Ok(backup::send(
+        move |out| log_file::write(&segments, out),
+        slot,
+        permission,
+        database_id,
+        std::future::pending(),
+    ))
 }

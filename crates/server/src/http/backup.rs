@@ -4,6 +4,7 @@
 //! the request. The Raft group in the path distinguishes databases that reuse a name.
 
 use std::convert::Infallible;
+use std::future::pending;
 use std::io::{self, Write};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt;
 use http_body_util::Full;
 use hyper::body::{Body, Frame};
 use hyper::header::HeaderValue;
@@ -20,8 +22,9 @@ use samyama_base::panics;
 use samyama_graph::View;
 use samyama_raft::replicas::StoppedCopy;
 use samyama_replica::history::Io;
+use samyama_replica::state::ReplicaState;
 use samyama_session::database::{Database, bookmark_prefix};
-use samyama_session::node::NodeContext;
+use samyama_session::node::{NodeContext, old_views};
 use samyama_session::security::CATCH_UP_TIMEOUT;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
@@ -43,8 +46,13 @@ const COMMIT_TIME: &str = "x-samyama-commit-time";
 type ErrorResponse = Response<Full<Bytes>>;
 
 enum DatabaseCopy {
-    /// Includes the last commit time, in microseconds since the Unix epoch.
-    Running(View, u64),
+    Running {
+        view: View,
+        /// The last commit time, since the Unix epoch.
+        commit_us: u64,
+        replica: Arc<ReplicaState>,
+        generation: u64,
+    },
     Stopped(StoppedCopy),
 }
 
@@ -57,7 +65,13 @@ pub async fn respond(
     let downloads = DOWNLOADS_MAX - handlers.downloads.available_permits();
     let copy = find(&handlers.node_context, database_id, downloads).await?;
     let headers = copy.headers();
-    let mut response = send(move |out| copy.write(out), slot, permission, database_id);
+    let evicted = match &copy {
+        DatabaseCopy::Running { replica, generation, .. } => {
+            old_views::evicted(Arc::clone(&handlers.node_context), Arc::clone(replica), *generation).boxed()
+        }
+        DatabaseCopy::Stopped(_) => pending().boxed(),
+    };
+    let mut response = send(move |out| copy.write(out), slot, permission, database_id, evicted);
     for (name, value) in headers {
         let value = HeaderValue::try_from(value).map_err(|error| unavailable(&error.to_string()))?;
         response.headers_mut().insert(name, value);
@@ -72,12 +86,13 @@ pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, ErrorRes
         .map_err(|_| unavailable("too many backups are in progress on this node"))
 }
 
-/// Streams the output of `write` in the background while the user remains authorized.
+/// Streams the output of `write` in the background while the user remains authorized, until `aborted` completes.
 pub(super) fn send(
     write: impl FnOnce(&mut Output) -> io::Result<()> + Send + 'static,
     slot: OwnedSemaphorePermit,
     permission: Permission,
     database_id: &str,
+    aborted: impl Future<Output = ()> + Send + 'static,
 ) -> Response<Download> {
     let ((encoder, mut encoded), (sender, chunks)) = (mpsc::channel(2), mpsc::channel(2));
     let database_id = database_id.to_owned();
@@ -95,11 +110,17 @@ pub(super) fn send(
         }
         drop(slot);
     });
-    tokio::spawn(async move {
+    let forward = async move {
         while let Some(chunk) = encoded.recv().await
             && permission.check().is_ok()
             && sender.send_timeout(chunk, STALL_TIMEOUT).await.is_ok()
         {}
+    };
+    tokio::spawn(async move {
+        tokio::select! {
+            () = forward => {}
+            () = aborted => {}
+        }
     });
     Response::new(Download(chunks))
 }
@@ -135,7 +156,7 @@ async fn find(
 
 async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
     let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
-    let published = database.published();
+    let (generation, published) = (database.replica.generation(), database.published());
     if let Some(reason) = node_context.quarantined(database.group) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
     }
@@ -146,10 +167,9 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
         database.replica.history.position(published.view.transaction_number(), Io::Forbidden).ok().flatten();
     // If the history has evicted the transaction, the current time is the only known upper bound on its
     // commit time.
-    Ok(DatabaseCopy::Running(
-        published.view.clone(),
-        position.map_or_else(|| microseconds(now_ns()), |last| last.commit_us),
-    ))
+    let commit_us = position.map_or_else(|| microseconds(now_ns()), |last| last.commit_us);
+    let (view, replica) = (published.view.clone(), Arc::clone(&database.replica));
+    Ok(DatabaseCopy::Running { view, commit_us, replica, generation })
 }
 
 pub(super) fn unavailable(reason: &str) -> ErrorResponse {
@@ -159,7 +179,7 @@ pub(super) fn unavailable(reason: &str) -> ErrorResponse {
 impl DatabaseCopy {
     fn headers(&self) -> Vec<(&'static str, String)> {
         match self {
-            Self::Running(_, commit_us) => vec![(COMMIT_TIME, commit_us.to_string())],
+            Self::Running { commit_us, .. } => vec![(COMMIT_TIME, commit_us.to_string())],
             Self::Stopped(StoppedCopy { last, voters, .. }) => {
                 let last = last.map(|id| format!("{}/{}/{}", id.leader.term, id.leader.node, id.index));
                 vec![(LAST_ENTRY, last.unwrap_or_default()), (VOTERS, serde_json::json!(voters).to_string())]
@@ -169,7 +189,7 @@ impl DatabaseCopy {
 
     fn write(&self, out: &mut Output) -> io::Result<()> {
         match self {
-            Self::Running(view, _) => samyama_graph::write_snapshot(view, out)?,
+            Self::Running { view, .. } => samyama_graph::write_snapshot(view, out)?,
             Self::Stopped(copy) => copy.write(out)?,
         }
         Ok(())

@@ -39,6 +39,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
 use samyama_session::node::old_views::limit_old_views;
+use samyama_session::node::peer_memory::watch_peer_memory;
 use samyama_session::node::procedures::ProcedureRegistry;
 use samyama_session::run::SessionFactory;
 use samyama_session::shares::Shares;
@@ -57,6 +58,9 @@ use crate::scrub::Scrubber;
 use crate::startup::Startup;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
 use crate::{files, listen, logging, watchdog};
+
+/// With huge pages, a few dozen statements would fill a node that has a lower limit.
+const HUGE_PAGES_LIMIT_BYTES_MIN: u64 = 4 << 30;
 
 pub struct Node {
     node_context: Arc<NodeContext>,
@@ -116,8 +120,8 @@ impl Node {
         let memory = MemoryPool::new(config.limits.memory_bytes_max);
         let is_server = !config.is_embedded();
         // An embedded database must not change process-wide settings.
-        if is_server {
-            memory.limit_huge_pages();
+        if is_server && memory.thresholds.limit < HUGE_PAGES_LIMIT_BYTES_MIN {
+            samyama_base::allocator::disable_huge_pages();
         }
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::read_from_directory(&config.node.data_directory, &memory)?;
@@ -388,6 +392,7 @@ async fn serve(
     tokio::spawn(Arc::clone(&encryption).watch());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
+    tokio::spawn(watch_peer_memory(Arc::clone(&node_context)));
     tokio::spawn(limit_histories(
         Arc::clone(&node_context),
         Duration::from_millis(config.history.retention_ms),

@@ -108,14 +108,13 @@ fn wait_for_member(
     member: &Receiver<io::Result<Member<Tokio>>>,
     startup: &Startup,
 ) -> io::Result<Member<Tokio>> {
-    let opened = loop {
+    loop {
         match member.recv_timeout(START_POLL_INTERVAL) {
-            Ok(opened) => break opened,
+            Ok(opened) => return opened,
             Err(RecvTimeoutError::Disconnected) => return Err(raft_thread_ended()),
             Err(RecvTimeoutError::Timeout) => startup.log_progress(),
         }
-    };
-    startup.end_guard().and(opened)
+    }
 }
 
 fn raft_thread_ended() -> io::Error {

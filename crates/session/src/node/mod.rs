@@ -7,6 +7,7 @@ pub(crate) mod interrupt;
 pub mod lifecycle;
 pub mod memory_report;
 pub mod old_views;
+pub mod peer_memory;
 pub mod procedures;
 pub mod resources;
 pub(crate) mod sessions;

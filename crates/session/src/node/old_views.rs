@@ -8,9 +8,11 @@
 //! A view of a graph that was closed, or replaced by a snapshot, pins all of it. Its transaction is evicted,
 //! whoever the user is.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
+
+use samyama_replica::state::ReplicaState;
 
 use super::NodeContext;
 use super::sessions::ViewHolder;
@@ -23,12 +25,12 @@ const CLOSED_GRACE: Duration = Duration::from_secs(1);
 /// The database's cumulative allocation when each transaction was first seen, by transaction number.
 type FirstSeen = HashMap<u64, u64>;
 
-/// Watches the transactions of all users but administrators, until the node stops.
+/// Watches the transactions until the node stops. Those of administrators are spared while it is within its limit.
 pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let (memory, mut first_seen) = (&node_context.memory, FirstSeen::new());
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if memory.headroom() < memory.thresholds.old_view_termination.cast_signed() {
+        if is_short_of_memory(&node_context) {
             evict_from_replaced_graphs(&node_context);
         }
         if memory.headroom() >= memory.thresholds.old_view_tracking.cast_signed() {
@@ -45,6 +47,18 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
             );
             victims.iter().for_each(ViewHolder::terminate);
         }
+    }
+}
+
+fn is_short_of_memory(NodeContext { memory, .. }: &NodeContext) -> bool {
+    memory.headroom() < memory.thresholds.old_view_termination.cast_signed()
+}
+
+/// Waits until a reader outside any transaction, such as a backup, must drop its view of this generation.
+pub async fn evicted(node_context: Arc<NodeContext>, replica: Arc<ReplicaState>, generation: u64) {
+    let is_retired = || replica.generation() > generation || replica.published().is_closed;
+    while !(is_short_of_memory(&node_context) && is_retired()) {
+        tokio::time::sleep(INTERVAL).await;
     }
 }
 
@@ -75,22 +89,23 @@ pub(super) fn evict_later(node_context: &NodeContext, database: &Database) {
 fn largest_holders(node_context: &NodeContext, first_seen: &mut FirstSeen) -> Option<(u64, Vec<ViewHolder>)> {
     let (catalog, earlier) = (node_context.catalog(), std::mem::take(first_seen));
     let mut by_database = HashMap::<_, Vec<_>>::new();
+    let mut spared = HashSet::new();
     for holder in node_context.registry.view_holders() {
         let rights = holder.principal.system_rights(&catalog);
-        if rights.is_some()
-            && !node_context.shares.tenant(&catalog, rights.as_ref(), &holder.database).is_administrator
-        {
-            by_database.entry(Arc::clone(&holder.database)).or_default().push(holder);
-        }
+        let tenant = node_context.shares.tenant(&catalog, rights.as_ref(), &holder.database);
+        spared.extend((rights.is_none() || tenant.is_administrator).then_some(holder.number));
+        by_database.entry(Arc::clone(&holder.database)).or_default().push(holder);
     }
     let memory = &node_context.memory;
     let views_allowed = u64::from(memory.headroom() >= memory.thresholds.old_views_min.cast_signed());
+    let is_above_limit = memory.is_above_limit();
     let estimates = node_context.databases().into_iter().filter_map(|database| {
         let (mut holders, allocated) =
             (by_database.remove(&database.name)?, database.replica.allocated_bytes());
         first_seen.extend(
             holders.iter().map(|holder| (holder.number, *earlier.get(&holder.number).unwrap_or(&allocated))),
         );
+        holders.retain(|holder| is_above_limit || !spared.contains(&holder.number));
         holders.retain(|holder| earlier.get(&holder.number).is_some_and(|then| *then < allocated));
         holders.sort_by_key(|holder| earlier[&holder.number]);
         let replaced_bytes = allocated - earlier[&holders.first()?.number];

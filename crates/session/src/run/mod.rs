@@ -267,8 +267,10 @@ impl Session for ClientSession {
         }
         if let Mode::Proxied(_, remote) = &mut open.mode {
             let bookmark = Box::pin(remote.commit()).await;
-            self.client.registration.end(true);
-            return Ok(CommitReply { bookmark: bookmark?, members_not_reached: Vec::new() });
+            return Ok(CommitReply {
+                bookmark: self.end_transaction(bookmark)?,
+                members_not_reached: Vec::new(),
+            });
         }
         if let Mode::Composite(transaction) = &open.mode {
             // Each subquery checks privileges on its own database.
@@ -281,9 +283,8 @@ impl Session for ClientSession {
                 }
             }
             let bookmark = Box::pin(transaction.commit()).await;
-            self.client.registration.end(true);
             return Ok(CommitReply {
-                bookmark: bookmark?.unwrap_or_else(|| open.settings.bookmark_at(0)),
+                bookmark: self.end_transaction(bookmark)?.unwrap_or_else(|| open.settings.bookmark_at(0)),
                 members_not_reached: Vec::new(),
             });
         }
@@ -301,8 +302,7 @@ impl Session for ClientSession {
         };
         self.client.audit_changes(&index);
         self.client.last_write_at = Instant::now();
-        self.client.registration.end(true);
-        let (index, mut members_not_reached) = (index?, Vec::new());
+        let (index, mut members_not_reached) = (self.end_transaction(index)?, Vec::new());
         if announces {
             members_not_reached =
                 Box::pin(self.client.node_context.announce_catalog(index, changes_databases)).await;
@@ -352,6 +352,13 @@ impl ClientSession {
             is_unused: open.is_unused() && self.results.len() == 0,
             changes_system: open.changes_system,
         })
+    }
+
+    /// Unregisters a transaction whose commit has this outcome.
+    fn end_transaction<T>(&self, outcome: Result<T, Failure>) -> Result<T, Failure> {
+        let outcome = outcome.map_err(|failure| self.explain_eviction(failure));
+        self.client.registration.end(true);
+        outcome
     }
 
     /// Drops the transaction and all results.

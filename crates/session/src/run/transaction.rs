@@ -7,11 +7,10 @@ use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_base::clock::now_ns;
 use samyama_exec::{Counters, PlanKind};
 use samyama_graph::ReadScope;
-use samyama_memory::{Consumer, Reservation};
+use samyama_memory::Reservation;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::keys::ForwardKey;
-use samyama_replica::limits::ENTRY_BYTES_TARGET;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::{ForwardMetadata, KeyAllocator};
 use samyama_replica::submit::{
@@ -425,9 +424,7 @@ async fn commit_locally(
     held: &mut HeldTransaction,
     forward: Option<ForwardKey>,
 ) -> Result<LogIndex, Failure> {
-    let bytes = held.encoding_bytes();
-    let reserved =
-        (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(Consumer::Query, bytes)).transpose();
+    let reserved = held.reserve_commit(&(Arc::clone(&database.memory) as _));
     let _reserved = reserved.map_err(|error| from_exec_error(&error, false))?;
     let Some(transaction) = held.take() else { return Ok(database.published().index) };
     let reply = database.writer.run(JobKind::Commit { transaction, forward }).await;

@@ -204,7 +204,9 @@ impl Budget for TenantMemory {
             return true;
         }
         let administrator_bytes = memory_usage.lock().administrator_usage(&self.tenant);
-        if administrator_bytes.is_some_and(|used| used <= ADMINISTRATOR_RESERVE_BYTES) {
+        // The usage includes projections, which are not reservations, and may be what has to be dropped.
+        let reserved_bytes = || memory.stats().reserved_bytes.saturating_add(bytes as u64);
+        if administrator_bytes.is_some_and(|used| used.min(reserved_bytes()) <= ADMINISTRATOR_RESERVE_BYTES) {
             memory.adjust_for(self.database(), consumer, bytes.cast_signed());
             return true;
         }
@@ -225,6 +227,16 @@ impl SharedMemory for TenantMemory {
             memory.record_growth_rejection();
             return Err(rejection());
         }
+        if let Some(node) =
+            self.database().and_then(|name| self.shares.peers.read().full_members.get(name).copied())
+        {
+            memory.record_growth_rejection();
+            let message = format!(
+                "The graph cannot grow: node {node}, which has a replica, is above its limits.memory_bytes_max. \
+                 The statement had no effect. `CALL samyama.memory()` on that node shows what to free."
+            );
+            return Err(ExecError { message, ..rejection() });
+        }
         let Some(limit) = self.exceeded_size_limit(growth) else { return Ok(()) };
         let message = format!(
             "The graph cannot grow: this database is limited to {limit}. The statement had no effect. \
@@ -243,6 +255,10 @@ impl SharedMemory for TenantMemory {
             percent => (graph.total_bytes() * (100 - percent) / percent / 2).cast_signed(),
         };
         memory.measure_headroom() > min
+    }
+
+    fn other_leaders(&self) -> usize {
+        self.shares.peers.read().other_leaders
     }
 
     fn rejection(&self) -> ExecError {

@@ -17,11 +17,13 @@ pub mod memory;
 pub mod quota;
 pub mod tenant;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, RwLock};
 use samyama_config::{Config, SharesSection};
 use samyama_graph::{Action, Rights};
+use samyama_raft::MemberId;
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use self::cpu::CpuThrottle;
@@ -32,6 +34,15 @@ use crate::limits::{
     COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX, USER_COMPILATIONS_MAX,
 };
 use samyama_memory::MemoryPool;
+
+/// What other nodes mean for the memory that this one may use.
+#[derive(Default)]
+pub(crate) struct PeerMemory {
+    /// The databases that have a replica on another node that is out of memory, each with such a node.
+    pub full_members: BTreeMap<Arc<str>, MemberId>,
+    /// See [`samyama_exec::SharedMemory::other_leaders`].
+    pub other_leaders: usize,
+}
 
 /// A node's resources and their usage by tenant.
 pub struct Shares {
@@ -51,6 +62,7 @@ pub struct Shares {
     pub isolation: Arc<Isolation>,
     pub(crate) memory: Arc<MemoryPool>,
     memory_usage: Mutex<Usage>,
+    pub(crate) peers: RwLock<PeerMemory>,
     cpu: CpuThrottle,
 }
 
@@ -69,6 +81,7 @@ impl Shares {
             isolation,
             memory,
             memory_usage: Mutex::default(),
+            peers: RwLock::default(),
             cpu: CpuThrottle::default(),
         })
     }

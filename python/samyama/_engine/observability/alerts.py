@@ -470,8 +470,8 @@ ALERTS = (
         "samyama_memory_used_bytes > 0.9 * samyama_memory_limit_bytes",
         "{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph cannot grow.",
         "If this node leads, writes that make the graph grow fail with "
-        "`Neo.TransientError.General.OutOfMemoryError`. Reads and deletes continue. A follower applies "
-        "everything, so one with less memory than the leader may be killed.",
+        "`Neo.TransientError.General.OutOfMemoryError`. Reads and deletes continue. Above 100 %, "
+        "they also fail in the databases that it only follows.",
         (
             "`samyama_memory_rejections_total`: what is rejected?",
             "`samyama_memory_limit_bytes` of all nodes: it should be the same everywhere.",

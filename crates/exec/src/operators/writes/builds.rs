@@ -50,14 +50,7 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
 }
 
 fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
-    build.reserve(bytes, |bytes| {
-        let mut reservation = memory.reserve(Consumer::IndexBuild, bytes)?;
-        // A committed index is built regardless of the limit.
-        Ok(Box::new(move |bytes| {
-            reservation.resize(bytes);
-            true
-        }))
-    })
+    build.reserve(bytes, |bytes| Ok(memory.reserve(Consumer::IndexBuild, bytes)?.into_forced_resizer()))
 }
 
 /// Reserves the memory that an effect will need in the populating indexes it affects.

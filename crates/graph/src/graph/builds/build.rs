@@ -259,6 +259,15 @@ impl SchemaBuild {
         Ok(())
     }
 
+    /// Estimates the size of its index if nothing is reserved or built yet, as on a follower. It visits the entities.
+    pub fn unreserved_size_bytes(&self, graph: &Graph) -> usize {
+        let is_reserved =
+            |Reservations { current, later }: &Reservations| !(current.is_empty() && later.is_empty());
+        let is_new = self.rounds() == 0 && !is_reserved(&lock(&self.reservations));
+        // The peak of a build is twice its result.
+        self.index().filter(|_| is_new).map_or(0, |index| graph.build_bytes(index) / 2)
+    }
+
     pub fn release_memory(&self) {
         *lock(&self.reservations) = Reservations::default();
     }

@@ -277,8 +277,12 @@ impl<T: Runtime> Reconciler<T> {
         matches!(self.phase(group), Some(Phase::InitialMember | Phase::Member | Phase::Closed))
             && !(desired.is_stopped || self.open.contains_key(&group) || self.loads.contains(group))
             && !self.node.requests.lock().quarantine.contains_key(&group)
-            && (self.failures.get(&group))
-                .is_none_or(|failure| self.node.host.may_fit_now(group) && failure.retry_at <= T::now())
+            && self.failures.get(&group).is_none_or(|failure| {
+                // The host only estimates the size of the replica, so it cannot rule out an attempt forever.
+                let delay =
+                    if self.node.host.may_fit_now(group) { Duration::ZERO } else { RETRY_INTERVAL_MAX };
+                failure.retry_at + delay <= T::now()
+            })
     }
 
     /// Opens replicas, the smallest first. At startup, those that were serving get their memory before the others.

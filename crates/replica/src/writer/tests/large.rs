@@ -143,6 +143,13 @@ async fn a_briefly_full_disk_gives_a_definite_outcome() {
             fixture.next(&vec![ProposalScript::Accept; at]);
             fixture.next(&[ProposalScript::RejectNoSpace]);
             let reported = write_large(&fixture, explicit).await;
+            let is_dropped = async {
+                while fixture.replica.has_partial_entry.load(std::sync::atomic::Ordering::Relaxed) {
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                }
+            };
+            let is_dropped = tokio::time::timeout(Duration::from_secs(20), is_dropped).await.is_ok();
+            assert!(is_dropped, "part {at}: the parts wait for another write");
             expect_response(fixture.write(increment(0)).await);
             let nodes = if reported.is_ok() { (20 * PART_BYTES_MAX / 10_000) as u64 } else { 0 };
             assert_eq!(

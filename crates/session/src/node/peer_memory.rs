@@ -1,0 +1,48 @@
+//! Stops the growth of a database while any node that replicates it is above its memory limit.
+//!
+//! A follower must apply what its leader accepts, but the leader's own memory says nothing about the follower's
+//! other databases, projections and old views. etcd's `NOSPACE` alarm is cluster-wide for the same reason.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use samyama_replica::catalog::SystemCatalog;
+
+use super::NodeContext;
+use crate::shares::PeerMemory;
+
+const INTERVAL: Duration = Duration::from_millis(100);
+
+/// Reports this node's memory to its peers and acts on their reports, until the node stops.
+pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
+    while let Some(health) = node_context.health() {
+        health.set_out_of_memory(node_context.memory.is_overloaded());
+        let mut full_members = BTreeMap::new();
+        for peer in health.peers_out_of_memory() {
+            for database in node_context.databases() {
+                if database.raft.status().members.iter().any(|member| member.id == peer) {
+                    full_members.insert(Arc::clone(&database.name), peer);
+                }
+            }
+        }
+        let other_leaders = leaders_max(&node_context.catalog()).saturating_sub(1);
+        *node_context.shares.peers.write() = PeerMemory { full_members, other_leaders };
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Returns how many nodes, including itself, can write to one node at the same time.
+fn leaders_max(catalog: &SystemCatalog) -> usize {
+    let (mut primaries, mut replicated, mut has_unreplicated) = (BTreeSet::new(), 0, false);
+    for database in
+        catalog.standard_databases().map(|record| &record.desired).filter(|desired| !desired.is_stopped)
+    {
+        primaries.extend(database.primaries.iter().copied());
+        match database.primaries.len() + database.secondaries.len() {
+            ..=1 => has_unreplicated = true,
+            _ => replicated += 1,
+        }
+    }
+    primaries.len().min(replicated + usize::from(has_unreplicated))
+}
