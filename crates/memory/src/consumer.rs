@@ -31,6 +31,8 @@ pub enum Allocation {
     Before,
     /// A measurement may include any part of it.
     WhileHeld,
+    /// Like `WhileHeld`, but it stays in use after its release.
+    Permanently,
     /// None of it is in use, so it adds to every measurement.
     AfterRelease,
 }
@@ -39,6 +41,7 @@ impl Consumer {
     pub fn allocation(self) -> Allocation {
         match self {
             Self::Transaction | Self::Projection | Self::TimeTravel => Allocation::Before,
+            Self::IndexBuild => Allocation::Permanently,
             Self::VectorBuild => Allocation::AfterRelease,
             _ => Allocation::WhileHeld,
         }

@@ -60,7 +60,11 @@ impl Accounting {
     fn adjust(&mut self, consumer: Consumer, change_bytes: i64) {
         match consumer.allocation() {
             Allocation::Before => {}
-            Allocation::WhileHeld => {
+            Allocation::Permanently if change_bytes < 0 => {
+                self.reserved = self.reserved.saturating_add_signed(change_bytes);
+                self.unreserved = self.resident.min(self.unreserved + change_bytes.unsigned_abs());
+            }
+            Allocation::WhileHeld | Allocation::Permanently => {
                 self.reserved = self.reserved.saturating_add_signed(change_bytes);
                 self.released = self.released.saturating_sub_signed(change_bytes);
             }
@@ -346,6 +350,18 @@ mod tests {
         stats.measure(1_000);
         stats.measure(1_300);
         assert_eq!(stats.used(), 1_300);
+    }
+
+    #[test]
+    fn the_next_reservation_does_not_hide_a_finished_index() {
+        let mut stats = Accounting::default();
+        stats.measure(1_000);
+        stats.adjust(Consumer::IndexBuild, 800);
+        stats.measure(1_400);
+        stats.adjust(Consumer::IndexBuild, -800);
+        stats.adjust(Consumer::IndexBuild, 400);
+        stats.measure(1_400);
+        assert_eq!(stats.used(), 1_800);
     }
 
     #[test]

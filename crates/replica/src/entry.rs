@@ -87,16 +87,22 @@ pub fn payload_checksum(payload: &[u8]) -> u32 {
 /// Reserves the memory for committing effects, unless they are small.
 ///
 /// The leaders of other databases may commit as much at the same moment, and this node cannot refuse what it
-/// follows. So it also reserves that for each of them.
+/// follows. So it also reserves that for each of them. `draft_bytes` is what applying the effects allocated,
+/// including index entries and copied pages.
 pub(crate) fn reserve_commit(
     effects: &[Effect],
+    draft_bytes: isize,
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<Option<Reservation>, ExecError> {
     let own_bytes = encoding_bytes(effects);
+    // A follower has the draft, and the entry in its log, as parts and in its history. Deletions always commit.
+    let follower_bytes = || match effects.iter().map(growth_of).sum::<usize>() {
+        0 => 0,
+        growth => growth.max(draft_bytes.try_into().unwrap_or(0)) + own_bytes / 2 * 3,
+    };
     let others_bytes = match memory.other_leaders() {
         0 => 0,
-        // A follower has the graph, and the entry in its log, as parts and in its history.
-        leaders => leaders * (effects.iter().map(growth_of).sum::<usize>() + own_bytes / 2 * 3),
+        leaders => leaders * follower_bytes(),
     };
     let bytes = own_bytes + others_bytes.saturating_sub(FOLLOWED_BYTES_UNRESERVED);
     (bytes > ENTRY_BYTES_TARGET).then(|| memory.reserve(Consumer::Query, bytes)).transpose()

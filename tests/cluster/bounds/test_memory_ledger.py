@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -39,9 +39,9 @@ def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
         return connection.run(query, {"text": "x" * 1_000}, db=database).rows
 
 
-def succeeds(node: Node, query: str) -> bool:
+def succeeds(node: Node, query: str, database: str = "neo4j") -> bool:
     with suppress(BoltFailure):
-        run(node, query)
+        run(node, query, database)
         return True
     return False
 
@@ -57,6 +57,12 @@ def is_rejected_for_memory(node: Node) -> bool:
     except BoltFailure as failure:
         return "does not fit in memory" in failure.message
     return False
+
+
+@contextmanager
+def stalled_backup(node: Node) -> Iterator[None]:
+    with urlopen(Request(f"http://{node.http}/backup/neo4j/1", b"", {"X-Samyama-Request": "1"})):
+        yield
 
 
 def set_limit(cluster: Cluster, node: Node, limit_bytes: int) -> None:
@@ -251,7 +257,14 @@ def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
         for query in THREE_INDEXES:
             run(leader, query)
         wait_until("a build to pause", lambda: "is paused" in follower.log_text(), TIMEOUT_S)
-        for [name] in run(leader, "SHOW TEXT INDEXES YIELD name"):
+        run(leader, "CREATE FULLTEXT INDEX words FOR (n:A) ON EACH [n.text]")
+        wait_until("another to pause", lambda: "words" in follower.log_text(), TIMEOUT_S)
+        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
+            run(follower, "CALL db.index.fulltext.queryNodes('words', 'x')")
+        assert peak_bytes(follower) < 250 * MIB
+        for [name] in run(
+            leader, "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name"
+        ):
             run(leader, f"DROP INDEX {name}")
 
         def fill() -> None:
@@ -265,11 +278,49 @@ def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
             idle.summary()
             with pytest.raises(BoltFailure, match=f"node {follower.id}, which has a replica"):
                 fill()
+            assert not succeeds(leader, "MATCH (n:Filler) WITH n LIMIT 1 SET n.i = 0")
             # What an administrator's sessions keep does not use up the reserve for repairs.
             assert consumers(follower)["neo4j", "transactions"] > 8 * MIB
         assert peak_bytes(follower) < 330 * MIB
         run(leader, "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS")
         wait_until("growth to resume", lambda: succeeds(leader, "CREATE ()"), TIMEOUT_S)
+
+
+def test_projections_do_not_block_the_writes_of_another_database() -> None:
+    settings = {"history": {"bytes_max": 4 * MIB}, "shares": {"database_percent": 100}}
+    with Cluster(3, settings=settings | {"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
+        [node, *_] = cluster.nodes
+        for name in ("second", "third"):
+            run(node, f"CREATE DATABASE {name} WAIT", "system")
+        owner, leaders = cluster.leader(), cluster.database_leaders()
+        other = next(name for name in ("second", "third") if leaders[name] != owner.id)
+        for _ in range(5):
+            run(node, "UNWIND range(1, 20000) AS i CREATE (a)-[:K]->(b), (a)<-[:K]-(b)")
+        while consumers(owner).get(("neo4j", "projections"), 0) < 100 * MIB:
+            run(owner, "CALL gds.graph.project(randomUUID(), '*', '*')")
+
+        def is_evicted() -> bool:
+            succeeds(node, GROW, other)
+            return ("neo4j", "projections") not in consumers(owner)
+
+        wait_until("the eviction", is_evicted, TIMEOUT_S, interval_s=0.1)
+        assert "dropping graph projections" in owner.log_text()
+        wait_until("writes to resume", partial(succeeds, node, "CREATE ()", other), TIMEOUT_S)
+
+
+def test_a_database_whose_projections_exceed_its_share_can_drop_them() -> None:
+    settings = {"limits": {"memory_bytes_max": 300 * MIB}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(1, settings=settings) as cluster:
+        [node] = cluster.nodes
+        run(node, "CREATE DATABASE other WAIT", "system")
+        for _ in range(5):
+            run(node, "UNWIND range(1, 20000) AS i CREATE (a)-[:K]->(b), (a)<-[:K]-(b)")
+        run(node, "CALL gds.graph.project('first', '*', '*')")
+        while succeeds(node, "CALL gds.graph.project(randomUUID(), '*', '*')"):
+            pass
+        while succeeds(node, GROW.replace("10000", "2000"), "other"):
+            pass
+        run(node, "CALL gds.graph.drop('first')")
 
 
 def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
@@ -280,6 +331,15 @@ def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
             run(cluster.nodes[0], GROW.replace("10000", "45000"))
         with ThreadPoolExecutor() as pool:
             list(pool.map(partial(run, cluster.nodes[0], GROW), ("neo4j", "second", "third")))
+        for _ in range(8):
+            run(cluster.nodes[0], GROW_INDEX)
+        # One such index fits, but not three.
+        with pytest.raises(BoltFailure, match="cannot grow"):
+            run(cluster.nodes[0], TEXT_INDEX)
+        # Index entries count, although the data is small.
+        run(cluster.nodes[0], TEXT_INDEX, "second")
+        with pytest.raises(BoltFailure, match="write less in one transaction"):
+            run(cluster.nodes[0], GROW_LONG_TEXTS.replace("1000", "5000"), "second")
 
 
 def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
@@ -290,7 +350,7 @@ def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
         leader = cluster.leader()
         for _ in range(15):
             run(leader, GROW)
-        with BoltConnection(follower.bolt) as reader:
+        with BoltConnection(follower.bolt) as reader, stalled_backup(follower):
             reader.begin(mode="r")
             reader.run("MATCH (n) RETURN count(n)")
 
@@ -304,6 +364,8 @@ def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
             overwrite_and_read(0, 1_000)
             with pytest.raises(BoltFailure, match="terminated"):
                 overwrite_and_read(1_000, 10_000)
+            old_views = ("neo4j", "old views")
+            wait_until("the backup to end", lambda: old_views not in consumers(follower), 30)
         assert "does not fit" not in follower.log_text()
 
 
@@ -422,9 +484,7 @@ def test_a_stalled_backup_does_not_keep_its_database_from_restarting() -> None:
         [node] = cluster.nodes
         for _ in range(19):
             wait_until("a write", partial(succeeds, node, GROW), TIMEOUT_S)
-        with urlopen(
-            Request(f"http://{node.http}/backup/neo4j/1", b"", {"X-Samyama-Request": "1"})
-        ):
+        with stalled_backup(node):
             run(node, "STOP DATABASE neo4j WAIT", "system")
             run(node, "START DATABASE neo4j WAIT", "system")
             assert run(node, "MATCH (n) RETURN count(n)") == [[190_000]]

@@ -359,7 +359,8 @@ fn execute_write(
             let failed = |error| Failed { error, dirty: true };
             let rows_memory = (bytes > UNRESERVED_ROWS_BYTES).then(|| memory.reserve(Consumer::Query, bytes));
             result.rows_memory = rows_memory.transpose().map_err(failed)?;
-            result.entry_memory = reserve_commit(&finished.effects, memory).map_err(failed)?;
+            result.entry_memory =
+                reserve_commit(&finished.effects, finished.draft_bytes, memory).map_err(failed)?;
         }
         (result.effects, result.builds) = (finished.effects, finished.builds);
         result.draft_bytes = finished.draft_bytes;

@@ -1,5 +1,6 @@
 //! Populates the indexes of the published view in the background (decision 0915).
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use samyama_graph::{Draft, IndexId, SchemaBuild, View};
@@ -15,13 +16,18 @@ const ROUNDS_PER_TURN: usize = 4;
 
 #[derive(Default)]
 pub(super) struct Rounds {
-    /// Each token exists while a round for its index is queued or running.
-    running: Vec<(IndexId, Weak<()>)>,
+    /// Each token exists while a round for its index is queued or running. It is set while that waits for memory.
+    running: Vec<(IndexId, Weak<AtomicBool>)>,
     /// See [`ReplicaState::limit_new_builds`].
     limited: Vec<(Weak<SchemaBuild>, Arc<Load>)>,
 }
 
 impl Rounds {
+    fn active_count(&self) -> usize {
+        let tokens = self.running.iter().filter_map(|(_, token)| token.upgrade());
+        tokens.filter(|is_paused| !is_paused.load(Ordering::Relaxed)).count()
+    }
+
     fn load_of(&self, build: &Arc<SchemaBuild>) -> Option<Arc<Load>> {
         let found = self.limited.iter().find(|(other, _)| other.as_ptr() == Arc::as_ptr(build));
         found.map(|(_, load)| Arc::clone(load))
@@ -76,22 +82,13 @@ impl ReplicaState {
         idle.retain(|(id, _)| view.ready_indexes().all(|ready| ready != *id));
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {
-            if rounds.running.len() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
-                let (load, token) = (rounds.load_of(build), Arc::new(()));
+            if rounds.active_count() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
+                let (load, token) = (rounds.load_of(build), Arc::new(AtomicBool::new(false)));
                 let (build, view, replica) = (Arc::clone(build), view.clone(), Arc::downgrade(self));
                 rounds.running.push((id, Arc::downgrade(&token)));
                 let memory = self.memory.get().cloned();
                 self.host.spawn_background(Box::new(move || {
-                    let bytes = memory.as_ref().map_or(0, |_| build.unreserved_size_bytes(&view));
-                    // A small index is not worth closing its replica.
-                    let load = load.filter(|_| bytes as u64 > SMALL_DATABASE_BYTES);
-                    match memory.filter(|memory| load.is_none() && !reserve(&build, bytes, memory)) {
-                        None => run_round(&build, view, load.as_deref(), &replica),
-                        Some(memory) => {
-                            drop(view);
-                            wait_for_memory(&build, bytes, &memory, &replica);
-                        }
-                    }
+                    admit_round(&build, view, load.as_deref(), memory.as_ref(), &token, &replica);
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
                 }));
@@ -100,27 +97,37 @@ impl ReplicaState {
     }
 }
 
-/// Reserves memory for a build that another node admitted, perhaps while this one admitted others.
-fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<MemoryPool>) -> bool {
+/// Runs a round if the index fits. Another node may have admitted it while this one admitted others.
+fn admit_round(
+    build: &SchemaBuild,
+    view: View,
+    load: Option<&Load>,
+    memory: Option<&Arc<MemoryPool>>,
+    is_paused: &AtomicBool,
+    replica: &Weak<ReplicaState>,
+) {
+    let Some(memory) = memory else { return run_round(build, view, None, replica) };
+    let bytes = build.unreserved_size_bytes(&view);
     let take = |bytes| {
         let reservation = Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes);
         reservation.map(Reservation::into_forced_resizer).ok_or(())
     };
-    bytes == 0 || build.reserve(bytes, take).is_ok()
-}
-
-fn wait_for_memory(
-    build: &SchemaBuild,
-    bytes: usize,
-    memory: &Arc<MemoryPool>,
-    replica: &Weak<ReplicaState>,
-) {
+    // A small index is not worth closing its replica.
+    let load = load.filter(|_| bytes as u64 > SMALL_DATABASE_BYTES);
+    if bytes == 0 || load.is_some() || build.reserve(bytes, take).is_ok() {
+        return run_round(build, view, load, replica);
+    }
+    drop(view);
     tracing::warn!(
         index = build.index().map(|index| &*index.name),
         "an index does not fit in memory (limits.memory_bytes_max), so its build is paused on this node. Add \
          memory, or drop the index"
     );
-    while build.is_scheduled() && replica.strong_count() > 0 && !reserve(build, bytes, memory) {
+    is_paused.store(true, Ordering::Relaxed);
+    replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
+    // A statement that needs the index may build it first.
+    let is_waiting = || build.is_scheduled() && build.rounds() == 0 && replica.strong_count() > 0;
+    while is_waiting() && build.reserve(bytes, take).is_err() {
         std::thread::sleep(MEMORY_POLL_INTERVAL);
     }
 }

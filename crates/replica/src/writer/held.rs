@@ -21,7 +21,9 @@ impl HeldTransaction {
     /// # Errors
     /// Not enough memory is available.
     pub fn reserve_commit(&self, memory: &Arc<dyn SharedMemory>) -> Result<Option<Reservation>, ExecError> {
-        self.transaction.as_ref().map_or(Ok(None), |transaction| reserve_commit(&transaction.effects, memory))
+        self.transaction.as_ref().map_or(Ok(None), |transaction| {
+            reserve_commit(&transaction.effects, transaction.draft_bytes, memory)
+        })
     }
 
     pub fn new(transaction: Option<Box<Transaction>>, writer: WriterHandle) -> Self {

@@ -22,6 +22,7 @@ use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
 use samyama_replica::writer::{JobResponse, LockSettings, ProposalLog, WriterHandle, WriterLimits};
+use tokio::sync::Notify;
 
 use self::archive_progress::ArchiveProgress;
 use self::historical_graphs::HistoricalGraphs;
@@ -58,6 +59,8 @@ pub struct Database {
     pub(crate) memory_usage: MemoryUsageCache,
     /// See [`crate::run::relay::leader_state`]. A task owns it until that leadership ends.
     pub(crate) leader_state: Mutex<Option<(Leadership, Weak<dyn Any + Send + Sync>)>>,
+    /// Makes that task drop it early.
+    pub(crate) leader_state_evicted: Arc<Notify>,
     read_batcher: ReadIndexBatcher,
     /// The last read index, and when it was requested.
     last_read_index: Mutex<Option<(LogIndex, Instant)>>,
@@ -119,6 +122,7 @@ impl Database {
             historical_graphs: HistoricalGraphs::default(),
             memory_usage: MemoryUsageCache::default(),
             leader_state: Mutex::default(),
+            leader_state_evicted: Arc::default(),
             last_read_index: Mutex::default(),
             read_batcher: ReadIndexBatcher::start(
                 Arc::clone(replica.host()),

@@ -57,7 +57,9 @@ fn is_short_of_memory(NodeContext { memory, .. }: &NodeContext) -> bool {
 /// Waits until a reader outside any transaction, such as a backup, must drop its view of this generation.
 pub async fn evicted(node_context: Arc<NodeContext>, replica: Arc<ReplicaState>, generation: u64) {
     let is_retired = || replica.generation() > generation || replica.published().is_closed;
-    while !(is_short_of_memory(&node_context) && is_retired()) {
+    let (memory, allocated_bytes) = (&node_context.memory, replica.allocated_bytes());
+    let is_old = || replica.allocated_bytes() - allocated_bytes >= memory.thresholds.old_views_min;
+    while !(is_short_of_memory(&node_context) && is_retired() || is_old() && memory.is_above_limit()) {
         tokio::time::sleep(INTERVAL).await;
     }
 }

@@ -7,17 +7,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_memory::Consumer;
 use samyama_replica::catalog::SystemCatalog;
 
 use super::NodeContext;
 use crate::shares::PeerMemory;
 
 const INTERVAL: Duration = Duration::from_millis(100);
+/// Projections are evicted after this many rounds above the limit. Old views go first, and cost less to lose.
+const ROUNDS_BEFORE_EVICTION: u32 = 30;
 
 /// Reports this node's memory to its peers and acts on their reports, until the node stops.
 pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
+    let mut overloaded_rounds = 0_u32;
     while let Some(health) = node_context.health() {
-        health.set_out_of_memory(node_context.memory.is_overloaded());
+        let is_overloaded = node_context.memory.is_overloaded();
+        health.set_out_of_memory(is_overloaded);
+        overloaded_rounds = if is_overloaded { overloaded_rounds % ROUNDS_BEFORE_EVICTION + 1 } else { 0 };
+        if overloaded_rounds == ROUNDS_BEFORE_EVICTION {
+            evict_largest_projections(&node_context);
+        }
         let mut full_members = BTreeMap::new();
         for peer in health.peers_out_of_memory() {
             for database in node_context.databases() {
@@ -29,6 +38,25 @@ pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
         let other_leaders = leaders_max(&node_context.catalog()).saturating_sub(1);
         *node_context.shares.peers.write() = PeerMemory { full_members, other_leaders };
         tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// One database's projections must not block the writes of others. A change of leader would lose them too.
+fn evict_largest_projections(node_context: &NodeContext) {
+    let memory = &node_context.memory;
+    let projections =
+        memory.holdings().into_iter().filter(|((_, consumer), _)| *consumer == Consumer::Projection);
+    let largest =
+        projections.max_by_key(|(_, bytes)| *bytes).filter(|(_, bytes)| *bytes >= memory.thresholds.cache);
+    let Some(((Some(name), _), bytes)) = largest else { return };
+    for database in node_context.databases().iter().filter(|database| database.name == name) {
+        tracing::warn!(
+            database = &*name,
+            bytes,
+            "this node is above its memory limit: dropping graph projections"
+        );
+        database.leader_state.lock().take();
+        database.leader_state_evicted.notify_waiters();
     }
 }
 

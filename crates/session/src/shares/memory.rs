@@ -10,6 +10,8 @@ use samyama_api::OutputMemory;
 use samyama_exec::{ExecError, Growth, SharedMemory};
 use samyama_graph::Graph;
 use samyama_memory::{Allocation, Budget, Consumer, MemoryWaiters, Reservation};
+use samyama_raft::MemberId;
+use samyama_replica::limits::FOLLOWED_BYTES_UNRESERVED;
 
 use super::Shares;
 use super::isolation::ClientClass;
@@ -22,6 +24,7 @@ const STEP_BYTES: usize = 64 << 10;
 const COMPILE_BYTES_FREE: usize = 1 << 20;
 /// An administrator may hold this much beyond the limit, to inspect and repair a full node.
 const ADMINISTRATOR_RESERVE_BYTES: u64 = 8 << 20;
+const PROJECTION_DROP_BYTES: u64 = 4 << 20;
 /// Extra headroom that a large graph must leave for writing its snapshots.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 
@@ -109,6 +112,11 @@ impl TenantMemory {
         self.tenant.database.as_ref().map(|database| &database.name)
     }
 
+    /// Returns another node that replicates the database and is out of memory.
+    fn full_member(&self) -> Option<MemberId> {
+        self.shares.peers.read().full_members.get(self.database()?).copied()
+    }
+
     /// Like [`Budget::adjust`]. Returns whether the shared counters have changed.
     fn change(&self, consumer: Consumer, change_bytes: isize) -> bool {
         // Held to the end, so that the counters see the steps of a session in order.
@@ -134,6 +142,16 @@ impl TenantMemory {
             usage.adjust(&self.tenant, bytes.cast_signed());
         }
         fits
+    }
+
+    /// Returns whether a reservation is small enough to exceed a share that projections have filled. Dropping one
+    /// takes a thread.
+    fn may_drop_projection(&self, bytes: u64) -> bool {
+        let mut held = self.shares.memory.holdings();
+        held.retain(|((database, _), _)| database.as_ref() == self.database());
+        let reserved = held.iter().filter(|((_, consumer), _)| consumer.allocation() != Allocation::Before);
+        held.iter().any(|((_, consumer), _)| *consumer == Consumer::Projection)
+            && reserved.fold(bytes, |sum, (_, bytes)| sum.saturating_add(*bytes)) <= PROJECTION_DROP_BYTES
     }
 
     /// Returns how far a graph of this size may exceed the node's threshold. Only small graphs on a shared
@@ -196,10 +214,13 @@ impl Budget for TenantMemory {
             }
             return fits;
         }
-        if !self.add_usage(bytes as u64) {
-            return false;
-        }
         let Shares { memory, memory_usage, .. } = &*self.shares;
+        if !self.add_usage(bytes as u64) {
+            if !self.may_drop_projection(bytes as u64) {
+                return false;
+            }
+            memory_usage.lock().adjust(&self.tenant, bytes as i64);
+        }
         if memory.take_for(self.database(), consumer, bytes) {
             return true;
         }
@@ -220,16 +241,17 @@ impl Budget for TenantMemory {
 }
 
 impl SharedMemory for TenantMemory {
-    fn check_growth(&self, growth: Growth<'_>) -> Result<(), ExecError> {
+    fn check_growth(&self, mut growth: Growth<'_>) -> Result<(), ExecError> {
+        // Each other leader may create an index as large at the same moment. It keeps half of its peak.
+        let followed_bytes = self.other_leaders().saturating_mul(growth.next_bytes / 2);
+        growth.statement_bytes += followed_bytes.saturating_sub(FOLLOWED_BYTES_UNRESERVED);
         let memory = &self.shares.memory;
         let rejection = || ExecError::growth_rejected(memory.thresholds.limit, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) && !self.may_exceed_threshold(growth) {
             memory.record_growth_rejection();
             return Err(rejection());
         }
-        if let Some(node) =
-            self.database().and_then(|name| self.shares.peers.read().full_members.get(name).copied())
-        {
+        if let Some(node) = self.full_member() {
             memory.record_growth_rejection();
             let message = format!(
                 "The graph cannot grow: node {node}, which has a replica, is above its limits.memory_bytes_max. \
@@ -248,6 +270,9 @@ impl SharedMemory for TenantMemory {
     fn may_overwrite(&self, graph: &Graph) -> bool {
         // The commands that repair a full node overwrite values in `system`.
         let Some(database) = &self.tenant.database else { return true };
+        if self.full_member().is_some() {
+            return false;
+        }
         let memory = &self.shares.memory;
         let min = match database.percent.max(1) {
             100.. => -memory.thresholds.overwrite_allowance.cast_signed(),

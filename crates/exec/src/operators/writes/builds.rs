@@ -126,6 +126,11 @@ impl Context<'_> {
     /// Waits until the index can be installed cheaply in the statement's graph.
     fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
+        // This statement may become its builder. Writes need the index of a constraint, whatever it takes.
+        if let Some(memory) = self.caller.resources.memory.as_ref().filter(|_| build.unique_index().is_none())
+        {
+            reserve(build, build.unreserved_size_bytes(self.graph()), memory)?;
+        }
         self.await_content(build, |error| ExecError::internal(error.to_string()))
     }
 

@@ -149,11 +149,12 @@ pub fn leader_state(
     }
     let (state, mut ready, replica) = (new(), database.raft.ready(), Arc::clone(&database.replica));
     *slot = Some((leadership, Arc::downgrade(&state)));
-    let owned = Arc::clone(&state);
+    let (owned, evicted) = (Arc::clone(&state), Arc::clone(&database.leader_state_evicted).notified_owned());
     Handle::current().spawn(async move {
         tokio::select! {
             _ = ready.wait_for(|now| now.is_none_or(|(now, _)| now != leadership)) => {}
-            _ = replica.closed() => {}
+            () = replica.closed() => {}
+            () = evicted => {}
         }
         // Freeing it is slow and may need the GIL.
         tokio::task::spawn_blocking(move || drop(owned));
