@@ -3,71 +3,31 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from functools import partial
-from pathlib import Path
 from typing import Any
-from urllib.request import Request, urlopen
 
 import pytest
+from tests.cluster.bounds.ledger import (
+    GROW,
+    GROW_INDEX,
+    MIB,
+    TEXT_INDEX,
+    TIMEOUT_S,
+    consumers,
+    is_rejected_for_memory,
+    peak_bytes,
+    run,
+    set_limit,
+    stalled_backup,
+    succeeds,
+)
 
-from samyama.testing import Cluster, Node, Timeout, wait_until
+from samyama.testing import Cluster, Timeout, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
-
-MIB = 1 << 20
-TIMEOUT_S = 60
-#: Adds about 10 MB.
-GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + rand()})"
-TEXT_INDEX = "CREATE TEXT INDEX texts FOR (n:Text) ON n.text"
-#: Adds about 10 MB, almost all of it to that index.
-GROW_INDEX = (
-    "UNWIND range(1, 7000) AS i CREATE (:Text {text: randomUUID() + randomUUID() + randomUUID()})"
-)
-#: Adds about 12 MB, but only 1 MB to the log.
-GROW_LONG_TEXTS = """UNWIND range(1, 1000) AS i
-    CREATE (:Text {text: reduce(text = '', _ IN range(1, 27) | text + randomUUID())})"""
-THREE_INDEXES = [f"CREATE TEXT INDEX FOR (n:{label}) ON n.text" for label in "ABC"]
-
-
-def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:
-    with BoltConnection(node.bolt) as connection:
-        return connection.run(query, {"text": "x" * 1_000}, db=database).rows
-
-
-def succeeds(node: Node, query: str, database: str = "neo4j") -> bool:
-    with suppress(BoltFailure):
-        run(node, query, database)
-        return True
-    return False
-
-
-def consumers(node: Node) -> dict[tuple[str, ...], int]:
-    rows = run(node, "CALL samyama.memory()", "system")
-    return {tuple(filter(None, names)): size_bytes for *names, size_bytes in rows}
-
-
-def is_rejected_for_memory(node: Node) -> bool:
-    try:
-        run(node, "RETURN 1")
-    except BoltFailure as failure:
-        return "does not fit in memory" in failure.message
-    return False
-
-
-@contextmanager
-def stalled_backup(node: Node) -> Iterator[None]:
-    with urlopen(Request(f"http://{node.http}/backup/neo4j/1", b"", {"X-Samyama-Request": "1"})):
-        yield
-
-
-def set_limit(cluster: Cluster, node: Node, limit_bytes: int) -> None:
-    cluster.settings["limits"] = {"memory_bytes_max": limit_bytes}
-    cluster.write_config(node)
 
 
 def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
@@ -112,11 +72,6 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
         wait_until("them to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
 
 
-def peak_bytes(node: Node) -> int:
-    status = Path(f"/proc/{node.pid}/status").read_text()
-    return 1_024 * int(status.partition("VmHWM:")[2].split()[0])
-
-
 @pytest.mark.parametrize(
     ("log_bytes", "has_index"), [(MIB, True), (1_024 * MIB, False)], ids=["snapshot", "log"]
 )
@@ -157,157 +112,6 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(
         assert run(node, "MATCH (n) RETURN count(n)") == count
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
-def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> None:
-    settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
-    with Cluster(3, settings=settings) as cluster:
-        run(cluster.nodes[0], "CREATE DATABASE small WAIT", "system")
-        cluster.wait_converged()
-        leader, follower = cluster.leader(), cluster.followers()[0]
-        set_limit(cluster, follower, 200 * MIB)
-        follower.stop()
-        for _ in range(30):
-            run(leader, GROW)
-        follower.start()
-        wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
-        assert run(follower, "CREATE () RETURN 1", "small") == [[1]]
-
-        set_limit(cluster, follower, 0)
-        follower.restart()
-        cluster.wait_converged(TIMEOUT_S)
-        # A small database opens before one with a large snapshot, although it was created later.
-        log = follower.log_text().rpartition("the node has stopped")[2]
-        assert log_bytes > MIB or log.index("database=small") < log.index("database=neo4j")
-
-        # A replica that only lacks memory is not kept for analysis.
-        rejections = follower.log_text().count("does not fit")
-        set_limit(cluster, follower, 200 * MIB)
-        follower.stop()
-        follower.start()
-        wait_until(
-            "the rejection",
-            lambda: follower.log_text().count("does not fit") > rejections,
-            TIMEOUT_S,
-        )
-        run(leader, "DROP DATABASE neo4j WAIT", "system")
-        wait_until("the deletion", lambda: "deleted the data" in follower.log_text(), TIMEOUT_S)
-        assert not list(follower.directory.glob("data/quarantine/*"))
-
-
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
-def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
-    """It ends above the limit, but within what a load may take temporarily."""
-    raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
-    with Cluster(3, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
-        run(cluster.nodes[0], "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT", "system")
-        primary = next(n for n in cluster if n.id == cluster.database_leaders()["single"])
-        others = [node for node in cluster if node is not primary]
-        for node in others:
-            set_limit(cluster, node, 180 * MIB)
-            node.restart()
-        for _ in range(14):
-            run(primary, GROW, "single")
-        run(primary, "ALTER DATABASE single SET TOPOLOGY 3 PRIMARIES", "system")
-        wait_until(
-            "the rejections", lambda: all("does not fit" in n.log_text() for n in others), TIMEOUT_S
-        )
-        assert run(primary, "CREATE () RETURN 1", "single") == [[1]]
-
-
-@pytest.mark.parametrize(
-    ("leave", "rejoin", "missed"),
-    [
-        (Node.stop, Node.start, THREE_INDEXES),
-        (Node.pause, Node.resume, THREE_INDEXES),
-        (Node.pause, Node.resume, [GROW] * 15),
-        (Node.pause, Node.resume, [GROW_LONG_TEXTS] * 10),
-    ],
-    ids=["restarted-indexes", "paused-indexes", "paused-nodes", "paused-long-texts"],
-)
-def test_a_follower_stays_within_its_limit_when_it_returns(
-    leave: Callable[[Node], object], rejoin: Callable[[Node], object], missed: list[str]
-) -> None:
-    raft = {"snapshot_log_bytes": 32 * MIB, "snapshot_log_percent": 10_000}
-    with Cluster(3, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
-        follower = cluster.followers()[0]
-        set_limit(cluster, follower, 150 * MIB)
-        follower.restart()
-        leader = cluster.leader()
-        for _ in range(8):
-            run(leader, GROW_INDEX.replace(":Text", ":A:B:C"))
-        run(leader, TEXT_INDEX)
-        cluster.wait_converged(TIMEOUT_S)
-        leave(follower)
-        for query in missed:
-            run(leader, query)
-        rejoin(follower)
-        wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
-        assert peak_bytes(follower) < 300 * MIB
-
-
-def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        follower, absent = cluster.followers()
-        set_limit(cluster, follower, 200 * MIB)
-        follower.restart()
-        absent.stop()
-        leader = cluster.leader()
-        for _ in range(10):
-            run(leader, GROW_INDEX.replace(":Text", ":A:B:C"))
-        for query in THREE_INDEXES:
-            run(leader, query)
-        wait_until("a build to pause", lambda: "is paused" in follower.log_text(), TIMEOUT_S)
-        run(leader, "CREATE FULLTEXT INDEX words FOR (n:A) ON EACH [n.text]")
-        wait_until("another to pause", lambda: "words" in follower.log_text(), TIMEOUT_S)
-        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
-            run(follower, "CALL db.index.fulltext.queryNodes('words', 'x')")
-        assert peak_bytes(follower) < 250 * MIB
-        for [name] in run(
-            leader, "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name"
-        ):
-            run(leader, f"DROP INDEX {name}")
-
-        def fill() -> None:
-            for _ in range(100):
-                run(leader, GROW)
-                # Memory must not grow faster than the nodes exchange their reports.
-                time.sleep(0.2)
-
-        with BoltConnection(follower.bolt) as idle:
-            idle.send((RUN, "RETURN $text", {"text": "x" * 9 * MIB}, {}))
-            idle.summary()
-            with pytest.raises(BoltFailure, match=f"node {follower.id}, which has a replica"):
-                fill()
-            assert not succeeds(leader, "MATCH (n:Filler) WITH n LIMIT 1 SET n.i = 0")
-            # What an administrator's sessions keep does not use up the reserve for repairs.
-            assert consumers(follower)["neo4j", "transactions"] > 8 * MIB
-        assert peak_bytes(follower) < 330 * MIB
-        run(leader, "MATCH (n) CALL (n) { DELETE n } IN TRANSACTIONS")
-        wait_until("growth to resume", lambda: succeeds(leader, "CREATE ()"), TIMEOUT_S)
-
-
-def test_projections_do_not_block_the_writes_of_another_database() -> None:
-    settings = {"history": {"bytes_max": 4 * MIB}, "shares": {"database_percent": 100}}
-    with Cluster(3, settings=settings | {"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
-        [node, *_] = cluster.nodes
-        for name in ("second", "third"):
-            run(node, f"CREATE DATABASE {name} WAIT", "system")
-        owner, leaders = cluster.leader(), cluster.database_leaders()
-        other = next(name for name in ("second", "third") if leaders[name] != owner.id)
-        for _ in range(5):
-            run(node, "UNWIND range(1, 20000) AS i CREATE (a)-[:K]->(b), (a)<-[:K]-(b)")
-        while consumers(owner).get(("neo4j", "projections"), 0) < 100 * MIB:
-            run(owner, "CALL gds.graph.project(randomUUID(), '*', '*')")
-
-        def is_evicted() -> bool:
-            succeeds(node, GROW, other)
-            return ("neo4j", "projections") not in consumers(owner)
-
-        wait_until("the eviction", is_evicted, TIMEOUT_S, interval_s=0.1)
-        assert "dropping graph projections" in owner.log_text()
-        wait_until("writes to resume", partial(succeeds, node, "CREATE ()", other), TIMEOUT_S)
-
-
 def test_a_database_whose_projections_exceed_its_share_can_drop_them() -> None:
     settings = {"limits": {"memory_bytes_max": 300 * MIB}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:
@@ -323,52 +127,6 @@ def test_a_database_whose_projections_exceed_its_share_can_drop_them() -> None:
         run(node, "CALL gds.graph.drop('first')")
 
 
-def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
-    with Cluster(3, settings={"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
-        for name in ("second", "third"):
-            run(cluster.nodes[0], f"CREATE DATABASE {name} WAIT", "system")
-        with pytest.raises(BoltFailure, match="write less in one transaction"):
-            run(cluster.nodes[0], GROW.replace("10000", "45000"))
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(partial(run, cluster.nodes[0], GROW), ("neo4j", "second", "third")))
-        for _ in range(8):
-            run(cluster.nodes[0], GROW_INDEX)
-        # One such index fits, but not three.
-        with pytest.raises(BoltFailure, match="cannot grow"):
-            run(cluster.nodes[0], TEXT_INDEX)
-        # Index entries count, although the data is small.
-        run(cluster.nodes[0], TEXT_INDEX, "second")
-        with pytest.raises(BoltFailure, match="write less in one transaction"):
-            run(cluster.nodes[0], GROW_LONG_TEXTS.replace("1000", "5000"), "second")
-
-
-def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        follower = cluster.followers()[0]
-        set_limit(cluster, follower, 360 * MIB)
-        follower.restart()
-        leader = cluster.leader()
-        for _ in range(15):
-            run(leader, GROW)
-        with BoltConnection(follower.bolt) as reader, stalled_backup(follower):
-            reader.begin(mode="r")
-            reader.run("MATCH (n) RETURN count(n)")
-
-            def overwrite_and_read(first: int, last: int) -> None:
-                for i in range(first, last, 500):
-                    query = f"MATCH (n) WHERE {i} < n.i <= {i + 500} SET n.text = $text + rand()"
-                    wait_until("an update", partial(succeeds, leader, query), TIMEOUT_S)
-                cluster.wait_converged(TIMEOUT_S)
-                reader.run("RETURN 1")
-
-            overwrite_and_read(0, 1_000)
-            with pytest.raises(BoltFailure, match="terminated"):
-                overwrite_and_read(1_000, 10_000)
-            old_views = ("neo4j", "old views")
-            wait_until("the backup to end", lambda: old_views not in consumers(follower), 30)
-        assert "does not fit" not in follower.log_text()
-
-
 def test_a_batched_statement_does_not_continue_on_a_stopped_database() -> None:
     query = """CALL apoc.util.sleep(900) MATCH (m:Missing) CALL (m) { DELETE m } IN TRANSACTIONS
         WITH count(*) AS deleted MATCH (n) RETURN count(n)"""
@@ -382,37 +140,6 @@ def test_a_batched_statement_does_not_continue_on_a_stopped_database() -> None:
         with suppress(BoltFailure):
             client.summary(rows)
         assert rows in ([], [[1]])
-
-
-def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
-    raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
-    settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}}
-    with Cluster(3, settings=settings, links=True) as cluster:
-        follower = cluster.followers()[0]
-        set_limit(cluster, follower, 300 * MIB)
-        follower.restart()
-        leader = cluster.leader()
-
-        def read_across_a_snapshot() -> None:
-            cluster.wait_converged(TIMEOUT_S)
-            with BoltConnection(follower.bolt) as reader:
-                reader.begin(mode="r")
-                before = reader.run("MATCH (n) RETURN count(n)").value
-                cluster.isolate(follower.id)
-                applied = follower.status().applied_index
-                while leader.status().purged_index <= applied + 1:
-                    run(leader, "MATCH (n) WITH n LIMIT 2000 SET n.text = $text + rand()")
-                cluster.heal()
-                cluster.wait_converged(TIMEOUT_S)
-                assert reader.run("MATCH (n) RETURN count(n)").value == before
-
-        run(leader, GROW)
-        read_across_a_snapshot()
-        for _ in range(12):
-            run(leader, GROW)
-        with pytest.raises(BoltFailure, match="reloaded from a snapshot"):
-            read_across_a_snapshot()
-        assert "does not fit" not in follower.log_text()
 
 
 def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
@@ -541,23 +268,6 @@ def test_short_entries_that_update_many_indexes_trigger_a_snapshot() -> None:
         run(node, "MATCH (n) SET n.key = 1")
         assert node.metrics()["samyama_log_bytes"] < MIB
         wait_until("a snapshot", lambda: node.status().snapshot_index, TIMEOUT_S)
-
-
-def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> None:
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        leader, follower = cluster.leader(), cluster.followers()[0]
-        run(leader, "CREATE DATABASE later WAIT", "system")
-        for _ in range(20):
-            run(leader, GROW_INDEX)
-        run(leader, TEXT_INDEX)
-        cluster.wait_converged(TIMEOUT_S)
-        follower.stop()
-        run(leader, "DROP INDEX texts")
-        for _ in range(20):
-            run(leader, GROW, "later")
-        set_limit(cluster, follower, 430 * MIB)
-        follower.restart()
-        cluster.wait_converged(TIMEOUT_S)
 
 
 @pytest.mark.parametrize(

@@ -37,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 14
+PROTOCOL_WITH_PROOF = 15
 CHALLENGE = 3
 #: The minimum number of connections that send random bytes to each node.
 NOISY_CONNECTIONS_MIN = 50
