@@ -141,6 +141,12 @@ fn a_hub_is_loaded_with_frequent_memory_checks() {
         Ok(())
     };
     let view = read_snapshot_within(&mut &bytes[..], &admit).expect("the snapshot is intact");
-    assert_eq!(view.verify(), Ok(()));
+    // `verify` is quadratic in the degree.
+    for hub in 0..2 {
+        let entries = view.adjacency(NodeId(5_000 + hub), Direction::Incoming, None).flatten();
+        let mut found: Vec<_> = entries.map(|entry| (entry.relationship().0, entry.neighbor().0)).collect();
+        found.sort_unstable();
+        assert!(found.into_iter().eq((hub..300_000).step_by(2).map(|id| (id, id * 7 % NODES))));
+    }
     assert!(checks.get() > 70, "{} checks", checks.get());
 }

@@ -1,7 +1,7 @@
-//! Stops the growth of a database while any node that replicates it is above its memory limit.
+//! Keeps a node within its memory limit when other nodes lead its databases (decision 0917).
 //!
 //! A follower must apply what its leader accepts, but the leader's own memory says nothing about the follower's
-//! other databases, projections and old views. etcd's `NOSPACE` alarm is cluster-wide for the same reason.
+//! other databases, projections and old views. So a database stops growing while any of its nodes is above its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
