@@ -190,7 +190,6 @@ fn a_rescan_reserves_the_current_size_of_the_index() {
     let reserved = Arc::clone(&held);
     let resize = move |bytes| {
         reserved.store(bytes, Ordering::Relaxed);
-        true
     };
     build.reserve::<()>(1 << 30, |_| Ok(Box::new(resize))).unwrap();
     build.run_round(&draft, &|| true).unwrap();

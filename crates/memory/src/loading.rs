@@ -56,6 +56,12 @@ struct Shortage {
     message: String,
 }
 
+impl Shortage {
+    fn error(&self) -> io::Error {
+        io::Error::new(io::ErrorKind::OutOfMemory, &*self.message)
+    }
+}
+
 impl Load {
     /// `shrink_bytes` is how far a small database may shrink without taking a snapshot. A replica that `was_serving`
     /// when the node stopped gets the restart allowance.
@@ -88,9 +94,23 @@ impl Load {
     /// # Errors
     /// `OutOfMemory`, with what to do about it, or another error if the load was cancelled.
     pub fn admit(&self, demand: Demand) -> io::Result<()> {
+        if let Some(shortage) = self.find_shortage(demand)? {
+            return Err(self.rejection.get_or_init(|| shortage).error());
+        }
+        self.is_open.fetch_or(matches!(demand, Demand::Final), Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Like [`Load::admit`], for a part that the database can open without. Later checks may still succeed.
+    pub fn has_room(&self, demand: Demand) -> bool {
+        matches!(self.find_shortage(demand), Ok(None))
+    }
+
+    fn find_shortage(&self, demand: Demand) -> io::Result<Option<Shortage>> {
         if self.is_cancelled.load(Ordering::Relaxed) {
             return Err(io::Error::other("the load was cancelled"));
         }
+        self.rejection.get().map_or(Ok(()), |shortage| Err(shortage.error()))?;
         let deadline = Instant::now() + WAIT_MAX;
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
@@ -99,19 +119,13 @@ impl Load {
             Demand::CaughtUp => (0, self.pool.thresholds.restart_allowance),
         };
         loop {
-            if let Some(message) = self.rejection() {
-                return Err(io::Error::new(io::ErrorKind::OutOfMemory, message));
-            }
             let checks = self.pool.count_load_check();
             let is_alone = self.checks_if_alone.fetch_add(1, Ordering::Relaxed) == checks;
             let total_bytes = self.pool.stored_bytes().saturating_add(remaining_bytes);
             let own_bytes = total_bytes.saturating_sub(self.others_bytes.load(Ordering::Relaxed));
             let exceeded = (own_bytes > SMALL_DATABASE_BYTES)
                 .then(|| self.exceeded_limit(total_bytes.saturating_sub(allowance_bytes), remaining_bytes));
-            let Some(limit) = exceeded.flatten() else {
-                self.is_open.fetch_or(matches!(demand, Demand::Final), Ordering::Relaxed);
-                return Ok(());
-            };
+            let Some(limit) = exceeded.flatten() else { return Ok(None) };
             if Instant::now() >= deadline {
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
@@ -119,7 +133,7 @@ impl Load {
                     total_bytes / MIB
                 );
                 let total_bytes = (is_alone && !self.is_open.load(Ordering::Relaxed)).then_some(total_bytes);
-                self.rejection.get_or_init(|| Shortage { at: Instant::now(), total_bytes, message });
+                return Ok(Some(Shortage { at: Instant::now(), total_bytes, message }));
             }
             std::thread::sleep(POLL_INTERVAL);
         }

@@ -63,11 +63,8 @@ impl Reservation {
     }
 
     /// Wraps [`Reservation::resize`] for an index build, whose crate does not know the pool.
-    pub fn into_forced_resizer(mut self) -> Box<dyn FnMut(usize) -> bool + Send> {
-        Box::new(move |bytes| {
-            self.resize(bytes);
-            true
-        })
+    pub fn into_resizer(mut self) -> Box<dyn FnMut(usize) + Send> {
+        Box::new(move |bytes| self.resize(bytes))
     }
 }
 

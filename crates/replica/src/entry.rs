@@ -5,22 +5,17 @@
 //! too large for one record of the log is proposed in numbered parts, and takes effect with the last part
 //! (`state_machine/mod.rs`). The parts may be split at any byte; a [`BodyReader`] reassembles them.
 
-use std::sync::Arc;
-
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_checksum};
-use samyama_exec::expression::growth_of;
-use samyama_exec::{ExecError, SharedMemory};
-use samyama_graph::{Effect, Value};
-use samyama_memory::{Consumer, Reservation};
+use samyama_graph::Effect;
 use samyama_raft::{Leadership, LogIndex};
 
 use crate::history::anomalies::Anomalies;
 use crate::history::record::{Description, Record};
 use crate::history::segment::{EntryRecords, Position};
 use crate::keys::KeyRecord;
-use crate::limits::{ENTRY_BYTES_TARGET, FOLLOWED_BYTES_UNRESERVED, PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
+use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
 const VERSION: u8 = 5;
@@ -82,56 +77,6 @@ fn corrupt(message: &str) -> EntryError {
 /// Returns the CRC32C at the end of a payload.
 pub fn payload_checksum(payload: &[u8]) -> u32 {
     payload.last_chunk::<CRC_BYTES>().and_then(|crc| (&crc[..]).take_u32().ok()).unwrap_or(0)
-}
-
-/// Reserves the memory for committing effects, unless they are small.
-///
-/// The leaders of other databases may commit as much at the same moment, and this node cannot refuse what it
-/// follows. So it also reserves that for each of them. `draft_bytes` is what applying the effects allocated,
-/// including index entries and copied pages.
-pub(crate) fn reserve_commit(
-    effects: &[Effect],
-    draft_bytes: isize,
-    memory: &Arc<dyn SharedMemory>,
-) -> Result<Option<Reservation>, ExecError> {
-    let own_bytes = encoding_bytes(effects);
-    // A follower has the draft, and the entry in its log, as parts and in its history. Deletions always commit.
-    let follower_bytes = || match effects.iter().map(growth_of).sum::<usize>() {
-        0 => 0,
-        growth => growth.max(draft_bytes.try_into().unwrap_or(0)) + own_bytes / 2 * 3,
-    };
-    let others_bytes = match memory.other_leaders() {
-        0 => 0,
-        leaders => leaders * follower_bytes(),
-    };
-    let bytes = own_bytes + others_bytes.saturating_sub(FOLLOWED_BYTES_UNRESERVED);
-    (bytes > ENTRY_BYTES_TARGET).then(|| memory.reserve(Consumer::Query, bytes)).transpose()
-}
-
-/// Estimates the memory for encoding the strings and lists of effects, first as one body and then as parts.
-/// That can be far more than the effects take, because many of them can share one value. Deletions count as
-/// zero, so that a full node accepts them.
-fn encoding_bytes(effects: &[Effect]) -> usize {
-    fn encoded_value_bytes(value: &Value) -> usize {
-        match value {
-            Value::String(text) => text.len(),
-            Value::Bytes(bytes) => bytes.len(),
-            Value::Vector(vector) => vector.bytes().len(),
-            Value::DateTime(_) | Value::Duration(_) | Value::Point(_) | Value::Uuid(_) => 48,
-            Value::List(items) => items.iter().map(|item| size_of::<u64>() + encoded_value_bytes(item)).sum(),
-            _ => 0,
-        }
-    }
-    let encoded_effect_bytes = |effect: &Effect| match effect {
-        Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
-            properties.iter().map(|(_, value)| encoded_value_bytes(value)).sum()
-        }
-        Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
-            encoded_value_bytes(value)
-        }
-        _ => 0,
-    };
-    2 * effects.iter().map(encoded_effect_bytes).sum::<usize>()
 }
 
 /// An entry under construction.

@@ -14,6 +14,7 @@
 //! explains *view*, *draft* and *head*.
 
 pub mod catalog;
+mod commit_memory;
 pub mod consensus;
 pub mod engine;
 pub mod entities;

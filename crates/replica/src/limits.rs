@@ -175,6 +175,3 @@ pub const REBASES_MAX: u32 = 16;
 
 /// How often a paused build checks whether it fits in memory.
 pub const MEMORY_POLL_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How much of the commits of other leaders fits above the memory limit. See `entry::reserve_commit`.
-pub const FOLLOWED_BYTES_UNRESERVED: usize = 16 << 20;

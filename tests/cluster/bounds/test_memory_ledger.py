@@ -72,21 +72,15 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
         wait_until("them to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
 
 
-@pytest.mark.parametrize(
-    ("log_bytes", "has_index"), [(MIB, True), (1_024 * MIB, False)], ids=["snapshot", "log"]
-)
-def test_a_database_that_does_not_fit_stays_closed_until_it_does(
-    log_bytes: int, has_index: bool
-) -> None:
+@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:
         [node] = cluster.nodes
         run(node, "CREATE DATABASE later WAIT", "system")
         for _ in range(20):
-            run(node, GROW_INDEX if has_index else GROW)
+            run(node, GROW)
             run(node, GROW, "later")
-        run(node, TEXT_INDEX)
-        run(node, "CALL db.awaitIndexes()")
         count = run(node, "MATCH (n) RETURN count(n)")
         run(node, "STOP DATABASE neo4j WAIT", "system")
         # Each database has 200 MiB, and the program less than 100.
@@ -94,9 +88,9 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(
         node.restart()
         run(node, "START DATABASE neo4j", "system")
         wait_until("the rejection", lambda: is_rejected_for_memory(node), TIMEOUT_S)
-        assert peak_bytes(node) < 540 * MIB + log_bytes, "an index build ignored the limit"
+        assert peak_bytes(node) < 540 * MIB + log_bytes
 
-        # The database that was serving opens first, although the other one has smaller files.
+        # The database that was serving opens first.
         node.stop()
         node.start()
         wait_until("startup", lambda: "node started" in node.log_tail(3), TIMEOUT_S)
@@ -110,6 +104,27 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(
         wait_until("the retry", lambda: not is_rejected_for_memory(node), TIMEOUT_S)
         node.wait_ready()
         assert run(node, "MATCH (n) RETURN count(n)") == count
+
+
+@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+def test_a_database_opens_without_an_index_that_does_not_fit(log_bytes: int) -> None:
+    raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
+    with Cluster(1, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        run(node, TEXT_INDEX)
+        run(node, "CREATE CONSTRAINT unique FOR (n:Text) REQUIRE n.text IS UNIQUE")
+        for _ in range(20):
+            run(node, GROW_INDEX)
+        [[text]] = run(node, "MATCH (n) RETURN n.text LIMIT 1")
+        set_limit(cluster, node, 180 * MIB)
+        node.restart()
+        wait_until("the build to pause", lambda: "is paused" in node.log_text(), TIMEOUT_S)
+        states = run(node, "SHOW INDEXES YIELD name, state, type WHERE type <> 'LOOKUP'")
+        assert [row[:2] for row in states] == [["texts", "POPULATING"], ["unique", "ONLINE"]]
+        assert run(node, f"MATCH (n:Text) WHERE n.text ENDS WITH '{text}' RETURN count(n)") == [[1]]
+        assert peak_bytes(node) < 270 * MIB + min(log_bytes, 100 * MIB)
+        run(node, "DROP INDEX texts")
+        wait_until("writes to resume", partial(succeeds, node, GROW_INDEX), TIMEOUT_S)
 
 
 def test_a_database_whose_projections_exceed_its_share_can_drop_them() -> None:

@@ -216,8 +216,9 @@ pub trait SharedMemory: Budget {
     /// That can still take memory, because other entities or older views may share the old value, and index
     /// pages may split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
-    /// Returns how many other nodes may lead a database that this node follows.
-    fn other_leaders(&self) -> usize;
+    /// Returns what to keep free beside a change that takes `bytes` on a follower. The leaders of other databases
+    /// may commit as much at the same moment, and this node cannot refuse what it follows.
+    fn followed_bytes(&self, bytes: usize) -> usize;
     /// Counts a failed reservation and returns the error for it.
     fn rejection(&self) -> ExecError;
     fn waiters(&self) -> &MemoryWaiters;

@@ -61,12 +61,12 @@ impl Loader {
         missing.saturating_add(relationships.saturating_mul(2)).saturating_mul(size_of::<Adjacent>() as u64)
     }
 
-    /// Builds the indexes and the adjacency. See [`super::read_snapshot_within`] for `admit`.
+    /// Builds the constraints and the adjacency. See [`super::read_snapshot_within`] for `admit`.
     pub(super) fn finish(self, threads: usize, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<Graph> {
         let adjacency_bytes = self.remaining_bytes_min(self.graph.relationship_count());
         let Loader { mut graph, schema, strings } = self;
         drop(strings);
-        // The indexes come first, so that the adjacency reuses the memory for sorting them.
+        // Their indexes come first, so that the adjacency reuses the memory for sorting them.
         for effect in &schema {
             graph.load_schema(effect, &|| admit(adjacency_bytes))?.map_err(from_apply_error)?;
         }

@@ -162,10 +162,11 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// # Errors
 /// `InvalidData` with a description if the snapshot is corrupt, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
-    read_snapshot_within(input, &|_| Ok(()))
+    read_snapshot_within(input, &|_| Ok(()))?.with_all_indexes(&|| Ok(()))
 }
 
-/// Like [`read_snapshot`]. Between steps, `admit` gets a lower bound on the memory that is yet to be allocated.
+/// Like [`read_snapshot`], but leaves large indexes populating unless they belong to a constraint. Between steps,
+/// `admit` gets a lower bound on the memory that is yet to be allocated.
 ///
 /// # Errors
 /// Also the error of `admit`.

@@ -90,6 +90,21 @@ impl View {
         View::from_graph(graph)
     }
 
+    /// Builds the populating indexes on this thread. Later effects build theirs inline.
+    ///
+    /// # Errors
+    /// The first error of `check`, which is called every few milliseconds.
+    pub fn with_all_indexes<E>(self, check: &dyn Fn() -> Result<(), E>) -> Result<View, E> {
+        let mut graph = Graph::clone(&self);
+        for (id, build) in self.populations() {
+            // A violated constraint is reported when its index is installed.
+            drop(build.run_checked_round(&self, check)?);
+            graph.finish_population(id);
+        }
+        graph.builds.registry = None;
+        Ok(View::from_graph(graph))
+    }
+
     /// See [`Draft::install_ready_indexes`].
     pub fn with_ready_indexes(self) -> View {
         if self.ready_indexes().next().is_none() {

@@ -24,9 +24,6 @@ const TERM_LENGTH: usize = 7;
 /// Maximum distinct terms tracked while counting. Others count as new on every occurrence.
 const COUNTED_TERMS_MAX: usize = 400_000;
 
-/// Owns the memory that a build has yet to allocate. Calling it changes the amount, or returns false if that does not fit.
-pub(crate) type ReservedMemory = Box<dyn FnMut(usize) -> bool + Send>;
-
 impl Graph {
     /// Estimates total index memory, in time linear in the number of indexes.
     pub fn index_bytes(&self) -> u64 {

@@ -23,7 +23,7 @@ use samyama_memory::{Consumer, Reservation};
 
 use self::contained::panic_error;
 use self::cores::CORES;
-use crate::entry::reserve_commit;
+use crate::commit_memory::reserve_commit;
 use crate::history::record::Origin;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;

@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
-use samyama_graph::{Draft, IndexId, SchemaBuild, View};
-use samyama_memory::{Consumer, Demand, Load, MemoryPool, Reservation, SMALL_DATABASE_BYTES};
+use samyama_graph::{BuildRound, Draft, IndexId, SchemaBuild, View};
+use samyama_memory::{Consumer, MemoryPool, Reservation};
 
 use super::{Published, ReplicaState, vector_builds};
 use crate::limits::{BUILD_POLL_INTERVAL, MEMORY_POLL_INTERVAL};
@@ -18,19 +18,12 @@ const ROUNDS_PER_TURN: usize = 4;
 pub(super) struct Rounds {
     /// Each token exists while a round for its index is queued or running. It is set while that waits for memory.
     running: Vec<(IndexId, Weak<AtomicBool>)>,
-    /// See [`ReplicaState::limit_new_builds`].
-    limited: Vec<(Weak<SchemaBuild>, Arc<Load>)>,
 }
 
 impl Rounds {
     fn active_count(&self) -> usize {
         let tokens = self.running.iter().filter_map(|(_, token)| token.upgrade());
         tokens.filter(|is_paused| !is_paused.load(Ordering::Relaxed)).count()
-    }
-
-    fn load_of(&self, build: &Arc<SchemaBuild>) -> Option<Arc<Load>> {
-        let found = self.limited.iter().find(|(other, _)| other.as_ptr() == Arc::as_ptr(build));
-        found.map(|(_, load)| Arc::clone(load))
     }
 }
 
@@ -52,14 +45,6 @@ impl ReplicaState {
         drop(rounds);
     }
 
-    /// Makes the builds that a view is about to start part of a load. If one does not fit in memory, the load is
-    /// rejected, which closes the replica.
-    pub(crate) fn limit_new_builds(&self, view: &View, load: &Arc<Load>) {
-        for (_, build) in view.populations().filter(|(_, build)| !build.is_scheduled()) {
-            self.publishing.lock().limited.push((Arc::downgrade(build), Arc::clone(load)));
-        }
-    }
-
     /// While the returned guard lives, an index that lags far behind the writer's next head cannot become
     /// ready. Otherwise the writer would have to catch it up.
     pub(crate) fn announce(&self, next_head: &Draft) -> Option<Arc<View>> {
@@ -70,10 +55,6 @@ impl ReplicaState {
 
     fn start_rounds(self: &Arc<Self>, view: &View, rounds: &mut Rounds) {
         rounds.running.retain(|(_, token)| token.strong_count() > 0);
-        rounds.limited.retain(|(build, _)| build.strong_count() > 0);
-        if rounds.limited.iter().any(|(_, load)| load.rejection().is_some()) {
-            return;
-        }
         let mut idle: Vec<_> = view
             .populations()
             .filter(|(id, _)| rounds.running.iter().all(|(other, _)| other != id))
@@ -83,12 +64,12 @@ impl ReplicaState {
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {
             if rounds.active_count() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
-                let (load, token) = (rounds.load_of(build), Arc::new(AtomicBool::new(false)));
+                let token = Arc::new(AtomicBool::new(false));
                 let (build, view, replica) = (Arc::clone(build), view.clone(), Arc::downgrade(self));
                 rounds.running.push((id, Arc::downgrade(&token)));
                 let memory = self.memory.get().cloned();
                 self.host.spawn_background(Box::new(move || {
-                    admit_round(&build, view, load.as_deref(), memory.as_ref(), &token, &replica);
+                    admit_round(&build, view, memory.as_ref(), &token, &replica);
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
                 }));
@@ -101,21 +82,18 @@ impl ReplicaState {
 fn admit_round(
     build: &SchemaBuild,
     view: View,
-    load: Option<&Load>,
     memory: Option<&Arc<MemoryPool>>,
     is_paused: &AtomicBool,
     replica: &Weak<ReplicaState>,
 ) {
-    let Some(memory) = memory else { return run_round(build, view, None, replica) };
+    let Some(memory) = memory else { return run_round(build, view, replica) };
     let bytes = build.unreserved_size_bytes(&view);
     let take = |bytes| {
         let reservation = Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes);
-        reservation.map(Reservation::into_forced_resizer).ok_or(())
+        reservation.map(Reservation::into_resizer).ok_or(())
     };
-    // A small index is not worth closing its replica.
-    let load = load.filter(|_| bytes as u64 > SMALL_DATABASE_BYTES);
-    if bytes == 0 || load.is_some() || build.reserve(bytes, take).is_ok() {
-        return run_round(build, view, load, replica);
+    if bytes == 0 || build.reserve(bytes, take).is_ok() {
+        return run_round(build, view, replica);
     }
     drop(view);
     tracing::warn!(
@@ -132,22 +110,16 @@ fn admit_round(
     }
 }
 
-fn run_round(build: &SchemaBuild, view: View, load: Option<&Load>, replica: &Weak<ReplicaState>) {
-    let check = |demand| {
-        let is_wanted = build.is_scheduled() && replica.strong_count() > 0;
-        if is_wanted && load.is_none_or(|load| load.admit(demand).is_ok()) { Ok(()) } else { Err(()) }
-    };
+fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
+    let is_wanted = || build.is_scheduled() && replica.strong_count() > 0;
     if !build.is_caught_up(&view) {
-        match build.run_checked_round(&view, &|| check(Demand::Stored(0))) {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => panic!("a committed constraint does not hold: {error}"),
-            Err(()) => return,
+        match build.run_round(&view, &is_wanted) {
+            Ok(BuildRound::Done) => {}
+            Ok(_) => return,
+            Err(error) => panic!("a committed constraint does not hold: {error}"),
         }
     }
     drop(view);
-    if check(Demand::CaughtUp).is_err() {
-        return;
-    }
     let Some(replica) = replica.upgrade() else { return };
     // In this order, because the upcoming view disappears once it is published.
     let upcoming = replica.upcoming.lock().upgrade();

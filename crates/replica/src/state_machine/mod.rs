@@ -7,16 +7,14 @@
 //!
 //! The fence: an entry is ignored if the leader that computed it is not the leader in its log id, or if its
 //! first transaction number is not the next one.
-//!
-//! A large entry arrives in parts. The state machine buffers them ([`PartialEntry`]) and applies each on
-//! arrival to a private draft, which keeps every step short. The last part publishes the draft. Buffered
-//! parts are discarded if the sequence is broken by another entry that passes the fence, a missing part, or
-//! any entry from another leader.
 
 pub(crate) mod entry_kinds;
+mod indexes;
+mod parts;
 pub(crate) mod snapshot;
 #[cfg(test)]
 mod tests;
+mod work;
 
 use std::io::{self, Write};
 use std::sync::Arc;
@@ -33,7 +31,10 @@ use samyama_raft::{
     HistoryFiles, LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
-use self::snapshot::{Content, PartialEntry, SnapshotState};
+use self::indexes::{Indexes, build_indexes};
+use self::parts::PartialApply;
+use self::snapshot::{Content, SnapshotState};
+use self::work::ApplyWork;
 use crate::catalog::SharedCatalog;
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, payload_checksum};
 use crate::history::segment::{EntryRecords, Position};
@@ -72,15 +73,6 @@ pub struct Machine {
     bytes_before_catch_up: Option<u64>,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
-}
-
-/// The result of applying a prefix of [`SnapshotState::parts`].
-struct PartialApply {
-    reader: BodyReader,
-    draft: Box<Draft>,
-    key_record: Vec<(KeyRecord, u64)>,
-    /// The number of parts that have been read.
-    read: usize,
 }
 
 impl Machine {
@@ -165,9 +157,6 @@ impl Machine {
         if !self.is_recovering {
             let SnapshotState { view, applied, outcomes, .. } = &self.state;
             self.catalog.iter().for_each(|catalog| catalog.update(view));
-            if let (Some(load), Some(_)) = (&self.load, self.bytes_before_catch_up) {
-                self.replica.limit_new_builds(view, load);
-            }
             self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
         }
         self.is_publishing = false;
@@ -274,87 +263,9 @@ impl Machine {
     }
 
     /// Builds the populating indexes on this thread, and checks the final size.
-    fn finish_loading(&self) -> io::Result<()> {
-        for (_, build) in self.state.view.populations() {
-            // A violated constraint is reported when its index is installed.
-            drop(build.run_checked_round(&self.state.view, &|| self.admit(Demand::Stored(0)))?);
-            build.set_ready(&self.state.view);
-        }
+    fn finish_loading(&self, indexes: Indexes) -> io::Result<()> {
+        build_indexes(&self.state.view, self.load.as_deref(), indexes)?;
         self.admit(Demand::Final)
-    }
-
-    fn drop_parts(&mut self) {
-        self.state.parts = None;
-        self.partial = None;
-    }
-
-    /// Buffers a part. Returns false if it is out of sequence, in which case its entry can never complete.
-    fn buffer_part(&mut self, entry: Entry) -> bool {
-        if entry.part == 0 {
-            self.drop_parts();
-            self.state.parts = Some(PartialEntry { header: entry.header, bodies: Vec::new() });
-        }
-        let parts = self.state.parts.as_mut();
-        let Some(parts) =
-            parts.filter(|parts| parts.header == entry.header && parts.bodies.len() == entry.part as usize)
-        else {
-            self.drop_parts();
-            return false;
-        };
-        parts.bodies.push(entry.body);
-        true
-    }
-
-    fn is_complete(&self) -> bool {
-        self.state.parts.as_ref().is_some_and(|parts| parts.bodies.len() == parts.header.parts as usize)
-    }
-
-    /// Applies the pending buffered parts to a private draft.
-    fn apply_buffered_parts(&mut self, work: &ApplyWork, index: LogIndex) {
-        let Some(parts) = &self.state.parts else { return };
-        let partial = self.partial.get_or_insert_with(|| PartialApply {
-            reader: BodyReader::new(&parts.header, false),
-            draft: Box::new(work.copy()),
-            key_record: Vec::new(),
-            read: 0,
-        });
-        let PartialApply { reader, draft, key_record, read } = partial;
-        for body in &parts.bodies[*read..] {
-            if let Err(error) = feed(&self.replica, reader, body, Some(&mut *draft), index, key_record) {
-                unreadable(index, &error);
-            }
-            *read += 1;
-        }
-    }
-
-    /// Applies an entry whose last part has arrived.
-    fn apply_parts(&mut self, work: &mut ApplyWork, index: LogIndex, prepared: Option<View>) {
-        if prepared.is_none() || self.verify {
-            self.apply_buffered_parts(work, index);
-        }
-        let Some(parts) = self.state.parts.take() else { return };
-        let (reader, key_record) = match self.partial.take() {
-            Some(PartialApply { reader, draft, key_record, .. }) => {
-                *work = ApplyWork::Draft(draft);
-                (reader, key_record)
-            }
-            None => {
-                let (mut reader, mut key_record) = (BodyReader::new(&parts.header, true), Vec::new());
-                for body in &parts.bodies {
-                    if let Err(error) = feed(&self.replica, &mut reader, body, None, index, &mut key_record) {
-                        unreadable(index, &error);
-                    }
-                }
-                (reader, key_record)
-            }
-        };
-        if let Err(error) = reader.finish() {
-            unreadable(index, &error);
-        }
-        self.key_record
-            .extend(key_record.into_iter().map(|(key_record, number)| (key_record, index, number)));
-        self.record(index, &parts.header, parts.bodies);
-        self.adopt_prepared(work, index, &parts.header, prepared);
     }
 }
 
@@ -393,59 +304,6 @@ fn unreadable(index: LogIndex, error: &EntryError) -> ! {
     panic!("log entry {index} cannot be read: {error}")
 }
 
-/// The graph while a batch of entries is applied: a view that was published or prepared, or a draft on top of
-/// one.
-enum ApplyWork {
-    View(View),
-    Draft(Box<Draft>),
-}
-
-impl ApplyWork {
-    fn transaction_number(&self) -> u64 {
-        match self {
-            ApplyWork::View(view) => view.transaction_number(),
-            ApplyWork::Draft(draft) => draft.transaction_number(),
-        }
-    }
-
-    fn fingerprint(&self) -> u128 {
-        match self {
-            ApplyWork::View(view) => view.fingerprint(),
-            ApplyWork::Draft(draft) => draft.fingerprint(),
-        }
-    }
-
-    /// Returns the draft, first creating one from the view if needed.
-    fn draft(&mut self) -> &mut Draft {
-        if let ApplyWork::View(view) = self {
-            *self = ApplyWork::Draft(Box::new(Draft::new(view)));
-        }
-        match self {
-            ApplyWork::Draft(draft) => draft,
-            ApplyWork::View(_) => unreachable!("a view has just been replaced by a draft"),
-        }
-    }
-
-    /// Returns an independent draft of the same graph.
-    fn copy(&self) -> Draft {
-        match self {
-            ApplyWork::View(view) => Draft::new(view),
-            ApplyWork::Draft(draft) => (**draft).clone(),
-        }
-    }
-
-    fn replace(&mut self, view: View) {
-        *self = ApplyWork::View(view);
-    }
-
-    fn freeze(self) -> View {
-        match self {
-            ApplyWork::View(view) => view,
-            ApplyWork::Draft(draft) => draft.freeze(),
-        }
-    }
-}
-
 impl StateMachine for Machine {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
         self.replica.history.throttle();
@@ -481,9 +339,7 @@ impl StateMachine for Machine {
     }
 
     fn finish_recovery(&mut self) -> io::Result<()> {
-        // At startup, build the indexes created by the log as well as those in the snapshot. They may have
-        // been online for days.
-        self.finish_loading()?;
+        self.finish_loading(Indexes::Required)?;
         self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
         self.is_recovering = false;
         self.publish();
@@ -499,11 +355,13 @@ impl StateMachine for Machine {
         let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
         let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
         // A replica that has not grown is not to blame, and may be about to free memory.
-        let has_grown = (self.bytes_before_catch_up.filter(|_| !self.is_recovering))
+        let has_grown = (self.bytes_before_catch_up)
             .is_none_or(|before| self.state.view.total_bytes() + parts_bytes > before + SMALL_DATABASE_BYTES);
         self.bytes_before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
         match stage {
-            CatchUpStage::Joined if self.load.is_some() => self.finish_loading().map(|()| self.publish()),
+            CatchUpStage::Joined if self.load.is_some() => {
+                self.finish_loading(Indexes::All).map(|()| self.publish())
+            }
             // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
             CatchUpStage::Behind if has_grown => self.admit(Demand::Transient(2 * parts_bytes)),
             CatchUpStage::CaughtUp if has_grown => self.admit(Demand::CaughtUp),
@@ -559,11 +417,16 @@ impl StateMachine for Machine {
     }
 
     fn decode_snapshot(&self) -> LoadSnapshot {
-        let load = self.load.clone();
+        let (load, is_recovering) = (self.load.clone(), self.is_recovering);
         Box::new(move |input| {
             load.iter().for_each(|load| load.restart());
             let admit = |bytes| load.as_ref().map_or(Ok(()), |load| load.admit(Demand::Stored(bytes)));
-            Ok(Box::new(snapshot::read(input, &admit)?) as StagedState)
+            let content = snapshot::read(input, &admit)?;
+            // A replay is faster without the indexes, and may drop them.
+            if !is_recovering {
+                build_indexes(&content.state.view, load.as_deref(), Indexes::Required)?;
+            }
+            Ok(Box::new(content) as StagedState)
         })
     }
 
@@ -594,7 +457,11 @@ impl StateMachine for Machine {
             "the snapshot's content ends at {:?} but its header says {last:?}",
             state.applied
         );
-        self.state = SnapshotState { view: state.view.with_deferred_builds(), applied: last, ..state };
+        self.state = SnapshotState {
+            view: state.view.with_ready_indexes().with_deferred_builds(),
+            applied: last,
+            ..state
+        };
         self.replica.record_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.partial = None;
         *self.replica.keys.lock() = keys;

@@ -6,7 +6,7 @@ use samyama_exec::{ExecError, SharedMemory};
 use samyama_memory::Reservation;
 
 use super::{Transaction, WriterHandle};
-use crate::entry::reserve_commit;
+use crate::commit_memory::reserve_commit;
 
 /// Owns a transaction on the local writer. Dropping it rolls back.
 pub struct HeldTransaction {

@@ -12,10 +12,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use samyama_memory::MemoryPool;
 use samyama_replica::state::ReplicaState;
 
 use super::NodeContext;
-use super::sessions::ViewHolder;
+use super::sessions::{SessionRegistry, ViewHolder};
 use crate::database::Database;
 
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -30,14 +31,16 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     let (memory, mut first_seen) = (&node_context.memory, FirstSeen::new());
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if is_short_of_memory(&node_context) {
-            evict_from_replaced_graphs(&node_context);
+        if is_short_of_memory(memory, memory.headroom()) {
+            let databases = node_context.databases();
+            let generations = databases.iter().map(|open| (&*open.name, open.replica.generation()));
+            evict_before(&node_context.registry, &generations.collect());
         }
         if memory.headroom() >= memory.thresholds.old_view_tracking.cast_signed() {
             first_seen.clear();
         } else if let Some((bytes, oldest_first)) = largest_holders(&node_context, &mut first_seen)
             && bytes >= memory.thresholds.old_views_min
-            && memory.measure_headroom() < memory.thresholds.old_view_termination.cast_signed()
+            && is_short_of_memory(memory, memory.measure_headroom())
         {
             let victims = &oldest_first[..oldest_first.len().div_ceil(2)];
             tracing::warn!(
@@ -50,8 +53,8 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
     }
 }
 
-fn is_short_of_memory(NodeContext { memory, .. }: &NodeContext) -> bool {
-    memory.headroom() < memory.thresholds.old_view_termination.cast_signed()
+fn is_short_of_memory(memory: &MemoryPool, headroom: i64) -> bool {
+    headroom < memory.thresholds.old_view_termination.cast_signed()
 }
 
 /// Waits until a reader outside any transaction, such as a backup, must drop its view of this generation.
@@ -59,20 +62,19 @@ pub async fn evicted(node_context: Arc<NodeContext>, replica: Arc<ReplicaState>,
     let is_retired = || replica.generation() > generation || replica.published().is_closed;
     let (memory, allocated_bytes) = (&node_context.memory, replica.allocated_bytes());
     let is_old = || replica.allocated_bytes() - allocated_bytes >= memory.thresholds.old_views_min;
-    while !(is_short_of_memory(&node_context) && is_retired() || is_old() && memory.is_above_limit()) {
+    while !(is_short_of_memory(memory, memory.headroom()) && is_retired()
+        || is_old() && memory.is_above_limit())
+    {
         tokio::time::sleep(INTERVAL).await;
     }
 }
 
-fn evict_from_replaced_graphs(node_context: &NodeContext) {
-    let databases = node_context.databases();
-    let generations: HashMap<_, _> =
-        databases.iter().map(|open| (&open.name, open.replica.generation())).collect();
-    let mut holders = node_context.registry.view_holders();
-    holders.retain(|holder| {
-        generations.get(&holder.database).is_some_and(|current| holder.generation < *current)
-    });
-    holders.iter().for_each(ViewHolder::evict);
+/// Evicts the transactions that keep a view older than the given generation of their database.
+fn evict_before(registry: &SessionRegistry, generations: &HashMap<&str, u64>) {
+    let is_old = |holder: &&ViewHolder| {
+        generations.get(&*holder.database).is_some_and(|generation| holder.generation < *generation)
+    };
+    registry.view_holders().iter().filter(is_old).for_each(ViewHolder::evict);
 }
 
 /// Evicts the transactions that still use a database [`CLOSED_GRACE`] after it was closed.
@@ -81,9 +83,7 @@ pub(super) fn evict_later(node_context: &NodeContext, database: &Database) {
         (Arc::clone(&node_context.registry), Arc::clone(&database.name), Arc::clone(&database.replica));
     tokio::spawn(async move {
         tokio::time::sleep(CLOSED_GRACE).await;
-        let mut holders = registry.view_holders();
-        holders.retain(|holder| holder.database == name && holder.generation <= replica.generation());
-        holders.iter().for_each(ViewHolder::evict);
+        evict_before(&registry, &HashMap::from([(&*name, replica.generation() + 1)]));
     });
 }
 

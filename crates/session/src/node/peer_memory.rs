@@ -4,14 +4,14 @@
 //! other databases, projections and old views. So a database stops growing while any of its nodes is above its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use samyama_memory::Consumer;
+use samyama_raft::MemberId;
 use samyama_replica::catalog::SystemCatalog;
 
 use super::NodeContext;
-use crate::shares::PeerMemory;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Projections are evicted after this many rounds above the limit. Old views go first, and cost less to lose.
@@ -19,7 +19,7 @@ const ROUNDS_BEFORE_EVICTION: u32 = 30;
 
 /// Reports this node's memory to its peers and acts on their reports, until the node stops.
 pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
-    let mut overloaded_rounds = 0_u32;
+    let (mut overloaded_rounds, mut catalog) = (0_u32, Weak::new());
     while let Some(health) = node_context.health() {
         let is_overloaded = node_context.memory.is_overloaded();
         health.set_out_of_memory(is_overloaded);
@@ -27,18 +27,25 @@ pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
         if overloaded_rounds == ROUNDS_BEFORE_EVICTION {
             evict_largest_projections(&node_context);
         }
-        let mut full_members = BTreeMap::new();
-        for peer in health.peers_out_of_memory() {
-            for database in node_context.databases() {
-                if database.raft.status().members.iter().any(|member| member.id == peer) {
-                    full_members.insert(Arc::clone(&database.name), peer);
-                }
-            }
+        let full_members = full_members(&node_context, &health.peers_out_of_memory());
+        node_context.shares.peers.write().full_members = full_members;
+        let current = Arc::clone(&node_context.catalog());
+        if !std::mem::replace(&mut catalog, Arc::downgrade(&current)).ptr_eq(&catalog) {
+            let other_leaders = leaders_max(&current).saturating_sub(1);
+            node_context.shares.peers.write().other_leaders = other_leaders;
         }
-        let other_leaders = leaders_max(&node_context.catalog()).saturating_sub(1);
-        *node_context.shares.peers.write() = PeerMemory { full_members, other_leaders };
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+/// Returns the databases that have a replica on one of these nodes, each with such a node.
+fn full_members(node_context: &NodeContext, peers: &[MemberId]) -> BTreeMap<Arc<str>, MemberId> {
+    let databases = if peers.is_empty() { Vec::new() } else { node_context.databases() };
+    let found = databases.iter().filter_map(|database| {
+        let mut members = database.raft.status().members.into_iter().map(|member| member.id);
+        Some((Arc::clone(&database.name), members.find(|id| peers.contains(id))?))
+    });
+    found.collect()
 }
 
 /// One database's projections must not block the writes of others. A change of leader would lose them too.

@@ -13,6 +13,7 @@ use super::ClientSession;
 use super::statement::ResultState;
 use crate::admit::options::TransactionSettings;
 use crate::failures::{self, timed_out};
+use crate::node::sessions::Termination;
 
 impl ClientSession {
     /// Waits for a timeout or termination, then drops the open work and saves the reason for the next
@@ -58,7 +59,7 @@ impl ClientSession {
 
     /// Makes the failure of an evicted transaction retryable. See `node/old_views.rs`.
     pub(super) fn explain_eviction(&self, failure: Failure) -> Failure {
-        if failure.is_terminated() && self.client.registration.is_evicted() {
+        if failure.is_terminated() && self.client.registration.termination() == Some(Termination::Evicted) {
             failures::evicted()
         } else {
             failure
@@ -98,7 +99,7 @@ impl ClientSession {
             return Err(reason);
         }
         let Some(open) = &self.open else { return Ok(()) };
-        if self.client.registration.is_terminated() {
+        if self.client.registration.termination().is_some() {
             return Err(Failure::terminated());
         }
         match open.settings.deadline {

@@ -264,7 +264,8 @@ impl ClientSession {
         transaction_ns: i128,
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
-        self.client.registration.set_local(&settings.database.replica);
+        let registration = &self.client.registration;
+        let number = registration.set_local(&settings.database.replica);
         let inherited_ns = settings.is_subquery.then(|| GraphQuery::clocks_ns(parameters)).flatten();
         let mut waits = CompletedWaits::default();
         if self.client.info.forwarded_by.is_some() {
@@ -283,7 +284,7 @@ impl ClientSession {
             memory_bytes_max: self.client.node_context.settings.query_memory_bytes_max,
             deadline: settings.deadline,
             isolation: settings.isolation,
-            listing: if settings.read_only { Default::default() } else { self.client.registration.listing() },
+            listing: if settings.read_only { Default::default() } else { registration.listing(number) },
             cancel,
             transaction_ns: inherited_ns.map_or(transaction_ns, |(_, transaction_ns)| transaction_ns),
             statement_ns: inherited_ns.map(|(statement_ns, _)| statement_ns),

@@ -11,22 +11,40 @@ use samyama_exec::{ExecError, Growth, SharedMemory};
 use samyama_graph::Graph;
 use samyama_memory::{Allocation, Budget, Consumer, MemoryWaiters, Reservation};
 use samyama_raft::MemberId;
-use samyama_replica::limits::FOLLOWED_BYTES_UNRESERVED;
 
 use super::Shares;
 use super::isolation::ClientClass;
 use super::quota::Permit;
-use super::tenant::Tenant;
+use super::tenant::{Tenant, Usage};
 
 /// The memory of open transactions is rounded down to a multiple of this, so that small statements avoid a contended counter.
 const STEP_BYTES: usize = 64 << 10;
 /// A compilation that needs no more than this reserves nothing. Only a few run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
-/// An administrator may hold this much beyond the limit, to inspect and repair a full node.
-const ADMINISTRATOR_RESERVE_BYTES: u64 = 8 << 20;
-const PROJECTION_DROP_BYTES: u64 = 4 << 20;
+/// What it takes to free memory. Projections and open transactions cannot take this much from a tenant's share,
+/// and an administrator may reserve it even beyond the limit.
+const REPAIR_RESERVE_BYTES: u64 = 8 << 20;
+/// How much of the commits of other leaders fits above the memory limit.
+const FOLLOWED_BYTES_UNRESERVED: usize = 16 << 20;
 /// Extra headroom that a large graph must leave for writing its snapshots.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
+
+/// The memory of all tenants.
+#[derive(Default)]
+pub(super) struct MemoryUsage {
+    all: Usage,
+    /// Without what sessions keep between statements ([`Allocation::Before`]).
+    reserved: Usage,
+}
+
+impl MemoryUsage {
+    fn adjust(&mut self, tenant: &Tenant, consumer: Consumer, change_bytes: i64) {
+        self.all.adjust(tenant, change_bytes);
+        if consumer.allocation() != Allocation::Before {
+            self.reserved.adjust(tenant, change_bytes);
+        }
+    }
+}
 
 /// The memory of one session on one database.
 pub struct TenantMemory {
@@ -127,31 +145,32 @@ impl TenantMemory {
         });
         if change_bytes != 0 {
             self.shares.memory.adjust_for(self.database(), consumer, change_bytes);
-            self.shares.memory_usage.lock().adjust(&self.tenant, change_bytes as i64);
+            self.shares.memory_usage.lock().adjust(&self.tenant, consumer, change_bytes as i64);
         }
         change_bytes != 0
     }
 
     /// Adds to the usage of the tenant. Returns false, and adds nothing, if that would be more than its share.
-    fn add_usage(&self, bytes: u64) -> bool {
+    fn add_usage(&self, consumer: Consumer, bytes: u64) -> bool {
         let Shares { memory, memory_usage, .. } = &*self.shares;
         let (headroom, min) = (memory.measure_headroom(), memory.thresholds.shared_min);
+        let allows = |usage: &Usage| {
+            usage.allows(&self.tenant, bytes, |used| used.saturating_add_signed(headroom).max(min))
+        };
+        let is_repair = |reserved: &Usage| {
+            consumer.allocation() != Allocation::Before
+                && reserved
+                    .get(&self.tenant)
+                    .iter()
+                    .all(|used| used.saturating_add(bytes) <= REPAIR_RESERVE_BYTES)
+                && allows(reserved)
+        };
         let mut usage = memory_usage.lock();
-        let fits = usage.allows(&self.tenant, bytes, |used| used.saturating_add_signed(headroom).max(min));
+        let fits = allows(&usage.all) || is_repair(&usage.reserved);
         if fits {
-            usage.adjust(&self.tenant, bytes.cast_signed());
+            usage.adjust(&self.tenant, consumer, bytes.cast_signed());
         }
         fits
-    }
-
-    /// Returns whether a reservation is small enough to exceed a share that projections have filled. Dropping one
-    /// takes a thread.
-    fn may_drop_projection(&self, bytes: u64) -> bool {
-        let mut held = self.shares.memory.holdings();
-        held.retain(|((database, _), _)| database.as_ref() == self.database());
-        let reserved = held.iter().filter(|((_, consumer), _)| consumer.allocation() != Allocation::Before);
-        held.iter().any(|((_, consumer), _)| *consumer == Consumer::Projection)
-            && reserved.fold(bytes, |sum, (_, bytes)| sum.saturating_add(*bytes)) <= PROJECTION_DROP_BYTES
     }
 
     /// Returns how far a graph of this size may exceed the node's threshold. Only small graphs on a shared
@@ -171,7 +190,7 @@ impl TenantMemory {
         let Shares { memory, memory_usage, .. } = &*self.shares;
         let excess = (statement_bytes as u64).saturating_sub_signed(memory.headroom());
         let other_users_bytes = self.tenant.user.as_ref().map_or(0, |_| {
-            let usage = memory_usage.lock();
+            let usage = &memory_usage.lock().all;
             usage.total - usage.get(&self.tenant)[0]
         });
         excess < other_users_bytes + self.allowance_for(graph.total_bytes())
@@ -196,7 +215,7 @@ impl TenantMemory {
         let fits =
             |used: u64| size + next <= database.share_of((size + used).saturating_add_signed(headroom));
         // Statement memory is short-lived and must not block graph growth.
-        (!fits(0) && !fits(memory_usage.lock().total + self.allowance_for(size))).then(|| {
+        (!fits(0) && !fits(memory_usage.lock().all.total + self.allowance_for(size))).then(|| {
             format!(
                 "{} % of the memory not used by other databases (see the `shares` settings)",
                 database.percent
@@ -208,30 +227,25 @@ impl TenantMemory {
 impl Budget for TenantMemory {
     fn take(&self, consumer: Consumer, bytes: usize) -> bool {
         if consumer.allocation() == Allocation::Before {
-            let fits = !self.change(consumer, bytes.cast_signed()) || self.add_usage(0);
+            let fits = !self.change(consumer, bytes.cast_signed()) || self.add_usage(consumer, 0);
             if !fits {
                 self.change(consumer, -bytes.cast_signed());
             }
             return fits;
         }
         let Shares { memory, memory_usage, .. } = &*self.shares;
-        if !self.add_usage(bytes as u64) {
-            if !self.may_drop_projection(bytes as u64) {
-                return false;
-            }
-            memory_usage.lock().adjust(&self.tenant, bytes as i64);
+        if !self.add_usage(consumer, bytes as u64) {
+            return false;
         }
         if memory.take_for(self.database(), consumer, bytes) {
             return true;
         }
-        let administrator_bytes = memory_usage.lock().administrator_usage(&self.tenant);
-        // The usage includes projections, which are not reservations, and may be what has to be dropped.
-        let reserved_bytes = || memory.stats().reserved_bytes.saturating_add(bytes as u64);
-        if administrator_bytes.is_some_and(|used| used.min(reserved_bytes()) <= ADMINISTRATOR_RESERVE_BYTES) {
+        let administrator_bytes = memory_usage.lock().reserved.administrator_usage(&self.tenant);
+        if administrator_bytes.is_some_and(|used| used <= REPAIR_RESERVE_BYTES) {
             memory.adjust_for(self.database(), consumer, bytes.cast_signed());
             return true;
         }
-        memory_usage.lock().adjust(&self.tenant, (bytes as i64).wrapping_neg());
+        memory_usage.lock().adjust(&self.tenant, consumer, (bytes as i64).wrapping_neg());
         false
     }
 
@@ -242,9 +256,8 @@ impl Budget for TenantMemory {
 
 impl SharedMemory for TenantMemory {
     fn check_growth(&self, mut growth: Growth<'_>) -> Result<(), ExecError> {
-        // Each other leader may create an index as large at the same moment. It keeps half of its peak.
-        let followed_bytes = self.other_leaders().saturating_mul(growth.next_bytes / 2);
-        growth.statement_bytes += followed_bytes.saturating_sub(FOLLOWED_BYTES_UNRESERVED);
+        // An index keeps half of its peak.
+        growth.statement_bytes += self.followed_bytes(growth.next_bytes / 2);
         let memory = &self.shares.memory;
         let rejection = || ExecError::growth_rejected(memory.thresholds.limit, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) && !self.may_exceed_threshold(growth) {
@@ -282,8 +295,8 @@ impl SharedMemory for TenantMemory {
         memory.measure_headroom() > min
     }
 
-    fn other_leaders(&self) -> usize {
-        self.shares.peers.read().other_leaders
+    fn followed_bytes(&self, bytes: usize) -> usize {
+        self.shares.peers.read().other_leaders.saturating_mul(bytes).saturating_sub(FOLLOWED_BYTES_UNRESERVED)
     }
 
     fn rejection(&self) -> ExecError {

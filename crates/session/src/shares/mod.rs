@@ -28,8 +28,9 @@ use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
 use self::cpu::CpuThrottle;
 use self::isolation::Isolation;
+use self::memory::MemoryUsage;
 use self::quota::Quota;
-use self::tenant::{ShareOwner, Tenant, Usage};
+use self::tenant::{ShareOwner, Tenant};
 use crate::limits::{
     COMPOSITES_MAX, POOL_THREADS_MAX, PYTHON_CALLS_MAX, STREAMS_WAITING_MAX, USER_COMPILATIONS_MAX,
 };
@@ -40,7 +41,7 @@ use samyama_memory::MemoryPool;
 pub(crate) struct PeerMemory {
     /// The databases that have a replica on another node that is out of memory, each with such a node.
     pub full_members: BTreeMap<Arc<str>, MemberId>,
-    /// See [`samyama_exec::SharedMemory::other_leaders`].
+    /// How many other nodes may lead a database that this node follows.
     pub other_leaders: usize,
 }
 
@@ -61,7 +62,7 @@ pub struct Shares {
     python_calls: Arc<Quota>,
     pub isolation: Arc<Isolation>,
     pub(crate) memory: Arc<MemoryPool>,
-    memory_usage: Mutex<Usage>,
+    memory_usage: Mutex<MemoryUsage>,
     pub(crate) peers: RwLock<PeerMemory>,
     cpu: CpuThrottle,
 }

@@ -50,7 +50,7 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
 }
 
 fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
-    build.reserve(bytes, |bytes| Ok(memory.reserve(Consumer::IndexBuild, bytes)?.into_forced_resizer()))
+    build.reserve(bytes, |bytes| Ok(memory.reserve(Consumer::IndexBuild, bytes)?.into_resizer()))
 }
 
 /// Reserves the memory that an effect will need in the populating indexes it affects.

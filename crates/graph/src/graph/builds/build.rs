@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
 
 use super::content::{BuildTarget, BuiltContent};
-use crate::graph::index_size::ReservedMemory;
 use crate::graph::size::property_bytes;
 use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 
@@ -20,6 +19,9 @@ const SCANS_PER_UPDATE: usize = 8;
 const RESERVATION_BYTES_MIN: usize = 256 << 10;
 /// A memory check reads several files, and a build allocates only a few megabytes in this time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(4);
+
+/// Owns the memory that a build has yet to allocate. Calling it changes the amount.
+type ReservedMemory = Box<dyn FnMut(usize) + Send>;
 
 /// The population of an index, or the validation of a constraint.
 pub struct SchemaBuild {
@@ -48,7 +50,7 @@ struct Reservations {
 impl Reservations {
     fn resize_current(&mut self, bytes: usize) {
         self.current.truncate(1);
-        self.current.iter_mut().for_each(|resize| _ = resize(bytes));
+        self.current.iter_mut().for_each(|resize| resize(bytes));
     }
 }
 
@@ -266,6 +268,13 @@ impl SchemaBuild {
         let is_new = self.rounds() == 0 && !is_reserved(&lock(&self.reservations));
         // The peak of a build is twice its result.
         self.index().filter(|_| is_new).map_or(0, |index| graph.build_bytes(index) / 2)
+    }
+
+    /// Frees what it has built. It must be neither ready nor running.
+    pub fn reset(&self) {
+        drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
+        self.rounds.store(0, Ordering::Relaxed);
+        self.percent.store(0, Ordering::Relaxed);
     }
 
     pub fn release_memory(&self) {

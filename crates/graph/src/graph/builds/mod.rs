@@ -222,19 +222,20 @@ impl Graph {
         Ok(Some(move |graph: &mut Graph| graph.install(*content)))
     }
 
-    /// Creates an index or a constraint of a snapshot, and validates it. Stops at the first error of `check`.
+    /// Creates a populating index of a snapshot, or creates a constraint and validates it. Stops at the first error of `check`.
     pub(crate) fn load_schema<E>(
         &mut self,
         effect: &Effect,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<Result<(), ApplyError>, E> {
-        self.builds.registry = Some(Arc::default());
+        self.builds.registry.get_or_insert_default();
         let mut loaded = self.change(effect);
-        if let Some(build) = loaded.is_ok().then(|| self.build_for(effect)).flatten() {
+        if let Some(build) = loaded.is_ok().then(|| self.build_for(effect)).flatten()
+            && build.is_validation()
+        {
             let content = build.run_checked_round(self, check)?.and_then(|()| build.content_for(self));
             loaded = content.map(|content| self.install(content));
         }
-        self.builds.registry = None;
         Ok(loaded)
     }
 

@@ -12,7 +12,6 @@ use samyama_bytes::FormatError;
 use super::hnsw::{Hnsw, point_bytes};
 use super::{APPROXIMATE_MIN, Vector, VectorOptions};
 use crate::IndexId;
-use crate::graph::index_size::ReservedMemory;
 
 /// An index's vectors of one dimension, by entity id.
 pub(super) type Vectors = OrdMap<u64, Vector>;
@@ -83,6 +82,9 @@ struct CacheState {
     /// The number of vectors in the builder's replacement for `built`.
     replaced: usize,
 }
+
+/// See [`HnswBuilder::set_reservation`].
+type ReservedMemory = Box<dyn FnMut(usize) -> bool + Send>;
 
 #[derive(Default)]
 pub(super) struct Cache {

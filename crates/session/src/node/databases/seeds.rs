@@ -52,7 +52,7 @@ impl Seeds {
 
 /// Reads and verifies a seed. Aborts before the process runs out of memory.
 pub fn read(mut input: impl Read, memory: &MemoryPool) -> io::Result<View> {
-    samyama_graph::read_snapshot_within(&mut input, &|bytes| {
+    let admit = |bytes| {
         memory.measure_headroom();
         if memory.seed_headroom() > bytes {
             return Ok(());
@@ -60,7 +60,8 @@ pub fn read(mut input: impl Read, memory: &MemoryPool) -> io::Result<View> {
         memory.record_growth_rejection();
         let reason = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
         Err(io::Error::new(io::ErrorKind::OutOfMemory, reason))
-    })
+    };
+    samyama_graph::read_snapshot_within(&mut input, &admit)?.with_all_indexes(&|| admit(0))
 }
 
 /// Reads the seed in a data directory, if there is one.

@@ -4,6 +4,8 @@
 //! Each session records its activity in a [`SessionRegistration`] with its own lock, so sessions do not
 //! contend. The registry is local to this node. A forwarded statement is listed both here and on the leader.
 
+mod listings;
+
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;
@@ -13,14 +15,12 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use samyama_api::{ConnectionInfo, Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
-use samyama_exec::expression::functions::to_text;
 use samyama_exec::expression::map_bytes;
-use samyama_graph::{DateTime, Duration, Map, Value, Zone};
+use samyama_graph::Map;
 use samyama_replica::catalog::SharedCatalog;
 use samyama_replica::engine::TransactionListing;
 use samyama_replica::state::ReplicaState;
 
-use super::Row;
 use super::interrupt::Interrupt;
 use super::resources::UndoLog;
 use crate::failures::invalid;
@@ -74,10 +74,7 @@ struct ActiveTransaction {
     metadata: Arc<Map>,
     parent_session: Option<i64>,
     is_explicit: bool,
-    /// Whether an operator terminated it.
-    is_terminated: bool,
-    /// Whether it was terminated because it kept a closed or replaced graph in memory.
-    is_evicted: bool,
+    termination: Option<Termination>,
     /// The generation of the local graph of which it may keep a view. None while it runs on another member.
     generation: Option<u64>,
     /// Its commands' changes, for the audit log.
@@ -87,6 +84,14 @@ struct ActiveTransaction {
     /// Whether an earlier statement has changed the graph on this node.
     has_written: bool,
     undo_log: Option<Arc<dyn UndoLog>>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Termination {
+    /// By an operator, or because of its old views.
+    Aborted,
+    /// It kept a closed or replaced graph in memory, and may be retried.
+    Evicted,
 }
 
 /// A transaction that may keep views of its database.
@@ -102,27 +107,23 @@ pub(crate) struct ViewHolder {
 
 impl ViewHolder {
     pub(crate) fn terminate(&self) {
-        self.session.terminate_if(|current| current.number == self.number);
+        self.session.terminate_if(Termination::Aborted, |current| current.number == self.number);
     }
 
     /// Terminates it with a retryable error, unless it has been forwarded since.
     pub(crate) fn evict(&self) {
-        self.session.terminate_if(|current| {
-            current.is_evicted |=
-                current.number == self.number && current.generation == Some(self.generation);
-            current.is_evicted
+        self.session.terminate_if(Termination::Evicted, |current| {
+            current.number == self.number && current.generation == Some(self.generation)
         });
     }
 }
 
 impl SessionActivity {
     /// Terminates the session's transaction if it matches, and returns whether it did.
-    fn terminate_if(&self, is_target: impl FnOnce(&mut ActiveTransaction) -> bool) -> bool {
+    fn terminate_if(&self, reason: Termination, is_target: impl Fn(&ActiveTransaction) -> bool) -> bool {
         let mut current = self.current.lock();
-        let Some(current) = current.as_mut().and_then(|current| is_target(current).then_some(current)) else {
-            return false;
-        };
-        current.is_terminated = true;
+        let Some(current) = current.as_mut().filter(|current| is_target(current)) else { return false };
+        current.termination.get_or_insert(reason);
         self.interrupt.raise();
         true
     }
@@ -248,8 +249,7 @@ impl SessionRegistration {
         }
     }
 
-    pub fn listing(&self) -> TransactionListing {
-        let number = self.activity.current.lock().as_ref().map_or(0, |current| current.number);
+    pub fn listing(&self, number: u64) -> TransactionListing {
         TransactionListing { number, blocked_by: Some(Arc::clone(&self.activity.blocked_by)) }
     }
 
@@ -294,20 +294,18 @@ impl SessionRegistration {
         }
     }
 
-    /// Returns whether an operator terminated the current transaction.
-    pub fn is_terminated(&self) -> bool {
-        self.activity.current.lock().as_ref().is_some_and(|current| current.is_terminated)
+    /// Returns why the current transaction was terminated, if it was.
+    pub fn termination(&self) -> Option<Termination> {
+        self.activity.current.lock().as_ref()?.termination
     }
 
-    pub fn is_evicted(&self) -> bool {
-        self.activity.current.lock().as_ref().is_some_and(|current| current.is_evicted)
-    }
-
-    /// Records that the current transaction may keep a view of a replica. Its first view is the oldest.
-    pub fn set_local(&self, replica: &ReplicaState) {
-        if let Some(current) = self.activity.current.lock().as_mut() {
+    /// Records that the current transaction may keep a view of a replica, and returns its number. Its first view
+    /// is the oldest.
+    pub fn set_local(&self, replica: &ReplicaState) -> u64 {
+        self.activity.current.lock().as_mut().map_or(0, |current| {
             current.generation.get_or_insert_with(|| replica.generation());
-        }
+            current.number
+        })
     }
 
     /// Records that the current transaction continues on another member.
@@ -319,7 +317,7 @@ impl SessionRegistration {
     pub fn end(&self, transaction: bool) {
         let mut current = self.activity.current.lock();
         if let Some(ended) = current.take_if(|current| transaction || !current.is_explicit)
-            && ended.is_terminated
+            && ended.termination.is_some()
         {
             // The termination came too late and must not affect the next statement.
             self.activity.interrupt.clear();
@@ -401,8 +399,7 @@ impl SessionRegistry {
             metadata: metadata.cloned().unwrap_or_default(),
             parent_session: None,
             is_explicit,
-            is_terminated: false,
-            is_evicted: false,
+            termination: None,
             generation: None,
             changes: Vec::new(),
             history_end: None,
@@ -444,7 +441,7 @@ impl SessionRegistry {
         let holder = |session: Arc<SessionActivity>| {
             let principal = session.principal.lock().clone();
             let current = session.current.lock();
-            let current = current.as_ref().filter(|current| !current.is_terminated)?;
+            let current = current.as_ref().filter(|current| current.termination.is_none())?;
             Some(ViewHolder {
                 number: current.number,
                 database: Arc::clone(&current.database),
@@ -465,104 +462,6 @@ impl SessionRegistry {
         };
         self.sessions().iter().filter(|activity| is_busy(activity)).count()
     }
-
-    /// Returns a row per active transaction, oldest first. Empty `ids` selects all.
-    pub fn transactions(&self, ids: &[Value]) -> Vec<Row> {
-        let now = now_ns();
-        let row = |activity: &Arc<SessionActivity>| {
-            let current = activity.current.lock();
-            let current = current.as_ref()?;
-            let id = current.id();
-            let status = match activity.blocked_by.load(Ordering::Relaxed) {
-                _ if current.is_terminated => "Terminated".to_owned(),
-                0 => "Running".to_owned(),
-                holder => format!("Blocked by: [{}]", transaction_id(&current.database, holder)),
-            };
-            let is_requested = ids.is_empty()
-                || ids
-                    .iter()
-                    .any(|candidate| matches!(candidate, Value::String(candidate) if **candidate == id));
-            let in_seconds =
-                |ns: i128| ((ns / 1_000_000_000) as i64, (ns / 1_000_000 % 1_000) as u32 * 1_000_000);
-            let (seconds, nanoseconds) = in_seconds(current.started_ns);
-            let start = Value::DateTime(DateTime { seconds, nanoseconds, zone: Zone::Offset(0) }.into());
-            let (seconds, nanoseconds) = in_seconds((now - current.started_ns).max(0));
-            let elapsed = Duration { months: 0, days: 0, seconds, nanoseconds: nanoseconds as i32 };
-            let row = vec![
-                ("database", Value::from(&current.database)),
-                ("currentQueryId", Value::from(format!("{id}-query-{}", current.queries))),
-                ("transactionId", id.into()),
-                ("connectionId", connection_id(activity).into()),
-                ("clientAddress", client_address(activity).into()),
-                ("username", user(activity)),
-                ("currentQuery", redaction::redact_admitted(&current.query).into()),
-                ("startTime", to_text(&start).into()),
-                ("elapsedTime", Value::Duration(elapsed.into())),
-                ("status", status.into()),
-                ("metaData", Value::Map(Arc::clone(&current.metadata))),
-                ("outerTransactionId", "".into()),
-                ("parameters", Map::new().into()),
-            ];
-            is_requested.then_some(((current.started_ns, current.number), row))
-        };
-        self.sessions().iter().filter_map(row).collect::<BTreeMap<_, _>>().into_values().collect()
-    }
-
-    /// Logs the current statement of each session after a fatal signal. Skips what the crashed thread has locked.
-    pub(super) fn log_running(&self) {
-        const LOCK_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(100);
-        let Some(sessions) = self.open.try_lock_for(LOCK_TIMEOUT) else { return };
-        for session in sessions.values() {
-            if let Some(Some(current)) = session.current.try_lock_for(LOCK_TIMEOUT).as_deref() {
-                tracing::error!(
-                    transaction = current.id(),
-                    user = session.principal.try_lock_for(LOCK_TIMEOUT).as_deref().map(Principal::name),
-                    client = client_address(session),
-                    elapsed_ms = ((now_ns() - current.started_ns) / 1_000_000) as i64,
-                    query = redaction::redact_admitted(&current.query),
-                    "running at the time of the crash"
-                );
-            }
-        }
-    }
-
-    /// Returns a row for each session.
-    pub fn connections(&self) -> Vec<Row> {
-        let row = |activity: &Arc<SessionActivity>| {
-            vec![
-                ("connectionId", Value::from(connection_id(activity))),
-                ("connectMillis", Value::Integer((activity.connected_ns / 1_000_000) as i64)),
-                ("connector", if activity.info.peer.is_some() { "bolt" } else { "embedded" }.into()),
-                ("username", user(activity)),
-                ("userAgent", Value::from(&activity.info.user_agent)),
-                ("clientAddress", client_address(activity).into()),
-            ]
-        };
-        self.sessions().iter().map(row).collect()
-    }
-
-    /// Terminates transactions and returns a status row per id. Unauthorized ids are reported as not found.
-    pub fn terminate(&self, ids: &[Value], is_permitted: impl Fn(&str) -> bool) -> Vec<Row> {
-        let with_id = |session: Arc<SessionActivity>| {
-            let id = session.current.lock().as_ref()?.id();
-            Some((id, session))
-        };
-        let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
-        let terminate = |id: &Value| {
-            let Value::String(id) = id else { return (id.clone(), "A transaction id must be a string.") };
-            let is_target = |current: &mut ActiveTransaction| current.id() == id.as_ref();
-            let is_found = is_permitted(id)
-                && sessions.get(&**id).is_some_and(|activity| activity.terminate_if(is_target));
-            (
-                Value::String(Arc::clone(id)),
-                if is_found { "Transaction terminated." } else { "Transaction not found." },
-            )
-        };
-        let row = |(id, message): (Value, &'static str)| {
-            vec![("transactionId", id), ("username", Value::Null), ("message", message.into())]
-        };
-        ids.iter().map(terminate).map(row).collect()
-    }
 }
 
 /// Closes the connection of a session after [`CLOSE_GRACE`], unless another user has since logged in on it.
@@ -572,16 +471,4 @@ async fn close_later(session: Weak<SessionActivity>, revoked: Principal) {
         session.interrupt.raise();
         session.socket.iter().for_each(|socket| socket.slot.close());
     }
-}
-
-fn user(activity: &SessionActivity) -> Value {
-    activity.principal.lock().name().into()
-}
-
-fn connection_id(activity: &SessionActivity) -> String {
-    format!("bolt-{}", activity.connection)
-}
-
-fn client_address(activity: &SessionActivity) -> String {
-    activity.info.peer.map(|peer| peer.to_string()).unwrap_or_default()
 }
