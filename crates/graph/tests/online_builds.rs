@@ -26,7 +26,7 @@ fn create(id: u64, number: u64) -> Effect {
 
 /// Returns a follower's graph that has just applied a new index. None means a uniqueness constraint.
 fn populating(kind: Option<IndexKind>) -> Draft {
-    let mut draft = Draft::new(&View::default().with_deferred_builds());
+    let mut draft = Draft::new(&View::default().with_deferred_builds(false));
     for (kind, id) in [(TokenKind::Label, 0), (TokenKind::Label, 1), (TokenKind::PropertyKey, 0)] {
         draft.apply(&Effect::CreateToken { kind, id, name: id.to_string().into() }).unwrap();
     }

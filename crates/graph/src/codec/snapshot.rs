@@ -165,7 +165,7 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     read_snapshot_within(input, &|_| Ok(()))?.with_all_indexes(&|| Ok(()))
 }
 
-/// Like [`read_snapshot`], but leaves large indexes populating unless they belong to a constraint. Between steps,
+/// Like [`read_snapshot`], but leaves indexes populating unless they belong to a constraint. Between steps,
 /// `admit` gets a lower bound on the memory that is yet to be allocated.
 ///
 /// # Errors

@@ -83,10 +83,10 @@ impl View {
     }
 
     /// Returns this graph for a replica. Later effects leave large indexes populating, and the caller runs
-    /// their builds.
-    pub fn with_deferred_builds(&self) -> View {
+    /// their builds. While it `is_loading`, so do small ones, because a replay may make them too large to fit.
+    pub fn with_deferred_builds(&self, is_loading: bool) -> View {
         let mut graph = Graph::clone(self);
-        graph.builds.registry.get_or_insert_default();
+        graph.builds.defer(is_loading);
         View::from_graph(graph)
     }
 
@@ -101,7 +101,7 @@ impl View {
             drop(build.run_checked_round(&self, check)?);
             graph.finish_population(id);
         }
-        graph.builds.registry = None;
+        graph.builds = Default::default();
         Ok(View::from_graph(graph))
     }
 

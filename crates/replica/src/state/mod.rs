@@ -217,7 +217,7 @@ impl ReplicaState {
             memory: OnceLock::new(),
             generation: next_generation().into(),
             published: ArcSwap::from_pointee(Published {
-                view: View::default().with_deferred_builds(),
+                view: View::default().with_deferred_builds(false),
                 index: 0,
                 leader: None,
                 is_closed: false,

@@ -80,7 +80,7 @@ impl Machine {
     /// the writer has built.
     pub fn new(replica: Arc<ReplicaState>, verify: bool) -> Self {
         let state =
-            SnapshotState { view: View::default().with_deferred_builds(), ..SnapshotState::default() };
+            SnapshotState { view: View::default().with_deferred_builds(false), ..SnapshotState::default() };
         Self {
             replica,
             state,
@@ -117,7 +117,7 @@ impl Machine {
             self.replica
                 .history
                 .install(HistoryCheckpoint { last: Position::initial(&view), ..Default::default() });
-            (self.state.view, self.is_seeded) = (view.with_deferred_builds(), true);
+            (self.state.view, self.is_seeded) = (view.with_deferred_builds(false), true);
             self.publish();
         }
         self
@@ -336,11 +336,13 @@ impl StateMachine for Machine {
 
     fn begin_recovery(&mut self) {
         self.is_recovering = true;
+        self.state.view = self.state.view.with_deferred_builds(true);
     }
 
     fn finish_recovery(&mut self) -> io::Result<()> {
         self.finish_loading(Indexes::Required)?;
-        self.state.view = std::mem::take(&mut self.state.view).with_ready_indexes();
+        self.state.view =
+            std::mem::take(&mut self.state.view).with_ready_indexes().with_deferred_builds(false);
         self.is_recovering = false;
         self.publish();
         Ok(())
@@ -458,7 +460,7 @@ impl StateMachine for Machine {
             state.applied
         );
         self.state = SnapshotState {
-            view: state.view.with_ready_indexes().with_deferred_builds(),
+            view: state.view.with_ready_indexes().with_deferred_builds(self.is_recovering),
             applied: last,
             ..state
         };

@@ -32,11 +32,18 @@ pub(crate) struct SchemaBuilds {
     /// Builds across all versions, so that reapplying an effect reuses completed work. None if all builds run
     /// inline.
     pub(super) registry: Option<Arc<Mutex<Vec<Weak<SchemaBuild>>>>>,
+    /// Whether even small indexes are left populating, unless they belong to a constraint.
+    pub(super) is_loading: bool,
     /// The populating indexes of this version, by id.
     pub(super) populating: OrdMap<u32, Arc<SchemaBuild>>,
 }
 
 impl SchemaBuilds {
+    pub(super) fn defer(&mut self, is_loading: bool) {
+        self.registry.get_or_insert_default();
+        self.is_loading = is_loading;
+    }
+
     fn find_or_add(&self, target: BuildTarget) -> Option<Arc<SchemaBuild>> {
         let mut registry = lock(self.registry.as_ref()?);
         registry.retain(|build| build.strong_count() > 0);
@@ -189,7 +196,8 @@ impl Graph {
                 .try_fold(INLINE_BYTES_MAX, |budget, value| budget.checked_sub(property_bytes(value)))
                 .is_some()
         };
-        self.builds.registry.is_some() && (source.len() > INLINE_ENTITIES_MAX || !is_small())
+        let is_postponed = self.builds.is_loading && target.constraint.is_none();
+        self.builds.registry.is_some() && (is_postponed || source.len() > INLINE_ENTITIES_MAX || !is_small())
     }
 
     /// Adds a new index, and checks a new constraint. If that is deferred, [`Graph::validate`] must have checked it on the leader.
@@ -228,7 +236,7 @@ impl Graph {
         effect: &Effect,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<Result<(), ApplyError>, E> {
-        self.builds.registry.get_or_insert_default();
+        self.builds.defer(true);
         let mut loaded = self.change(effect);
         if let Some(build) = loaded.is_ok().then(|| self.build_for(effect)).flatten()
             && build.is_validation()
