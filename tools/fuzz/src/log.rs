@@ -10,7 +10,7 @@ use samyama_raft::disk::{Disk, DiskFile};
 use samyama_raft::log::{EntryKind, FlushCallback, Log, LogEntry, LogId, LogOptions, Vote, WriteProgress};
 
 const OWNER: [u8; 24] = [7; 24];
-const OPTIONS: LogOptions = LogOptions { segment_bytes: 2_048, sync: true, memory_bytes_max: 0 };
+const OPTIONS: LogOptions = LogOptions { segment_bytes: 2_048, is_elastic: false, sync: true, memory_bytes_max: 0 };
 
 /// The files of a valid log, in the order of their names.
 static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
@@ -24,7 +24,7 @@ static SAMPLE: LazyLock<Vec<(String, Vec<u8>)>> = LazyLock::new(|| {
         log.append(vec![entry], no_callback()).expect("the log is open");
         match number {
             4 => log.truncate_after(log.id_at(2)).expect("the log is open"),
-            7 => log.purge(LogId { leader, index: 1 }).expect("the log is open"),
+            7 => drop(log.purge(LogId { leader, index: 1 }).expect("the log is open")),
             9 => log.save_committed(id),
             _ => {}
         }
