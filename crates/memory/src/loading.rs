@@ -15,6 +15,8 @@ pub const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
 /// How long it takes for a graph to be freed, such as the one that a load replaces.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// A graph of small values takes this much more in memory than on disk.
+const MEMORY_PER_STORED_BYTE: u64 = 5;
 const MIB: u64 = 1 << 20;
 
 /// What a load still needs, in bytes.
@@ -24,6 +26,8 @@ pub enum Demand {
     Stored(u64),
     /// An estimate of what the next step takes briefly. Only the machine must have that much.
     Transient(u64),
+    /// Nothing: it has added a part that it could do without, which gets no allowance.
+    Optional,
     /// Nothing: the replica is about to be used.
     Final,
     /// Nothing: a replica that is already in use has caught up.
@@ -37,6 +41,8 @@ pub struct Load {
     allowance_bytes: u64,
     /// How far it may exceed it in the end.
     final_allowance_bytes: u64,
+    /// The estimated size of the databases that load after it at startup.
+    later_bytes: u64,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
@@ -70,6 +76,7 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             final_allowance_bytes: if was_serving { pool.thresholds.restart_allowance } else { 0 },
+            later_bytes: 0,
             others_bytes: pool.stored_bytes().into(),
             checks_if_alone: pool.load_checks.lock().0.into(),
             rejection: OnceLock::new(),
@@ -77,6 +84,12 @@ impl Load {
             is_open: AtomicBool::new(false),
             is_cancelled: AtomicBool::new(false),
         }
+    }
+
+    /// Makes [`Load::has_room`] leave memory at startup for databases of this size on disk.
+    #[must_use]
+    pub fn before(self, stored_bytes: u64) -> Self {
+        Self { later_bytes: stored_bytes.saturating_mul(MEMORY_PER_STORED_BYTE), ..self }
     }
 
     /// Starts again, after the previous state of the database was dropped.
@@ -103,7 +116,10 @@ impl Load {
 
     /// Like [`Load::admit`], for a part that the database can open without. Later checks may still succeed.
     pub fn has_room(&self, demand: Demand) -> bool {
-        matches!(self.find_shortage(demand), Ok(None))
+        let starves_others = self.later_bytes > 0
+            && !self.pool.is_started()
+            && self.pool.stored_bytes().saturating_add(self.later_bytes) > self.pool.thresholds.limit;
+        !starves_others && matches!(self.find_shortage(demand), Ok(None))
     }
 
     fn find_shortage(&self, demand: Demand) -> io::Result<Option<Shortage>> {
@@ -115,6 +131,7 @@ impl Load {
         let (remaining_bytes, allowance_bytes) = match demand {
             Demand::Stored(bytes) => (bytes, self.allowance_bytes),
             Demand::Transient(bytes) => (bytes, self.allowance_bytes.saturating_add(bytes)),
+            Demand::Optional => (0, 0),
             Demand::Final => (0, self.final_allowance_bytes),
             Demand::CaughtUp => (0, self.pool.thresholds.restart_allowance),
         };
@@ -129,7 +146,7 @@ impl Load {
             if Instant::now() >= deadline {
                 let message = format!(
                     "the database does not fit in memory: this node needs more than {} MiB, and {limit}. Add \
-                     memory, or stop another database. No data was lost",
+                     memory, stop another database, or drop one of its indexes. No data was lost",
                     total_bytes / MIB
                 );
                 let total_bytes = (is_alone && !self.is_open.load(Ordering::Relaxed)).then_some(total_bytes);

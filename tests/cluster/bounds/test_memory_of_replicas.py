@@ -88,7 +88,7 @@ def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
 
 
 @pytest.mark.parametrize(
-    "missed", [THREE_INDEXES, [GROW_LONG_TEXTS] * 10], ids=["indexes", "texts"]
+    "missed", [THREE_INDEXES, [GROW_LONG_TEXTS] * 16], ids=["indexes", "texts"]
 )
 def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[str]) -> None:
     raft = {"snapshot_log_bytes": 32 * MIB, "snapshot_log_percent": 10_000}
@@ -106,7 +106,8 @@ def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[s
             run(leader, query)
         follower.resume()
         wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
-        assert peak_bytes(follower) < 300 * MIB
+        # A load may take 220 MiB and the libraries 40. The batch that crosses that copies the index.
+        assert peak_bytes(follower) < (220 + 40 + 80) * MIB
 
 
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:

@@ -1,16 +1,12 @@
 //! The inverted index of one field: a persistent ordered set of blocks of postings.
 
-use std::collections::HashMap;
-
-use super::postings::{BlockWriter, Posting, PostingBlock, encode_positions, norm_of_length, term_prefix};
-use super::{Analyzer, texts};
+use super::Analyzer;
+use super::postings::{BlockWriter, Posting, PostingBlock, term_prefix};
+pub(crate) use super::vocabulary::LENGTH_TERM;
+use super::vocabulary::{ChunkedVec, Vocabulary};
 use crate::Value;
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::sorted_set::{Items, SortedSet};
-
-/// A sentinel term that no analyzer produces. Every indexed entity has it, with the field length as its only
-/// position.
-pub(crate) const LENGTH_TERM: &str = "";
 
 pub(crate) type Blocks<'a> = Items<'a, PostingBlock, 31>;
 
@@ -29,13 +25,6 @@ pub struct FieldStatistics {
     pub terms: u64,
 }
 
-/// Assigns ids to terms. Terms are user-controlled, so the map uses the collision-resistant default hasher.
-#[derive(Default)]
-struct Vocabulary {
-    numbers: HashMap<Box<str>, usize>,
-    terms: Vec<Box<str>>,
-}
-
 impl FieldStatistics {
     pub(crate) fn add(&mut self, length: u32, sign: i64) {
         self.entities = self.entities.wrapping_add_signed(sign * i64::from(length > 0));
@@ -43,68 +32,35 @@ impl FieldStatistics {
     }
 }
 
-impl Vocabulary {
-    fn number(&mut self, term: &str) -> u32 {
-        if let Some(number) = self.numbers.get(term) {
-            return *number as u32;
-        }
-        self.numbers.insert(term.into(), self.terms.len());
-        self.terms.push(term.into());
-        self.terms.len() as u32 - 1
-    }
-
-    /// Calls `visit` with the id, text, norm and encoded positions of each distinct term. Returns the field
-    /// length.
-    fn analyze(
-        &mut self,
-        analyzer: &Analyzer,
-        value: &Value,
-        mut visit: impl FnMut(usize, &[u8], u8, &[u8]),
-    ) -> u32 {
-        let (mut occurrences, mut first, mut encoded) = (Vec::new(), 0, Vec::new());
-        for text in texts(value) {
-            first += analyzer
-                .analyze(text, &mut |term, position| occurrences.push((self.number(term), first + position)));
-        }
-        let length = occurrences.len() as u32;
-        occurrences.push((self.number(LENGTH_TERM), length));
-        occurrences.sort_unstable();
-        for group in occurrences.chunk_by(|a, b| a.0 == b.0) {
-            encoded.clear();
-            encode_positions(group.iter().map(|(_, position)| *position), &mut encoded);
-            visit(
-                group[0].0 as usize,
-                self.terms[group[0].0 as usize].as_bytes(),
-                norm_of_length(length),
-                &encoded,
-            );
-        }
-        length
-    }
-}
-
 impl InvertedIndex {
-    /// Builds the index from text values in entity order.
-    pub(crate) fn build(analyzer: &'static Analyzer, values: impl Iterator<Item = (u64, Value)>) -> Self {
+    /// Builds the index from text values in entity order. It is incomplete once `proceed` returns false.
+    pub(crate) fn build(
+        analyzer: &'static Analyzer,
+        values: impl Iterator<Item = (u64, Value)>,
+        proceed: &dyn Fn() -> bool,
+    ) -> Self {
         let (mut vocabulary, mut statistics) = (Vocabulary::default(), FieldStatistics::default());
-        let (mut writers, mut blocks) = (Vec::new(), Vec::new());
+        let (mut writers, mut blocks) = (ChunkedVec::<BlockWriter>::default(), Vec::new());
         for (id, value) in values {
             let length = vocabulary.analyze(analyzer, &value, |number, term, norm, positions| {
-                writers.resize_with(writers.len().max(number + 1), BlockWriter::default);
-                if !writers[number].accepts(id) {
-                    blocks.extend(writers[number].finish(term, id - 1));
+                let writer = writers.get_mut(number);
+                if !writer.accepts(id) {
+                    blocks.extend(writer.finish(term, id - 1));
                 }
-                writers[number].push(id, norm, positions);
+                writer.push(id, norm, positions);
             });
             statistics.add(length, 1);
         }
-        drop(vocabulary.numbers);
         blocks.extend(
             writers
-                .into_iter()
-                .zip(vocabulary.terms)
+                .into_items()
+                .zip(vocabulary.into_terms())
+                .take_while(|_| proceed())
                 .filter_map(|(mut writer, term)| writer.finish(term.as_bytes(), u64::MAX)),
         );
+        if !proceed() {
+            blocks.clear();
+        }
         blocks.sort_unstable();
         let memory_bytes = blocks.iter().map(PostingBlock::memory_bytes).sum();
         Self { analyzer, blocks: SortedSet::from_sorted(blocks), statistics, memory_bytes }
@@ -191,11 +147,12 @@ mod tests {
 
     use super::*;
     use crate::fulltext::length_of_norm;
+    use crate::fulltext::postings::norm_of_length;
 
     #[test]
     fn incremental_updates_match_a_bulk_build() {
         let (analyzer, mut model) = (Analyzer::by_name_or_default("whitespace"), BTreeMap::new());
-        let mut index = InvertedIndex::build(analyzer, std::iter::empty());
+        let mut index = InvertedIndex::build(analyzer, std::iter::empty(), &|| true);
         for round in 0..3_000_u64 {
             let id = round * round % 701 * 15_000_000;
             let text = format!(
@@ -210,7 +167,12 @@ mod tests {
             }
         }
         assert!(
-            index == InvertedIndex::build(analyzer, model.iter().map(|(id, value)| (*id, value.clone())))
+            index
+                == InvertedIndex::build(
+                    analyzer,
+                    model.iter().map(|(id, value)| (*id, value.clone())),
+                    &|| true
+                )
         );
         model.iter().for_each(|(id, value)| index.update(*id, value, false));
         assert_eq!((index.memory_bytes, index.statistics), (0, FieldStatistics::default()));

@@ -8,6 +8,7 @@ pub(crate) mod inverted;
 mod languages;
 pub(crate) mod postings;
 mod tokenizer;
+mod vocabulary;
 
 use std::sync::Arc;
 

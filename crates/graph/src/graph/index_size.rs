@@ -21,7 +21,7 @@ const OCCURRENCE_BYTES: usize = 12;
 /// `TERM_LENGTH` bytes.
 const UNCOUNTED_BYTES_MAX: usize = 1_024;
 const TERM_LENGTH: usize = 7;
-/// Maximum distinct terms tracked while counting. Others count as new on every occurrence.
+/// Maximum distinct terms tracked while counting. Beyond that, counting starts over, so a term may count as new again.
 const COUNTED_TERMS_MAX: usize = 400_000;
 
 impl Graph {
@@ -149,12 +149,28 @@ fn field_bytes(analyzer: &str, values: impl Iterator<Item = Value>) -> usize {
         bytes += 2 * ENTRY_BYTES;
         for text in texts(&value) {
             analyzer.analyze(text, &mut |term, _| {
-                let hash = seen.hasher().hash_one(term);
-                let is_new =
-                    if seen.len() < COUNTED_TERMS_MAX { seen.insert(hash) } else { !seen.contains(&hash) };
+                if seen.len() == COUNTED_TERMS_MAX {
+                    seen.clear();
+                }
+                let is_new = seen.insert(seen.hasher().hash_one(term));
                 bytes += OCCURRENCE_BYTES + usize::from(is_new) * (TERM_BYTES + 3 * term.len());
             });
         }
     }
     bytes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_common_word_after_many_rare_ones_counts_once() {
+        let rare =
+            || (0..COUNTED_TERMS_MAX + 1).map(|number| number.to_string()).collect::<Vec<_>>().join(" ");
+        let bytes = |common: usize| {
+            field_bytes("whitespace", [rare(), "word ".repeat(common)].map(Value::from).into_iter())
+        };
+        assert_eq!(bytes(1_001) - bytes(1), 1_000 * OCCURRENCE_BYTES);
+    }
 }

@@ -174,7 +174,11 @@ impl Index {
                 let report = |done| report((field as f64 + done) / source.keys.len() as f64);
                 let values = source.scan(&report).map(|id| (id, source.properties.get(id, *key).to_value()));
                 let texts = values.filter(|(_, value)| fulltext::texts(value).next().is_some());
-                self.fields.push(InvertedIndex::build(Analyzer::by_name_or_default(analyzer), texts));
+                self.fields.push(InvertedIndex::build(
+                    Analyzer::by_name_or_default(analyzer),
+                    texts,
+                    &|| report(1.0),
+                ));
             }
         }
         if !self.definition.kind.is_ordered() {

@@ -1,11 +1,12 @@
 //! Populates the indexes of the published view in the background (decision 0915).
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use samyama_graph::{BuildRound, Draft, IndexId, SchemaBuild, View};
-use samyama_memory::{Consumer, MemoryPool, Reservation};
+use samyama_memory::MemoryPool;
 
+use super::index_admission::Admission;
 use super::{Published, ReplicaState, vector_builds};
 use crate::limits::{BUILD_POLL_INTERVAL, MEMORY_POLL_INTERVAL};
 
@@ -13,17 +14,21 @@ use crate::limits::{BUILD_POLL_INTERVAL, MEMORY_POLL_INTERVAL};
 const CONCURRENT_BUILDS_MAX: usize = 2;
 /// A build that does not converge yields to other builds.
 const ROUNDS_PER_TURN: usize = 4;
+/// A paused build waits this many times as long as it took to estimate its size.
+const PAUSE_PER_ESTIMATE: u32 = 10;
+const PAUSE_MAX: Duration = Duration::from_secs(30);
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 pub(super) struct Rounds {
-    /// Each token exists while a round for its index is queued or running. It is set while that waits for memory.
-    running: Vec<(IndexId, Weak<AtomicBool>)>,
+    /// Each token exists while a round for its index is queued, paused or running.
+    running: Vec<(IndexId, Weak<Arc<SchemaBuild>>)>,
 }
 
 impl Rounds {
     fn active_count(&self) -> usize {
         let tokens = self.running.iter().filter_map(|(_, token)| token.upgrade());
-        tokens.filter(|is_paused| !is_paused.load(Ordering::Relaxed)).count()
+        tokens.filter(|build| !build.is_paused()).count()
     }
 }
 
@@ -64,12 +69,12 @@ impl ReplicaState {
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {
             if rounds.active_count() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
-                let token = Arc::new(AtomicBool::new(false));
-                let (build, view, replica) = (Arc::clone(build), view.clone(), Arc::downgrade(self));
+                let (token, view, replica) =
+                    (Arc::new(Arc::clone(build)), view.clone(), Arc::downgrade(self));
                 rounds.running.push((id, Arc::downgrade(&token)));
                 let memory = self.memory.get().cloned();
                 self.host.spawn_background(Box::new(move || {
-                    admit_round(&build, view, memory.as_ref(), &token, &replica);
+                    admit_round(&token, view, memory.as_ref(), &replica);
                     drop(token);
                     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
                 }));
@@ -83,31 +88,40 @@ fn admit_round(
     build: &SchemaBuild,
     view: View,
     memory: Option<&Arc<MemoryPool>>,
-    is_paused: &AtomicBool,
     replica: &Weak<ReplicaState>,
 ) {
     let Some(memory) = memory else { return run_round(build, view, replica) };
-    let bytes = build.unreserved_size_bytes(&view);
-    let take = |bytes| {
-        let reservation = Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes);
-        reservation.map(Reservation::into_resizer).ok_or(())
-    };
-    if bytes == 0 || build.reserve(bytes, take).is_ok() {
+    let is_wanted = || build.is_scheduled() && replica.strong_count() > 0;
+    // Startup may have postponed it without measuring it, although it was online before.
+    let was_postponed = !memory.is_started() && !build.was_reset() && build.unique_index().is_none();
+    let mut admission =
+        Admission { build, memory, is_wanted: &is_wanted, estimate_factor: 1, may_ignore_estimate: false };
+    if admission.attempt(&view) {
         return run_round(build, view, replica);
     }
     drop(view);
-    tracing::warn!(
-        index = build.index().map(|index| &*index.name),
-        "an index does not fit in memory (limits.memory_bytes_max), so its build is paused on this node. Add \
-         memory, or drop the index"
-    );
-    is_paused.store(true, Ordering::Relaxed);
+    build.set_paused(true);
     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
-    // A statement that needs the index may build it first.
-    let is_waiting = || build.is_scheduled() && build.rounds() == 0 && replica.strong_count() > 0;
-    while is_waiting() && build.reserve(bytes, take).is_err() {
-        std::thread::sleep(MEMORY_POLL_INTERVAL);
+    while !memory.is_started() && is_wanted() {
+        std::thread::sleep(STARTUP_POLL_INTERVAL);
     }
+    admission.may_ignore_estimate = was_postponed;
+    for attempt in 0.. {
+        // Deletions shrink the index, so it is estimated again.
+        let (began, newest) = (Instant::now(), replica.upgrade().map(|replica| replica.published()));
+        if !is_wanted() || newest.is_none_or(|newest| admission.attempt(&newest.view)) {
+            break;
+        }
+        if attempt == 0 {
+            tracing::warn!(
+                index = build.index().map(|index| &*index.name),
+                "an index does not fit in memory (limits.memory_bytes_max), so its build is paused on this node. \
+                 Add memory, or drop the index"
+            );
+        }
+        std::thread::sleep((PAUSE_PER_ESTIMATE * began.elapsed()).clamp(MEMORY_POLL_INTERVAL, PAUSE_MAX));
+    }
+    build.set_paused(false);
 }
 
 fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {

@@ -188,7 +188,7 @@ fn respond(
         // The client's next statement should find its new indexes online. They are committed, so a timeout only ends the wait.
         let (builds, clock) = (std::mem::take(&mut result.builds), Arc::clone(host));
         host.spawn(Box::pin(async move {
-            while builds.iter().any(|build| build.is_scheduled())
+            while builds.iter().any(|build| build.is_scheduled() && !build.is_paused())
                 && abort_reason(&waiter.job, &*clock).is_none()
             {
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use samyama_base::allocator::untracked;
 use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
-use samyama_memory::Consumer;
+use samyama_memory::{Consumer, Reservation};
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
@@ -39,7 +39,7 @@ pub fn recheck_index_memory(
         memory.check_growth(Growth { graph, statement_bytes: bytes, next_bytes: bytes })?;
     }
     match created {
-        Some(build) => reserve(&build, bytes, memory),
+        Some(build) => admit(&build, bytes, memory),
         None => reserve_for_builds(&graph.affected_builds(effect), graph, effect, memory),
     }
 }
@@ -49,8 +49,8 @@ fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
     graph.index_growth_bytes(effect).saturating_sub(freed_bytes)
 }
 
-fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
-    build.reserve(bytes, |bytes| Ok(memory.reserve(Consumer::IndexBuild, bytes)?.into_resizer()))
+fn admit(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
+    build.admit(bytes, |bytes| memory.reserve(Consumer::IndexBuild, bytes).map(Reservation::into_resizer))
 }
 
 /// Reserves the memory that an effect will need in the populating indexes it affects.
@@ -61,9 +61,10 @@ fn reserve_for_builds(
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
     // The estimate covers all indexes, so attach it to a large, slow build.
-    let slowest =
-        affected.iter().max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
-    slowest.map_or(Ok(()), |build| reserve(build, net_growth_bytes(graph, effect), memory))
+    let admitted = affected.iter().filter(|build| build.is_admitted());
+    let slowest = admitted.max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
+    let take = |bytes| memory.reserve(Consumer::IndexBuild, bytes).map(Reservation::into_resizer);
+    slowest.map_or(Ok(()), |build| build.reserve(net_growth_bytes(graph, effect), take))
 }
 
 impl Context<'_> {
@@ -74,7 +75,7 @@ impl Context<'_> {
             self.await_content(&build, |error| errors::from_apply_error(self.graph(), effect, error))?;
         } else if let (Some(memory), Some(budget)) = (&self.caller.resources.memory, &mut self.memory.budget)
         {
-            reserve(&build, budget.release_growth(), memory)?;
+            admit(&build, budget.release_growth(), memory)?;
         }
         self.statement.builds.push(build);
         Ok(())
@@ -126,10 +127,21 @@ impl Context<'_> {
     /// Waits until the index can be installed cheaply in the statement's graph.
     fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
+        let mut _reservation = None;
         // This statement may become its builder. Writes need the index of a constraint, whatever it takes.
         if let Some(memory) = self.caller.resources.memory.as_ref().filter(|_| build.unique_index().is_none())
         {
-            reserve(build, build.unreserved_size_bytes(self.graph()), memory)?;
+            // The background build decides for the newest graph. This statement's may be far smaller.
+            while build.is_scheduled() && !build.is_admitted() {
+                if build.is_paused() {
+                    return Err(memory.rejection());
+                }
+                self.wait_limits().wait(POLL_INTERVAL)?;
+            }
+            // The newest graph no longer has this build, so each version pays for its own.
+            if !build.is_admitted() && !build.is_caught_up(self.graph()) {
+                _reservation = Some(memory.reserve(Consumer::IndexBuild, build.size_bytes(self.graph()))?);
+            }
         }
         self.await_content(build, |error| ExecError::internal(error.to_string()))
     }

@@ -35,6 +35,8 @@ pub struct SchemaBuild {
     /// The transaction number at which it caught up.
     pub(super) ready_at: OnceLock<u64>,
     is_scheduled: AtomicBool,
+    is_paused: AtomicBool,
+    was_reset: AtomicBool,
     reservations: Mutex<Reservations>,
     unreserved_bytes: AtomicUsize,
 }
@@ -45,6 +47,8 @@ struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
     current: Vec<ReservedMemory>,
     later: Vec<ReservedMemory>,
+    /// Whether the memory for the whole index was reserved. Until then, the entries of writes are part of that.
+    is_admitted: bool,
 }
 
 impl Reservations {
@@ -97,6 +101,8 @@ impl SchemaBuild {
             percent,
             ready_at,
             is_scheduled,
+            is_paused: AtomicBool::new(false),
+            was_reset: AtomicBool::new(false),
             reservations,
             unreserved_bytes,
         }
@@ -174,7 +180,7 @@ impl SchemaBuild {
     ) -> Result<BuildRound, ApplyError> {
         let is_shared = std::ptr::eq(slot, &self.shared);
         if is_shared {
-            let Reservations { current, later } = &mut *lock(&self.reservations);
+            let Reservations { current, later, .. } = &mut *lock(&self.reservations);
             current.append(later);
         }
         let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
@@ -246,6 +252,29 @@ impl SchemaBuild {
         self.is_scheduled.store(is_scheduled, Ordering::Release);
     }
 
+    /// Returns whether it waits for the memory of its first round.
+    pub fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed)
+    }
+
+    pub fn set_paused(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+    }
+
+    /// Returns whether it may run. A follower has yet to reserve its memory.
+    pub fn is_admitted(&self) -> bool {
+        lock(&self.reservations).is_admitted
+    }
+
+    /// Reserves the memory for the whole index. See [`SchemaBuild::reserve`].
+    pub fn admit<E>(
+        &self,
+        bytes: usize,
+        take: impl FnOnce(usize) -> Result<ReservedMemory, E>,
+    ) -> Result<(), E> {
+        self.reserve(bytes, take).map(|()| lock(&self.reservations).is_admitted = true)
+    }
+
     /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
     pub fn reserve<E>(
         &self,
@@ -261,20 +290,22 @@ impl SchemaBuild {
         Ok(())
     }
 
-    /// Estimates the size of its index if nothing is reserved or built yet, as on a follower. It visits the entities.
-    pub fn unreserved_size_bytes(&self, graph: &Graph) -> usize {
-        let is_reserved =
-            |Reservations { current, later }: &Reservations| !(current.is_empty() && later.is_empty());
-        let is_new = self.rounds() == 0 && !is_reserved(&lock(&self.reservations));
+    /// Estimates the size of its index. It visits the entities.
+    pub fn size_bytes(&self, graph: &Graph) -> usize {
         // The peak of a build is twice its result.
-        self.index().filter(|_| is_new).map_or(0, |index| graph.build_bytes(index) / 2)
+        self.index().map_or(0, |index| graph.build_bytes(index) / 2)
     }
 
     /// Frees what it has built. It must be neither ready nor running.
     pub fn reset(&self) {
+        self.was_reset.store(true, Ordering::Relaxed);
         drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
         self.rounds.store(0, Ordering::Relaxed);
         self.percent.store(0, Ordering::Relaxed);
+    }
+
+    pub fn was_reset(&self) -> bool {
+        self.was_reset.load(Ordering::Relaxed)
     }
 
     pub fn release_memory(&self) {
