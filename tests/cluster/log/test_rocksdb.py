@@ -1,4 +1,4 @@
-"""The log in RocksDB. These tests need an engine that was built with it: ``make long NAME=rocksdb``."""
+"""The log in RocksDB. These tests need an engine that was built with it: ``make test-rocksdb``."""
 
 from __future__ import annotations
 
@@ -24,7 +24,6 @@ pytestmark = [
 ]
 
 ROCKSDB = {"storage": {"log": "rocksdb"}}
-KILLS = 200
 
 
 def numbers(cluster: Cluster) -> list[int]:
@@ -33,8 +32,9 @@ def numbers(cluster: Cluster) -> list[int]:
     return sorted(result)
 
 
-def test_killed_nodes_keep_every_acknowledged_write() -> None:
-    """Nodes are killed while there are writes, and snapshots and purges."""
+@pytest.mark.parametrize("kills", [9, pytest.param(200, marks=pytest.mark.long)])
+def test_killed_leaders_keep_every_acknowledged_write(kills: int) -> None:
+    """Leaders are killed while there are writes, and snapshots and purges."""
     settings = ROCKSDB | {"raft": {"snapshot_log_entries": 60, "snapshot_log_percent": 0}}
     with Cluster(3, settings=settings) as cluster:
         acknowledged: list[int] = []
@@ -58,16 +58,16 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
         with ThreadPoolExecutor(1) as threads:
             write_future = threads.submit(keep_writing)
             try:
-                for kill in range(KILLS):
-                    node = cluster.nodes[kill % 3]
-                    node.kill()
+                for _ in range(kills):
+                    (node := cluster.leader()).kill()
+                    before = len(acknowledged)
+                    wait_until("writes to resume", lambda n=before: len(acknowledged) > n + 20, 60)
                     node.start()
                     node.wait_ready()
             finally:
                 stop.set()
             write_future.result()
         cluster.wait_converged()
-        assert len(acknowledged) > KILLS
         assert set(acknowledged) <= set(numbers(cluster))
 
 

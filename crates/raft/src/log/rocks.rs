@@ -122,7 +122,7 @@ impl RocksLog {
         }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
         let db = Db::open_cf(&options(), path, &families).map_err(rocks_error)?;
-        let (sync_marker, synced) = SyncMarker::open(path)?;
+        let (sync_marker, synced) = SyncMarker::open(&directory)?;
         let batches = db.get("batches").map_err(rocks_error)?;
         let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(rocks_error)?;
         if batches < synced || is_missing_group(&db)? {

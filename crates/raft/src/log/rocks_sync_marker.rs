@@ -10,8 +10,8 @@
 use std::fs::File;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
-use std::path::Path;
 
+use samyama_base::directory::Directory;
 use samyama_bytes::{ReadBytes, WriteBytes};
 
 use crate::disk::real::check_not_deleted;
@@ -23,8 +23,8 @@ pub(super) struct SyncMarker(File);
 
 impl SyncMarker {
     /// Opens or creates the file. Also returns the sequence number in it, or 0 if it was never written completely.
-    pub(super) fn open(directory: &Path) -> io::Result<(SyncMarker, u64)> {
-        let mut file = samyama_base::directory::Directory::create(directory)?.open_or_create(NAME)?;
+    pub(super) fn open(directory: &Directory) -> io::Result<(SyncMarker, u64)> {
+        let mut file = directory.open_or_create(NAME)?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());
