@@ -121,6 +121,8 @@ pub struct Cluster {
     pub members: Vec<Member>,
     /// HTTP addresses of members of the cluster that this node joins. Python asks them for `id`.
     pub join: Vec<String>,
+    /// Python has already applied this to `id` and the node id.
+    pub rejoin: Vec<String>,
     /// The cluster that this node joins. Empty if it joins none, or if the data directory names the cluster
     /// already.
     pub id: String,
@@ -393,6 +395,7 @@ impl Config {
             ));
         }
         Ok(samyama_raft::NodeConfig {
+            version: Default::default(),
             node_id: self.node.id,
             listen: self.listen.peer.clone(),
             members,

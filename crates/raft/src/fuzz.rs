@@ -10,7 +10,8 @@ use crate::GroupId;
 use crate::consensus::convert::decode_membership;
 use crate::consensus::snapshot_header::{SnapshotHeader, read_header, write_header};
 use crate::messages::{Request, Response};
-use crate::network::frame::{FrameKind, put_frame, read_frame};
+use crate::network::frame::{Frame, FrameKind, put_frame, read_frame};
+use crate::version::FIRST_VERSION;
 
 /// Reads frames, and the message in each.
 pub fn peer_frames(mut bytes: &[u8]) {
@@ -28,12 +29,10 @@ pub fn peer_frames(mut bytes: &[u8]) {
 /// Returns a message in a frame.
 pub fn framed(body: &Bytes, is_response: bool) -> Vec<u8> {
     let mut out = BytesMut::new();
+    let kind = if is_response { FrameKind::Response } else { FrameKind::Request };
     put_frame(
         &mut out,
-        GroupId(0),
-        if is_response { FrameKind::Response } else { FrameKind::Request },
-        1,
-        body,
+        &Frame { group: GroupId(0), kind, version: FIRST_VERSION, request: 1, body: body.clone() },
     );
     out.to_vec()
 }

@@ -80,7 +80,7 @@ mod tests {
         let known_peers = Arc::new(KnownPeers::load(None).unwrap());
         let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
         let secrets = Secrets::new(&["secret"], false);
-        Credentials { cluster_membership, secrets, tls: None }
+        Credentials { cluster_membership, secrets, tls: None, version: Arc::default() }
     }
 
     const TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,10 +9,6 @@
 //! could help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of
 //! all known peers. The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks
 //! a directory that has replaced a lost one, or was rolled back.
-//!
-//! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any file in
-//! it must raise it. A directory that the program cannot read is then rejected here, before anything else in
-//! it is read.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -197,6 +193,7 @@ pub(crate) fn scrub_metadata(disk: &dyn Disk) -> io::Result<()> {
         ("PROMISES", false),
         ("GENERATIONS", false),
         ("CLOCK", false),
+        (crate::version::FILE, false),
     ] {
         let is_intact = match names.iter().any(|listed| listed == name) {
             true => verify_checksum(&read_file(disk, name)?).is_some(),
@@ -355,6 +352,15 @@ impl KnownPeers {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Writes the file again if it was deleted.
+    pub(crate) fn restore_file(&self) -> io::Result<()> {
+        if self.is_empty() || self.require_file().is_ok() {
+            return Ok(());
+        }
+        tracing::warn!("the file PEERS was deleted: writing it again");
+        self.create()
     }
 
     /// Writes the file, even if no peers are known.

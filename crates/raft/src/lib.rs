@@ -45,6 +45,7 @@ mod startup;
 mod state_machine;
 mod threads;
 pub mod types;
+pub mod version;
 
 pub use config::{LogStore, NodeConfig};
 pub use consensus::snapshots::FAILED_VERIFICATION;

@@ -38,7 +38,7 @@ pub(crate) struct ClusterMembership {
     /// The identity of this node.
     me: Identity,
     /// The peers seen so far.
-    known_peers: Arc<KnownPeers>,
+    pub(crate) known_peers: Arc<KnownPeers>,
     /// Whether a removed member can rejoin with the same id.
     may_rejoin: bool,
     state: Mutex<MembershipTable>,

@@ -208,6 +208,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let metrics = DiskMetrics::default();
     let directory = lock.as_ref().map(|lock| Arc::clone(&lock.directory));
     let disks = directory.as_ref().map(|directory| open_disks(directory, &metrics)).transpose()?;
+    disks.iter().try_for_each(|disks| config.version.open(&disks.root))?;
     let incarnation = rand::random::<u64>() | 1;
     let identity = match &disks {
         Some(disks) => Identity::load_or_create(disks, &config, incarnation)?,
@@ -225,8 +226,12 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
     let reload_task = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
-    let credentials =
-        Credentials { cluster_membership: Arc::clone(&cluster_membership), secrets, tls: config.tls.clone() };
+    let credentials = Credentials {
+        cluster_membership: Arc::clone(&cluster_membership),
+        secrets,
+        tls: config.tls.clone(),
+        version: Arc::clone(&config.version),
+    };
     let dial = (!config.is_offline).then(|| config.dial.clone());
     let transport = TcpTransport::new(credentials.clone(), dial, &config.members, timeout);
     let transport = Arc::new(transport);

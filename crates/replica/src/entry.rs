@@ -9,6 +9,7 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, put_checksum, verify_checksum};
 use samyama_graph::Effect;
+use samyama_raft::version::{ClusterVersion, Revisions};
 use samyama_raft::{Leadership, LogIndex};
 
 use crate::history::anomalies::Anomalies;
@@ -18,7 +19,7 @@ use crate::keys::KeyRecord;
 use crate::limits::{PART_BYTES_MAX, TRANSACTION_BYTES_MAX};
 
 const MAGIC: &[u8; 4] = b"SMYE";
-const VERSION: u8 = 5;
+const REVISIONS: Revisions = Revisions(&[(1, 5)]);
 const HEADER_BYTES: usize = 56;
 const CRC_BYTES: usize = 4;
 /// The number of effects, and the lengths of the effects, the keys and the description.
@@ -58,8 +59,9 @@ pub enum EntryError {
     #[error("it is corrupt: {0}")]
     Corrupt(String),
     #[error(
-        "it has version {0}, this program reads {VERSION}: it was written by a newer release, or before the \
-         first release"
+        "it has version {0}, this program reads {newest}: it was written by a newer release, or before the \
+         first release",
+        newest = REVISIONS.newest()
     )]
     Version(u8),
 }
@@ -83,13 +85,14 @@ pub fn payload_checksum(payload: &[u8]) -> u32 {
 #[derive(Debug)]
 pub struct EntryBuilder {
     header: EntryHeader,
+    revision: u8,
     bytes: Vec<u8>,
 }
 
 impl EntryBuilder {
-    pub fn new(epoch: WriterEpoch, first: u64) -> Self {
+    pub fn new(epoch: WriterEpoch, first: u64, version: ClusterVersion) -> Self {
         let header = EntryHeader { epoch, first, count: 0, has_keys: false, parts: 1 };
-        Self { header, bytes: vec![0; HEADER_BYTES] }
+        Self { header, revision: REVISIONS.at(version), bytes: vec![0; HEADER_BYTES] }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -147,31 +150,31 @@ impl EntryBuilder {
         self.header.parts = body.div_ceil(PART_BYTES_MAX) as u32;
         let header = self.header;
         if header.parts == 1 {
-            return (header, vec![seal(self.bytes, &header, 0)]);
+            return (header, vec![seal(self.bytes, self.revision, &header, 0)]);
         }
         let chunks = self.bytes[HEADER_BYTES..].chunks(PART_BYTES_MAX).zip(0..);
         let part = |(chunk, part): (&[u8], u32)| {
             let mut bytes = Vec::with_capacity(HEADER_BYTES + chunk.len() + CRC_BYTES);
             bytes.resize(HEADER_BYTES, 0);
             bytes.extend_from_slice(chunk);
-            seal(bytes, &header, part)
+            seal(bytes, self.revision, &header, part)
         };
         (header, chunks.map(part).collect())
     }
 }
 
 /// Returns a part that is never the next one of an entry, and so makes all members drop the parts that they hold.
-pub(crate) fn stray_part(epoch: WriterEpoch, first: u64) -> Bytes {
+pub(crate) fn stray_part(epoch: WriterEpoch, first: u64, version: ClusterVersion) -> Bytes {
     let header = EntryHeader { epoch, first, count: u32::MAX, has_keys: false, parts: 2 };
-    seal(vec![0; HEADER_BYTES + 1], &header, 1)
+    seal(vec![0; HEADER_BYTES + 1], REVISIONS.at(version), &header, 1)
 }
 
 /// Fills in the header reserved at the start of `bytes` and appends the CRC.
-fn seal(mut bytes: Vec<u8>, entry: &EntryHeader, part: u32) -> Bytes {
+fn seal(mut bytes: Vec<u8>, revision: u8, entry: &EntryHeader, part: u32) -> Bytes {
     let body = (bytes.len() - HEADER_BYTES) as u32;
     let mut header = &mut bytes[..HEADER_BYTES];
     header.put_slice(MAGIC);
-    header.put_slice(&[VERSION, if entry.has_keys { HAS_KEYS } else { 0 }, 0, 0]);
+    header.put_slice(&[revision, if entry.has_keys { HAS_KEYS } else { 0 }, 0, 0]);
     header.put_borsh(&(entry.epoch, entry.first, entry.count, body, part, entry.parts));
     put_checksum(&mut bytes);
     Bytes::from(bytes)
@@ -194,7 +197,7 @@ impl Entry {
         if &payload[..4] != MAGIC {
             return Err(corrupt("it does not begin with SMYE"));
         }
-        if payload[4] != VERSION {
+        if !REVISIONS.contains(payload[4]) {
             return Err(EntryError::Version(payload[4]));
         }
         let content = verify_checksum(payload).ok_or_else(|| corrupt("CRC mismatch"))?;

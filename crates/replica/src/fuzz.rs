@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use samyama_graph::{Draft, Effect, View};
 use samyama_raft::Leadership;
+use samyama_raft::version::FIRST_VERSION;
 
 use crate::engine::WriteResult;
 use crate::entry::{BodyReader, Entry, EntryBuilder, EntryItem, WriterEpoch};
@@ -72,8 +73,11 @@ fn key_record() -> KeyRecord {
 
 /// Returns a valid log entry with these effects and with keys. Returns None if they are too large.
 pub fn sample_entry(effects: &[Effect]) -> Option<Vec<u8>> {
-    let mut builder =
-        EntryBuilder::new(WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 }, 1);
+    let mut builder = EntryBuilder::new(
+        WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 },
+        1,
+        FIRST_VERSION,
+    );
     let mut draft = Draft::default();
     draft.enable_undo_log(usize::MAX, samyama_graph::encode_effect);
     effects.iter().for_each(|effect| drop(draft.apply(effect)));
@@ -89,6 +93,6 @@ pub fn sample_snapshot(view: View) -> Option<Vec<u8>> {
     keys.record(key_record(), 1, 1);
     let history = HistoryCheckpoint { last: Position::initial(&view), ..Default::default() };
     let state = SnapshotState { view, ..SnapshotState::default() };
-    snapshot::write(&Content { state, keys, history }, &mut bytes).ok()?;
+    snapshot::write(&Content { state, keys, history }, FIRST_VERSION, &mut bytes).ok()?;
     Some(bytes)
 }

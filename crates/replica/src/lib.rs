@@ -16,6 +16,8 @@
 pub mod catalog;
 mod commit_memory;
 pub mod consensus;
+#[cfg(test)]
+mod encoding_tests;
 pub mod engine;
 pub mod entities;
 mod entry;

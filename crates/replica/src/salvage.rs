@@ -6,6 +6,7 @@ use bytes::Bytes;
 use samyama_base::clock::{microseconds, now_ns};
 use samyama_graph::{Draft, Effect, View};
 use samyama_raft::log::LogId;
+use samyama_raft::version::FIRST_VERSION;
 
 use crate::entry::{EntryBuilder, WriterEpoch};
 use crate::history::changes::CaptureMode;
@@ -22,7 +23,7 @@ pub fn encode_transaction(view: &View, id: LogId, effects: &[Effect]) -> io::Res
     let description =
         Description::new(&draft, microseconds(now_ns()), &origin, CaptureMode::Off, &mut |_| true);
     let epoch = WriterEpoch { leader: id.leader, opened_at: id.index.saturating_sub(1) };
-    let mut builder = EntryBuilder::new(epoch, view.transaction_number() + 1);
+    let mut builder = EntryBuilder::new(epoch, view.transaction_number() + 1, FIRST_VERSION);
     match builder.push(effects, None, &description).map(|()| builder.finish().1).as_deref() {
         Ok([payload]) => Ok(payload.clone()),
         _ => Err(io::Error::other("the transaction does not fit in one log entry")),

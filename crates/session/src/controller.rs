@@ -1,6 +1,7 @@
 //! Internal commands issued by the leader of `system`. Their procedures are in
 //! `python/samyama/_engine/admin/bootstrap.py`.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -8,6 +9,8 @@ use samyama_base::clock::now_ns;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, SecurityContext};
 use samyama_graph::Value;
+use samyama_raft::MemberId;
+use samyama_raft::version::{ClusterVersion, FIRST_VERSION, NEWEST_VERSION};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::engine::{Program, Statement};
 use samyama_replica::keys::TransactionKeys;
@@ -35,12 +38,9 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
             && let replicated = replicated_seeds(&node_context).await
             && !(replicated.is_empty() && node_context.catalog().is_placed_on(&raft.status().members))
         {
-            let done = run_command(
-                &node_context,
-                "admin.reconcile",
-                vec![seed.clone().map_or(Value::Null, Value::from), replicated.into()],
-            )
-            .await;
+            let seed = seed.clone().map_or(Value::Null, Value::from);
+            let arguments = vec![seed, replicated.into(), initial_version(&node_context).await];
+            let done = run_command(&node_context, "admin.reconcile", arguments).await;
             if let Err(reason) = done
                 && let Some(suppressed) = warnings.due()
             {
@@ -51,6 +51,31 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
             return;
         }
     }
+}
+
+/// Returns the newest version that each member supports, or None for one that does not respond.
+pub(crate) async fn supported_versions(
+    node_context: &NodeContext,
+) -> BTreeMap<MemberId, Option<ClusterVersion>> {
+    let members = node_context.system().raft.status().members;
+    let mut versions: BTreeMap<_, _> = members.iter().map(|member| (member.id, None)).collect();
+    if let Some(replicas) = node_context.replicas() {
+        let reports = replicas.fetch_reports().await;
+        versions
+            .iter_mut()
+            .for_each(|(id, version)| *version = reports.0.get(id).map(|report| report.newest_version));
+    }
+    versions.insert(node_context.settings.node, Some(NEWEST_VERSION));
+    versions
+}
+
+/// Returns the newest version that all members of a new cluster support, and null for an existing one.
+async fn initial_version(node_context: &NodeContext) -> Value {
+    if node_context.catalog().is_initialized() {
+        return Value::Null;
+    }
+    let common = supported_versions(node_context).await.into_values().min().flatten();
+    Value::Integer(common.unwrap_or(FIRST_VERSION).into())
 }
 
 /// Returns the groups whose seeds have reached a quorum of their primaries, unless the catalog already says so.

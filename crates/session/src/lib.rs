@@ -25,3 +25,4 @@ pub mod security;
 pub mod shares;
 mod sources;
 mod spill;
+pub mod upgrade;

@@ -167,6 +167,7 @@ impl Cluster {
         let mut members = self.addresses.clone();
         members.retain(|other, _| if self.is_spare(id) { *other == id } else { !self.is_spare(*other) });
         NodeConfig {
+            version: Default::default(),
             node_id: id,
             listen: String::new(),
             members,
@@ -267,7 +268,10 @@ impl Cluster {
             process: Arc::clone(process),
             overrun_probability: self.setup.overrun_probability,
         });
-        let replica = ReplicaState::with_host(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
+        let replica = ReplicaState::with_host(
+            Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>,
+            Default::default(),
+        );
         replica.history.configure(HistoryLimits::of_size(self.setup.history_bytes_max()));
         replica.set_write_options_source(|| WriteOptions {
             is_read_only: false,

@@ -25,6 +25,7 @@ from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import DatabaseState, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
 from samyama._ops.cluster.state import ClusterState, NodeResponse, fetch_state
+from samyama._ops.cluster.upgrade import finalize
 from samyama._ops.cluster.verification import VerifyResult, scrub, verify
 from samyama.errors import Rejected, Unreachable
 
@@ -69,6 +70,7 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
         console = _console()
         _print_replicas(console, state, database)
         _print_databases(console, state)
+        _print_versions(console, state)
         _print_findings(console, findings)
     sys.exit(Exit.OK if is_healthy(findings) else Exit.FAILED)
 
@@ -188,6 +190,29 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     sys.exit(Exit.FAILED)
 
 
+@command.command("finalize")
+@cluster_options
+@click.option("--timeout-s", default=60.0, show_default=True, help="How long to wait.")
+@json_option
+def finalize_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
+    """Finish a rolling upgrade. This cannot be undone.
+
+    Until then, upgraded nodes write the previous formats, and can be rolled back. Every member must be running
+    the new release.
+
+    \b
+    Example: samyama cluster finalize 10.0.0.1:7474
+    """
+    previous = _state(addresses).version
+    version = finalize(http_addresses(addresses), current_login(), timeout_s)
+    if as_json:
+        echo_json({"cluster_version": version, "previous_version": previous})
+    elif version == previous:
+        echo(f"the cluster already has version {version}")
+    else:
+        echo(f"the cluster version was raised from {previous} to {version}")
+
+
 @command.command("verify")
 @cluster_options
 @click.option(
@@ -292,6 +317,8 @@ def _console() -> Console:
 def _to_json(state: ClusterState, database: DatabaseState) -> dict[str, Any]:
     return {
         "cluster_id": state.newest.cluster_id if state.newest else None,
+        "cluster_version": state.version,
+        "can_finalize": state.can_finalize,
         "database": database.name,
         "leader": database.leader,
         "term": database.newest.term if database.newest else None,
@@ -343,6 +370,16 @@ def _print_databases(console: Console, state: ClusterState) -> None:
         table.add_row(database.name, label, on, *(f"{number:,}" for number in numbers))
     console.print()
     console.print(table)
+
+
+def _print_versions(console: Console, state: ClusterState) -> None:
+    """Show the cluster version and, during an upgrade, what each node supports."""
+    text = f"cluster version {state.version}"
+    if any(status.cluster_version_max != state.version for status in state.statuses):
+        supported = (f"{node.cluster_version_max} on node {node.id}" for node in state.statuses)
+        text += f", not finalized; the newest supported is {', '.join(supported)}"
+    console.print()
+    console.print(Text(text))
 
 
 def _cells(response: NodeResponse, database: DatabaseState) -> list[Text | str]:

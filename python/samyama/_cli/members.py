@@ -23,6 +23,7 @@ from samyama._ops.cluster.change import (
     OnProgress,
     Progress,
     add_member,
+    predecessor,
     remove_member,
 )
 from samyama.errors import Unavailable
@@ -62,22 +63,29 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
 
 
 @click.command()
-@click.argument("old", type=int, metavar="OLD")
-@click.argument("new", metavar="NEW")
+@click.argument("first", metavar="[OLD] NEW")
 @_options
-def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
+def replace(first: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Replace a member with a new node.
 
-    Adds NEW as `add` does, then moves the databases off member OLD and removes it. OLD may be down.
+    Adds NEW as `add` does, then moves the databases off member OLD and removes it. OLD may be down. It
+    defaults to the member whose peer address NEW has taken over.
 
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
+    old, new = None, first
+    if first.isdecimal():
+        if not addresses:
+            raise click.UsageError("NEW, the HTTP address of the new node, is missing")
+        old, new, addresses = int(first), addresses[0], addresses[1:]
     check_ca(new)
     with _progress() as on_progress:
         members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
+        old = predecessor(members, new) if old is None else old
         node = add_member(members, new, instead_of=old)
-    _report(members, f"node {node.id} is a voting member; node {old} was removed")
+    removed = "" if old is None else f"; node {old} was removed"
+    _report(members, f"node {node.id} is a voting member{removed}")
 
 
 @click.command()

@@ -29,7 +29,7 @@ from samyama._engine.node import start_node
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
-from samyama._ops.cluster.joining import check_bootstrap, resolve_join
+from samyama._ops.cluster.joining import check_bootstrap, resolve_join, resolve_rejoin
 
 __all__ = ["command"]
 
@@ -116,7 +116,7 @@ def command(
         "cluster.join": list(join) or None,
         "security.initial_password_file": initial_password_file,
     }
-    settings = resolve_join(load(config_file, flags=flags).settings)
+    settings = resolve_join(resolve_rejoin(load(config_file, flags=flags).settings))
     settings = with_absolute_paths(settings)
     check_bootstrap(settings, is_requested=bootstrap)
     # Importing this loads the engine, which most commands do not need.

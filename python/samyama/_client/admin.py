@@ -43,6 +43,7 @@ class _Reply(msgspec.Struct, kw_only=True):
     leader: int | None = None
     error: str = ""
     seed: str = ""
+    cluster_version: int = 0
     problems: list[str] = []
 
 
@@ -112,6 +113,10 @@ class Admin:
     def scrub(self, database: str, timeout_s: float) -> list[str]:
         """Verify a replica's graph and files. Returns the problems, which the node starts to repair."""
         return self._decode(self._post(f"/scrub?database={database}", timeout_s), _REPLY).problems
+
+    def finalize_upgrade(self, timeout_s: float = 30.0) -> int:
+        """Ask the leader of ``system`` to raise the cluster version. Returns the new one."""
+        return self._decode(self._post("/upgrade/finalize", timeout_s), _REPLY).cluster_version
 
     def report_archived(self, report: Mapping[str, object], timeout_s: float) -> str:
         """Report the archive's progress, and return the JSON reply (``docs/format/archive.md``)."""

@@ -241,7 +241,7 @@ class Result:
     def plan(self) -> Plan | None:
         """The plan, if the statement begins with EXPLAIN or PROFILE. Discards the remaining rows.
 
-        A notebook draws it; needs ``pip install 'samyama-db[notebook]'``.
+        A notebook draws it; needs ``pip install '.[notebook]'``.
         """
         from samyama._client.convert.notebook import Plan
 
@@ -252,7 +252,7 @@ class Result:
     # ------------------------------------------------------------------------------------------------ exports
 
     def to_df(self, expand: bool = False) -> pandas.DataFrame:
-        """Return all remaining rows as a pandas data frame; needs ``pip install 'samyama-db[pandas]'``.
+        """Return all remaining rows as a pandas data frame; needs ``pip install '.[pandas]'``.
 
         Args:
             expand: Spread nodes, relationships, lists and maps over several columns, with names such as
@@ -284,7 +284,7 @@ class Result:
             return frames.build(heads, builder)
 
     def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
-        """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
+        """Return all remaining rows as an Arrow table; needs ``pip install '.[arrow]'``.
 
         Args:
             column_types: Explicit types, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. Others are inferred.
@@ -344,7 +344,7 @@ class Result:
         return self._table.__arrow_c_stream__(requested_schema)
 
     def to_networkx(self) -> networkx.MultiDiGraph[str]:
-        """Return the nodes and relationships that remain as a graph; needs ``pip install 'samyama-db[networkx]'``.
+        """Return the nodes and relationships that remain as a graph; needs ``pip install '.[networkx]'``.
 
         The graph's keys are element ids. Its attributes are the properties, and also ``labels`` on
         nodes and ``type`` on edges. A property with that name becomes ``labels_`` or ``type_``.

@@ -108,6 +108,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     clock_offset_ms: int = 0
     #: The members that have reported that their disks were rolled back.
     rolled_back_members: list[int] = []
+    #: The members that did not answer this node's last health check.
+    unreachable_members: list[int] = []
     #: What the last scrub has found in the log.
     log_corruption: str | None = None
     #: The directories in ``quarantine``, which have the old files of rebuilt replicas.
@@ -134,6 +136,9 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     #: The lowest id that a new node may have.
     next_id: int = 1
     version: str = ""
+    #: The version of the formats that the node writes, and the newest one that its build supports.
+    cluster_version: int = 1
+    cluster_version_max: int = 1
     #: The hash of ``procedures.file`` and ``procedures.modules``. Empty if the node has neither.
     procedures_hash: str = ""
 

@@ -325,3 +325,16 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_corrupt() -> None:
         added = run_cli(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
         assert added.exit_code == 0, added.output
         assert "this node's snapshot is corrupt" in node.log_text()
+
+
+def test_a_leader_cannot_stop_while_its_followers_do_not_reach_each_other() -> None:
+    with Cluster(3, links=True, settings=STEADY) as cluster:
+        leader, (first, second) = str(cluster.leader().id), cluster.followers()
+        assert run_cli(cluster, "can-stop", leader, "--timeout-s", str(TIMEOUT_S)).exit_code == 0
+        cluster.links.cut(first.id, second.id)
+        cluster.links.cut(second.id, first.id)
+        wait_until(
+            "the partition to be reported",
+            lambda: "cannot reach each other" in run_cli(cluster, "can-stop", leader).output,
+            TIMEOUT_S,
+        )

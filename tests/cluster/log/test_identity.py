@@ -108,6 +108,14 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_connected(tmp_
         (late.directory / "data/PEERS").unlink()
         assert "PEERS: missing" in startup_error(late)
         assert not (late.directory / "data/PEERS").exists()
+        assert "PEERS" in samyama_command("log", "verify", str(late.directory / "data")).stdout
+
+
+def test_a_running_node_writes_a_deleted_peers_file_again() -> None:
+    with Cluster(3, settings={"storage": {"scrub_interval_ms": 100}}) as cluster:
+        (file := cluster.node(1).directory / "data/PEERS").unlink()
+        wait_until("the file", file.exists, 60)
+        cluster.node(1).restart()
 
 
 def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:

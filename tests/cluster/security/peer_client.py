@@ -37,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 15
+PROTOCOL_WITH_PROOF = 16
 CHALLENGE = 3
 #: The minimum number of connections that send random bytes to each node.
 NOISY_CONNECTIONS_MIN = 50
@@ -132,7 +132,7 @@ class PeerClient:
     def _introduction(self, incarnation: int, channel: int) -> bytes:
         cluster = bytes.fromhex(self.target.cluster_id.replace("-", ""))
         return cluster + struct.pack(
-            "<QQQQB", self.id, self.target.id, incarnation, self.expected, channel
+            "<QQQQBBB", self.id, self.target.id, incarnation, self.expected, channel, 1, 1
         )
 
     def _read_response(self, header: bytes) -> bytes:

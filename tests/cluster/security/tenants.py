@@ -25,14 +25,23 @@ PASSWORD = "the first password"
 
 
 def secure_cluster(
-    size: int, directory: Path | None, *, links: bool = False, **settings: dict[str, Any]
+    size: int,
+    directory: Path | None,
+    *,
+    links: bool = False,
+    spares: int = 0,
+    **settings: dict[str, Any],
 ) -> Cluster:
     """Create a cluster with authentication, without starting it."""
     security = {"authentication": "on", "audit_file": "audit.jsonl"} | settings.pop("security", {})
     cluster = Cluster(
-        size, settings={"security": security, **settings}, directory=directory, links=links
+        size,
+        settings={"security": security, **settings},
+        directory=directory,
+        links=links,
+        spares=spares,
     )
-    for node in cluster:
+    for node in cluster.all_nodes:
         node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
     return cluster
 

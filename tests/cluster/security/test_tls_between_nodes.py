@@ -7,11 +7,11 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from tests.cluster.operations.upgrade import Client
 from tests.cluster.security.certificates import CertificateFiles
 from tests.cluster.security.floods import BackgroundWriter, flood, target_of
 from tests.cluster.security.peer_client import PeerClient, Rejected
 from tests.cluster.steady import STEADY
+from tests.cluster.versions.clients import Client
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection

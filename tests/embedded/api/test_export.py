@@ -92,4 +92,4 @@ def test_a_missing_library_error_says_how_to_install_it() -> None:
         "with samyama.open() as db: db.execute('RETURN 1').to_df()\n"
     )
     result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
-    assert "pip install 'samyama-db[pandas]'" in result.stderr
+    assert "pip install '.[pandas]'" in result.stderr

@@ -12,7 +12,6 @@ COMMANDS = {
     "metrics *": "These print static text and contact no node.",
     "cluster create": "It only writes files for nodes that do not exist yet.",
     "cluster renew": "It only writes certificates into a directory of `cluster create`.",
-    "log move": "It needs an engine with RocksDB. `make long NAME=rocksdb` tests it.",
 }
 
 #: By the names of their classes in ``samyama._cypher.ast``.
@@ -26,12 +25,12 @@ SETTINGS = {
     "advertise.*": _ADDRESSES,
     "cluster.members": _ADDRESSES,
     "cluster.join": _ADDRESSES,
+    "cluster.rejoin": _ADDRESSES,
     "cluster.id": _ADDRESSES,
     "cluster.dial": _ADDRESSES,
     "cluster.secret_file": "`samyama.testing.Cluster` gives all nodes one secret.",
     "cluster.allow_unauthenticated_peers": "It only concerns nodes without the secret.",
     "tls.clients": "The plain client has no TLS. After the handshake nothing differs.",
-    "storage.log": "RocksDB needs a separate engine build. `make long NAME=rocksdb` tests it.",
     "load.csv_web_*": "They need a web server. The rows then take the same path as rows from a file.",
     "security.web_origins": "It only decides whether a WebSocket is opened.",
     "shares.percent_by_*": "They only override the randomized percentages for individual names.",

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
+from samyama import _core
 from samyama._engine.config.schema import Settings, choices
 from samyama._engine.config.validation import NUMBER_MAX, find_violations
 
@@ -32,6 +33,8 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     "raft.snapshot_log_entries": FULL_RANGE,
     "raft.snapshot_log_percent": FULL_RANGE,
     "storage.scrub_interval_ms": [0, 50, 500, 5_000],
+    # Only an engine from `make test-rocksdb` has RocksDB.
+    "storage.log": [_core.log_stores()[-1]],
     "storage.fsync": FULL_RANGE,
     "storage.segment_bytes": FULL_RANGE,
     # The ids of a run pass these powers of two.

@@ -5,10 +5,12 @@ pub(crate) mod tls;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
+use std::sync::Arc;
 use std::{fmt, io};
 
 use self::tls::PeerTls;
 use crate::types::{ClusterId, MemberId, NodeAddress};
+use crate::version::NodeVersion;
 
 /// The log backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,6 +65,8 @@ pub(crate) const ROCKSDB_FILE: &str = "CURRENT";
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     pub node_id: MemberId,
+    /// Shared with the state machines. It is read from the data directory at startup.
+    pub version: Arc<NodeVersion>,
     /// The address where this node listens for peers. It may differ from the address in `members`, which the
     /// other nodes use.
     pub listen: String,

@@ -42,6 +42,7 @@ impl<T: Runtime> Member<T> {
 
     /// Verifies the log and the metadata, which all members on the node share. Blocks.
     pub fn scrub_shared_files(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
+        self.inner.cluster_membership.known_peers.restore_file()?;
         self.inner.health.disk.iter().try_for_each(|disk| scrub_metadata(&**disk))?;
         self.inner.log.scrub_all(pace)
     }

@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use borsh::{BorshDeserialize, BorshSerialize};
 
 use crate::log::LogId;
+use crate::version::ClusterVersion;
 use crate::{GroupId, MemberId};
 
 /// The state of a replica.
@@ -41,6 +42,8 @@ pub struct NodeReport {
     /// Whether it has opened all of its replicas once. It serves no client before.
     pub is_loaded: bool,
     pub seeds: SeedReport,
+    /// The newest cluster version that its build supports.
+    pub newest_version: ClusterVersion,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]

@@ -4,6 +4,7 @@
 //!
 //! `group` is the Raft group that the request is for. A response has the group of its request. The length and
 //! the checksum each cover everything after themselves. Lengths are checked before memory is allocated.
+//! `version` is the active cluster version of the sender.
 
 use std::io;
 
@@ -12,11 +13,11 @@ use samyama_bytes::WriteBytes;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::GroupId;
+use crate::version::ClusterVersion;
 
 const HEADER_BYTES: usize = 24;
 /// The checksum covers the frame from here on.
 const CHECKSUM_START: usize = 8;
-const VERSION: u8 = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FrameKind {
@@ -29,16 +30,17 @@ pub(crate) enum FrameKind {
 pub(crate) struct Frame {
     pub(crate) group: GroupId,
     pub(crate) kind: FrameKind,
+    pub(crate) version: ClusterVersion,
     pub(crate) request: u64,
     pub(crate) body: Bytes,
 }
 
-pub(crate) fn put_frame(out: &mut BytesMut, group: GroupId, kind: FrameKind, request: u64, body: &Bytes) {
+pub(crate) fn put_frame(out: &mut BytesMut, Frame { group, kind, version, request, body }: &Frame) {
     let mut header = [0; HEADER_BYTES];
     let mut fields = &mut header[CHECKSUM_START..];
     fields.put_u32(group.0);
-    fields.put_slice(&[kind as u8, VERSION, 0, 0]);
-    fields.put_u64(request);
+    fields.put_slice(&[*kind as u8, *version, 0, 0]);
+    fields.put_u64(*request);
     let crc = checksum(&header, body);
     let mut fields = &mut header[..CHECKSUM_START];
     fields.put_u32((HEADER_BYTES - 4 + body.len()) as u32);
@@ -74,9 +76,6 @@ pub(crate) async fn read_frame(
     if !(HEADER_BYTES - 4..=bytes_max).contains(&len) {
         return Err(invalid_data(format!("invalid frame length: {len} bytes")));
     }
-    if version != VERSION {
-        return Err(invalid_data(format!("frame version {version}; this program reads {VERSION}")));
-    }
     let mut body = BytesMut::new();
     let mut missing = len + 4 - HEADER_BYTES;
     // The buffer grows with the bytes that arrive, not with the announced length.
@@ -96,5 +95,5 @@ pub(crate) async fn read_frame(
         2 => FrameKind::Response,
         kind => return Err(invalid_data(format!("unknown frame kind {kind}"))),
     };
-    Ok(Some(Frame { group, kind, request, body: body.freeze() }))
+    Ok(Some(Frame { group, kind, version, request, body: body.freeze() }))
 }

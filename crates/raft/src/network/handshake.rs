@@ -6,7 +6,7 @@
 //!    u32`
 //! 2. The callee sends a challenge: `3 u8 | requires proof u8 | nonce 32`
 //! 3. The caller identifies itself: `cluster 16 | from u64 | to u64 | incarnation u64 | expected u64 |
-//!    channel u8 | proof 32`
+//!    channel u8 | active version u8 | newest version u8 | proof 32`
 //! 4. The callee replies: `status u8 | incarnation u64 | length u16 | text | proof 32`
 //!
 //! Until the caller's proof is complete, the callee reveals nothing about itself and stores nothing. The
@@ -28,10 +28,11 @@ use super::secrets::Secrets;
 use super::stream::HandshakeStream;
 use crate::config::tls::PeerTls;
 use crate::membership::{ClusterMembership, PeerRejection};
+use crate::version::{ClusterVersion, NodeVersion};
 use crate::{ClusterId, MemberId};
 
-/// The peer protocol version of this build.
-pub const PEER_PROTOCOL_VERSION: u16 = 15;
+/// The layout of the handshake. Everything after it depends on the cluster version ([`crate::version`]).
+pub const PEER_PROTOCOL_VERSION: u16 = 16;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const ACCEPTED: u8 = 0;
 pub(super) const REJECTED: u8 = 1;
@@ -39,7 +40,7 @@ pub(super) const REMOVED: u8 = 2;
 const CHALLENGE: u8 = 3;
 const AUTH_FAILED: u8 = 4;
 const TLS_REQUIRED: u8 = 5;
-const IDENTITY_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1;
+const IDENTITY_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1 + 2;
 /// The hello has this length in every version of the protocol, so that a node can read it and report the
 /// version that it rejects.
 pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + NONCE_BYTES + 1 + HELLO_PADDING.len();
@@ -54,6 +55,7 @@ pub(crate) struct Credentials {
     pub(crate) secrets: Arc<Secrets>,
     /// None if TLS is disabled.
     pub(crate) tls: Option<PeerTls>,
+    pub(crate) version: Arc<NodeVersion>,
 }
 
 pub(super) async fn write_flushed(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
@@ -75,10 +77,13 @@ pub(super) struct CallerIdentity {
     /// The incarnation that the caller's log names for the callee, or 0.
     pub(super) expected: u64,
     pub(super) channel: u8,
+    /// See [`NodeVersion::range`].
+    pub(super) versions: (ClusterVersion, ClusterVersion),
 }
 
 impl CallerIdentity {
-    pub(super) fn new(members: &ClusterMembership, to: MemberId, channel: Channel) -> CallerIdentity {
+    pub(super) fn new(caller: &Credentials, to: MemberId, channel: Channel) -> CallerIdentity {
+        let members = &caller.cluster_membership;
         let (me, channel) = (members.identity(), channel as u8);
         let expected = members.logged_incarnation(to).unwrap_or(0);
         CallerIdentity {
@@ -88,6 +93,7 @@ impl CallerIdentity {
             incarnation: me.incarnation,
             expected,
             channel,
+            versions: caller.version.range().into_inner(),
         }
     }
 }
@@ -144,7 +150,7 @@ impl Credentials {
         let binding = stream.binding()?;
         let transcript =
             Transcript { version: PEER_PROTOCOL_VERSION, requires_proof, caller, callee, binding };
-        let identity_bytes = to_borsh(&CallerIdentity::new(&self.cluster_membership, to, channel));
+        let identity_bytes = to_borsh(&CallerIdentity::new(self, to, channel));
         let proof = transcript.prove(&key, HandshakeSide::Caller, &[&identity_bytes]);
         write_flushed(stream, &[identity_bytes.as_slice(), &proof].concat()).await?;
         self.read_response(stream, to, &transcript, &identity_bytes).await
@@ -280,7 +286,8 @@ impl Credentials {
 
     /// Checks that the caller dialed this node and may connect.
     pub(super) fn authorize(&self, identity: &CallerIdentity) -> Result<(MemberId, Channel), PeerRejection> {
-        let CallerIdentity { cluster, from, to, incarnation, channel, .. } = *identity;
+        let CallerIdentity { cluster, from, to, incarnation, channel, versions: (active, newest), .. } =
+            *identity;
         let me = self.cluster_membership.identity();
         let other = |reason: String| Err(PeerRejection::Other(reason));
         if cluster != me.cluster {
@@ -297,6 +304,7 @@ impl Credentials {
         let Some(channel) = Channel::from_byte(channel) else {
             return other(format!("channel {channel} is unknown"));
         };
+        self.version.negotiate(to, (from, active..=newest)).map_err(PeerRejection::Other)?;
         self.cluster_membership.admit(from, incarnation)?;
         if channel == Channel::Stream && !self.cluster_membership.is_member(from) {
             return other(format!("node {from} is not a member yet, so it cannot forward writes"));

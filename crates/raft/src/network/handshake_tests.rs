@@ -31,6 +31,7 @@ pub(super) fn node(id: MemberId, secrets: &[&str], allow_unauthenticated: bool) 
     let nodes = BTreeMap::from([1, 2].map(|id| (id, MemberRecord::default())));
     cluster_membership.record_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
     Credentials {
+        version: Arc::default(),
         cluster_membership: Arc::new(cluster_membership),
         secrets: Secrets::new(secrets, allow_unauthenticated),
         tls: None,
@@ -221,9 +222,40 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
         assert!(result.is_err());
     }
     // A node waiting to be added has no clients of its own.
-    let hello = CallerIdentity { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
+    let hello = CallerIdentity {
+        cluster: CLUSTER,
+        from: 5,
+        to: 2,
+        incarnation: 1,
+        expected: 0,
+        channel: 4,
+        versions: (1, 1),
+    };
     let reason = node(2, &[], false).authorize(&hello).unwrap_err().into_message();
     assert!(reason.contains("is not a member yet"), "{reason}");
+}
+
+#[tokio::test]
+async fn nodes_connect_if_they_have_a_cluster_version_in_common() {
+    let with_range = |id, range| Credentials {
+        version: Arc::new(crate::version::NodeVersion::supporting(range)),
+        ..node(id, &["a"], false)
+    };
+    for (caller, callee, too_old) in [
+        (1..=1, 1..=2, None),
+        (1..=2, 1..=1, None),
+        (1..=2, 2..=3, None),
+        (1..=1, 2..=2, Some(1)),
+        (2..=3, 1..=1, Some(2)),
+    ] {
+        let (caller, callee) = (with_range(1, caller), with_range(2, callee));
+        let (mut local, mut remote) = duplex(1_000);
+        let (result, _) = tokio::join!(caller.handshake_on(&mut local, 2), callee.receive(&mut remote));
+        let expected = too_old.map(|id| {
+            format!("the cluster has version 2, but node {id} supports at most 1: upgrade that node")
+        });
+        assert_eq!(result.err().map(|error| error.to_string()), expected);
+    }
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use samyama_base::panics;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc::error::TrySendError;
@@ -21,6 +21,7 @@ use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerStream, PeerWriter};
 use super::{Channel, PeerHandler};
 use crate::messages::Response;
+use crate::version::NodeVersion;
 use crate::{GroupId, MemberId, StreamHandler};
 
 /// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
@@ -153,8 +154,7 @@ async fn serve_connection(
     context: &PeerListener,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
-    let (handler, mut queues) =
-        (RequestHandler::new(from, Arc::clone(&context.peer_handler), write), BTreeMap::new());
+    let (handler, mut queues) = (RequestHandler::new(from, context, write), BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
         let frame = tokio::select! {
@@ -172,6 +172,10 @@ async fn serve_connection(
                 "the peer was removed from the cluster",
             ));
         }
+        // The request may carry data of a version that this node has not learned from `system` yet.
+        handler.version.raise(frame.version).await.inspect_err(|error| {
+            tracing::warn!(from, "could not switch to the cluster version of a peer: {error}");
+        })?;
         let queue = queues
             .entry(frame.group)
             .or_insert_with(|| handler.open(context.byte_limits.get(from, channel, frame.group)));
@@ -183,14 +187,26 @@ async fn serve_connection(
 struct RequestHandler {
     from: MemberId,
     peer_handler: PeerHandler,
+    version: Arc<NodeVersion>,
     /// Responses queued for the next write, at most one per group.
     unsent: parking_lot::Mutex<BytesMut>,
     write: Mutex<PeerWriter>,
 }
 
 impl RequestHandler {
-    fn new(from: MemberId, peer_handler: PeerHandler, write: PeerWriter) -> Arc<Self> {
-        Arc::new(Self { from, peer_handler, unsent: parking_lot::Mutex::default(), write: Mutex::new(write) })
+    fn new(from: MemberId, context: &PeerListener, write: PeerWriter) -> Arc<Self> {
+        Arc::new(Self {
+            from,
+            peer_handler: Arc::clone(&context.peer_handler),
+            version: Arc::clone(&context.credentials.version),
+            unsent: parking_lot::Mutex::default(),
+            write: Mutex::new(write),
+        })
+    }
+
+    fn put_response(&self, group: GroupId, request: u64, body: Bytes) {
+        let (kind, version) = (FrameKind::Response, self.version.active());
+        put_frame(&mut self.unsent.lock(), &Frame { group, kind, version, request, body });
     }
 
     /// Rejects a request if its queue is full. A group does not respond while it installs a snapshot, and waiting
@@ -206,13 +222,13 @@ impl RequestHandler {
             }
         }
         let response = Response::Rejected("this replica is busy".into()).encode();
-        put_frame(&mut self.unsent.lock(), group, FrameKind::Response, request, &response);
+        self.put_response(group, request, response);
         self.send().await
     }
 
     async fn respond(&self, frame: Frame) {
         let response = (self.peer_handler)(self.from, frame.group, frame.body).await;
-        put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Response, frame.request, &response);
+        self.put_response(frame.group, frame.request, response);
     }
 
     /// Sends the responses of all groups with one write, unless the task of another group has done so.

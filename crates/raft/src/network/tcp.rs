@@ -22,7 +22,7 @@ use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use tokio::sync::{Notify, mpsc, oneshot};
 
-use super::frame::{FrameKind, put_frame, read_frame};
+use super::frame::{Frame, FrameKind, put_frame, read_frame};
 use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
@@ -404,13 +404,9 @@ impl ConnectionTask {
                 // A caller may have stopped waiting while the connection was being made.
                 if !call.response.is_closed() {
                     number += 1;
-                    put_frame(
-                        &mut buffer,
-                        call.request.group,
-                        FrameKind::Request,
-                        number,
-                        &call.request.bytes,
-                    );
+                    let (GroupRequest { group, bytes: body, .. }, kind) = (call.request, FrameKind::Request);
+                    let version = self.credentials.version.active();
+                    put_frame(&mut buffer, &Frame { group, kind, version, request: number, body });
                     pending.register(number, call.response);
                 }
                 if buffer.len() < 1 << 20 {

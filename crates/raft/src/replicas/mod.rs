@@ -117,7 +117,8 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
 
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     /// `was_serving` is true at startup for a replica that was open when the node stopped.
-    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine>;
+    /// `later_bytes` is the size on disk of the replicas that wait for this one to load.
+    fn create(&self, group: GroupId, was_serving: bool, later_bytes: u64) -> Box<dyn StateMachine>;
 
     /// Makes the opening of a replica fail soon.
     fn cancel_load(&self, _group: GroupId) {}

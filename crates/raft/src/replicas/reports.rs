@@ -81,6 +81,7 @@ impl<T: Runtime> ReplicaManager<T> {
             knows_all_peers,
             seeds,
             is_loaded: *self.is_loaded.borrow(),
+            newest_version: crate::version::NEWEST_VERSION,
         }
     }
 

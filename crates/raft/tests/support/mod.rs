@@ -141,6 +141,7 @@ pub struct Cluster {
 
 pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory: PathBuf) -> NodeConfig {
     NodeConfig {
+        version: Default::default(),
         node_id: id,
         listen: members[&id].peer.clone(),
         members: members.clone(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Direction, Graph, Map, NodeId, Privilege, Resource, Segment, Value};
 use samyama_raft::replicas::DesiredGroup;
+use samyama_raft::version::FIRST_VERSION;
 use samyama_raft::{GroupId, NodeAddress};
 
 use super::{Alias, DatabaseRecord, DatabaseScope, NO_GROUP, PUBLIC, SYSTEM, SystemCatalog, User};
@@ -160,6 +161,8 @@ impl SystemCatalog {
             }
         }
         for node in nodes(graph, "Cluster") {
+            catalog.cluster_version =
+                node.get("version", number).map_or(FIRST_VERSION, |number| number as u8);
             catalog.last_group = node.get("lastGroup", number).unwrap_or(0) as u32;
             let groups = node.list("abandonedGroups", number).into_iter().map(|group| GroupId(group as u32));
             catalog.abandoned = groups.zip(node.list("abandonedNodes", number)).collect();

@@ -14,6 +14,7 @@ use samyama_exec::ExternalUser;
 use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Graph, Map, Privilege, Rights, Segment};
 use samyama_raft::replicas::DesiredGroup;
+use samyama_raft::version::ClusterVersion;
 use samyama_raft::{GroupId, MemberId, MemberStatus};
 
 pub use self::derive::{SystemNode, nodes};
@@ -34,6 +35,8 @@ const PUBLIC: &str = "PUBLIC";
 pub struct SystemCatalog {
     /// The fingerprint of the graph from which it was derived.
     pub version: u128,
+    /// What the members may write. 0 before the first transaction.
+    pub cluster_version: ClusterVersion,
     /// The highest group id assigned so far. Ids are never reused.
     pub last_group: u32,
     /// The replicas that promotions have given up on.

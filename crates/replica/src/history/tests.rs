@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Draft, Effect, NodeId};
 use samyama_raft::disk::RealDisk;
+use samyama_raft::version::FIRST_VERSION;
 use samyama_raft::{HistoryFiles, Leadership};
 use tempfile::TempDir;
 
@@ -22,8 +23,11 @@ fn append_through(history: &Arc<History>, last: u64, records_per_file: u64) {
     for number in 1..=last {
         let effects = [Effect::CreateNode { id: NodeId(number), labels: Vec::new(), properties: Vec::new() }];
         draft.apply(&effects[0]).expect("the id is new");
-        let mut builder =
-            EntryBuilder::new(WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 }, number);
+        let mut builder = EntryBuilder::new(
+            WriterEpoch { leader: Leadership { term: 1, node: 1 }, opened_at: 0 },
+            number,
+            FIRST_VERSION,
+        );
         let mode = if number <= 5 { CaptureMode::Off } else { CaptureMode::Full };
         let description = Description::new(&draft, 10 * number, &origin, mode, &mut |_| true);
         builder.push(&effects, None, &description).expect("within the size limit");

@@ -4,6 +4,7 @@
 //! transactions. In the other direction, the leader's writer supplies the views that it has already built
 //! ([`PreparedView`]).
 
+pub(crate) mod index_admission;
 mod index_builds;
 mod vector_builds;
 mod vector_files;
@@ -22,6 +23,7 @@ use samyama_base::directory::Directory;
 use samyama_base::watch;
 use samyama_graph::{MemoryUsage, Versions, View};
 use samyama_memory::MemoryPool;
+use samyama_raft::version::NodeVersion;
 use samyama_raft::{Leadership, LogIndex};
 
 use self::vector_files::VectorFiles;
@@ -177,6 +179,8 @@ pub struct ReplicaState {
     pub keys: Mutex<KeyTable>,
     /// Updated before each view is published.
     pub history: Arc<History>,
+    /// Shared by all replicas of a node.
+    pub version: Arc<NodeVersion>,
     write_gate: WriteGate,
     /// The views of in-flight entries, oldest first.
     prepared: Mutex<VecDeque<PreparedView>>,
@@ -205,12 +209,17 @@ fn next_generation() -> u64 {
 
 impl ReplicaState {
     pub fn new() -> Arc<Self> {
-        Self::with_host(Arc::new(Tokio))
+        Self::with_version(Arc::default())
+    }
+
+    pub fn with_version(version: Arc<NodeVersion>) -> Arc<Self> {
+        Self::with_host(Arc::new(Tokio), version)
     }
 
     /// Creates the shared state. Waiters use the clock and tasks of `host`.
-    pub fn with_host(host: Arc<dyn Host>) -> Arc<Self> {
+    pub fn with_host(host: Arc<dyn Host>, version: Arc<NodeVersion>) -> Arc<Self> {
         Arc::new(Self {
+            version,
             history: History::new(Arc::clone(&host)),
             host,
             vector_files: OnceLock::new(),

@@ -9,7 +9,6 @@
 //! first transaction number is not the next one.
 
 pub(crate) mod entry_kinds;
-mod indexes;
 mod parts;
 pub(crate) mod snapshot;
 #[cfg(test)]
@@ -31,16 +30,16 @@ use samyama_raft::{
     HistoryFiles, LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
-use self::indexes::{Indexes, build_indexes};
 use self::parts::PartialApply;
 use self::snapshot::{Content, SnapshotState};
 use self::work::ApplyWork;
 use crate::catalog::SharedCatalog;
 use crate::entry::{BodyReader, Entry, EntryError, EntryHeader, EntryItem, payload_checksum};
+use crate::history::HistoryCheckpoint;
 use crate::history::segment::{EntryRecords, Position};
-use crate::history::{History, HistoryCheckpoint};
 use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
+use crate::state::index_admission::{build_indexes, build_required_indexes};
 
 const EFFECTS_PER_PROGRESS: usize = 16;
 /// The replay cost of one [`samyama_graph::Graph::updates`]. A log that costs a quarter of its snapshot's size, the
@@ -261,12 +260,6 @@ impl Machine {
     fn admit(&self, demand: Demand) -> io::Result<()> {
         self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
-
-    /// Builds the populating indexes on this thread, and checks the final size.
-    fn finish_loading(&self, indexes: Indexes) -> io::Result<()> {
-        build_indexes(&self.state.view, self.load.as_deref(), indexes)?;
-        self.admit(Demand::Final)
-    }
 }
 
 /// Reads the next bytes of an entry's body. Applies the effects to the draft, if there is one, and collects
@@ -340,7 +333,8 @@ impl StateMachine for Machine {
     }
 
     fn finish_recovery(&mut self) -> io::Result<()> {
-        self.finish_loading(Indexes::Required)?;
+        build_indexes(&self.state.view, self.load.as_deref())?;
+        self.admit(Demand::Final)?;
         self.state.view =
             std::mem::take(&mut self.state.view).with_ready_indexes().with_deferred_builds(false);
         self.is_recovering = false;
@@ -362,7 +356,8 @@ impl StateMachine for Machine {
         self.bytes_before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
         match stage {
             CatchUpStage::Joined if self.load.is_some() => {
-                self.finish_loading(Indexes::All).map(|()| self.publish())
+                build_required_indexes(&self.state.view, self.load.as_deref())?;
+                self.admit(Demand::Final).map(|()| self.publish())
             }
             // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
             CatchUpStage::Behind if has_grown => self.admit(Demand::Transient(2 * parts_bytes)),
@@ -406,10 +401,10 @@ impl StateMachine for Machine {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        let (keys, history) = (self.replica.keys.lock().clone(), Arc::clone(&self.replica.history));
+        let (keys, history) = (self.replica.keys.lock().clone(), self.replica.history.checkpoint());
         Box::new(ContentSource(
-            Content { state: self.state.clone(), keys, history: history.checkpoint() },
-            history,
+            Content { state: self.state.clone(), keys, history },
+            Arc::clone(&self.replica),
         ))
     }
 
@@ -426,7 +421,7 @@ impl StateMachine for Machine {
             let content = snapshot::read(input, &admit)?;
             // A replay is faster without the indexes, and may drop them.
             if !is_recovering {
-                build_indexes(&content.state.view, load.as_deref(), Indexes::Required)?;
+                build_indexes(&content.state.view, load.as_deref())?;
             }
             Ok(Box::new(content) as StagedState)
         })
@@ -473,15 +468,15 @@ impl StateMachine for Machine {
     }
 }
 
-struct ContentSource(Content, Arc<History>);
+struct ContentSource(Content, Arc<ReplicaState>);
 
 impl SnapshotSource for ContentSource {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         // After the snapshot, replay can no longer rebuild these records.
-        self.1.flush().map_err(|error| match is_corruption(&error) {
+        self.1.history.flush().map_err(|error| match is_corruption(&error) {
             true => io::Error::new(FAILED_VERIFICATION, error),
             false => error,
         })?;
-        snapshot::write(&self.0, out)
+        snapshot::write(&self.0, self.1.version.active(), out)
     }
 }

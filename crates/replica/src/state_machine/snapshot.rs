@@ -7,6 +7,7 @@ use bytes::Bytes;
 use samyama_bytes::{read_block, read_bytes, to_borsh, write_block};
 use samyama_graph::View;
 use samyama_raft::LogIndex;
+use samyama_raft::version::{ClusterVersion, Revisions};
 
 use crate::entry::EntryHeader;
 use crate::history::HistoryCheckpoint;
@@ -15,7 +16,7 @@ use crate::limits::{EPOCHS_MAX, PART_BYTES_MAX};
 use crate::state::{AppliedRange, Outcomes};
 
 const MAGIC: &[u8; 4] = b"SMYC";
-const VERSION: u8 = 6;
+const REVISIONS: Revisions = Revisions(&[(1, 6)]);
 /// A part of an entry, with its length, is the largest block before the keys.
 const BLOCK_BYTES_MAX: usize = PART_BYTES_MAX + 4;
 
@@ -58,9 +59,9 @@ pub struct Content {
     pub history: HistoryCheckpoint,
 }
 
-pub fn write(content: &Content, out: &mut dyn Write) -> io::Result<()> {
+pub fn write(content: &Content, version: ClusterVersion, out: &mut dyn Write) -> io::Result<()> {
     let Content { state, keys, history } = content;
-    out.write_all(&to_borsh(&(MAGIC, VERSION)))?;
+    out.write_all(&to_borsh(&(MAGIC, REVISIONS.at(version))))?;
     let partial = state.parts.as_ref().map(|parts| (parts.header, parts.bodies.len() as u32));
     write_block(&(state.applied, &state.outcomes, partial), out)?;
     state.parts.iter().flat_map(|parts| &parts.bodies).try_for_each(|body| write_block(body, out))?;
@@ -88,8 +89,9 @@ fn read_with(
     if &prefix[..4] != MAGIC {
         return Err(invalid_data("it does not begin with SMYC"));
     }
-    if prefix[4] != VERSION {
-        return Err(invalid_data(&format!("it has version {}, this program reads {VERSION}", prefix[4])));
+    let (revision, newest) = (prefix[4], REVISIONS.newest());
+    if !REVISIONS.contains(revision) {
+        return Err(invalid_data(&format!("it has version {revision}, this program reads {newest}")));
     }
     let (applied, outcomes, partial): (_, Outcomes, Option<_>) =
         read_block(input, "the state before the graph", BLOCK_BYTES_MAX)?;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_graph::{Draft, Effect, KeyId, LabelId, NodeId, TokenKind, Value};
+use samyama_raft::version::FIRST_VERSION;
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, StateMachine};
 
 use super::Machine;
@@ -33,7 +34,7 @@ fn push(builder: &mut EntryBuilder, effects: &[Effect], key_record: Option<&KeyR
 }
 
 fn entry(epoch: WriterEpoch, first: u64, transactions: &[Vec<Effect>]) -> Bytes {
-    let mut builder = EntryBuilder::new(epoch, first);
+    let mut builder = EntryBuilder::new(epoch, first, FIRST_VERSION);
     for effects in transactions {
         push(&mut builder, effects, None).expect("within the size limit");
     }
@@ -167,7 +168,7 @@ fn a_snapshot_contains_the_graph_and_proposal_outcomes() {
 /// Returns the parts of a large entry. Every node has a long string so that parts split in the middle of
 /// effects.
 fn parts(epoch: WriterEpoch, first: u64, nodes: std::ops::Range<u64>) -> Vec<Bytes> {
-    let mut builder = EntryBuilder::new(epoch, first);
+    let mut builder = EntryBuilder::new(epoch, first, FIRST_VERSION);
     let text = Value::from("x".repeat(10_000));
     let create = |id| Effect::CreateNode {
         id: NodeId(id),

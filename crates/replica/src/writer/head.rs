@@ -79,6 +79,7 @@ impl Head {
         let undo_bytes_max = record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         let mut draft = Draft::new(view);
         draft.enable_undo_log(undo_bytes_max, samyama_graph::encode_effect);
+        let builder = EntryBuilder::new(epoch, draft.transaction_number() + 1, replica.version.active());
         Self {
             epoch,
             replica,
@@ -88,7 +89,7 @@ impl Head {
             reservation: None,
             sealed: view.clone(),
             batch: Vec::new(),
-            builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
+            builder,
             reserved: (draft.next_node_id(), draft.next_relationship_id()),
             avoids_rebuild: false,
             draft,
@@ -271,7 +272,7 @@ impl Head {
         if self.builder.is_empty() {
             return None;
         }
-        let next = EntryBuilder::new(self.epoch, self.number() + 1);
+        let next = EntryBuilder::new(self.epoch, self.number() + 1, self.replica.version.active());
         let builder = std::mem::replace(&mut self.builder, next);
         let (header, payloads) = builder.finish();
         self.reservation = None;

@@ -471,7 +471,11 @@ impl Writer {
         self.core.open(epoch, &published, self.limits);
         if self.replica.has_partial_entry.load(Ordering::Relaxed) {
             // The last epoch abandoned a large entry, which would stay in memory until the next write.
-            let proposal = self.log.propose(stray_part(epoch, published.view.transaction_number() + 1));
+            let proposal = self.log.propose(stray_part(
+                epoch,
+                published.view.transaction_number() + 1,
+                self.replica.version.active(),
+            ));
             self.host.spawn(Box::pin(async move { drop(proposal.await) }));
         }
         self.last_epoch = Some(epoch);

@@ -1,7 +1,7 @@
 //! Administration endpoints: `POST /leadership/transfer` and `POST /leadership/transfer/ID`, and `POST
 //! /members/add`, `/members/promote` and `/members/remove` (`members.rs`), `POST /seed` (`seed.rs`), `POST
 //! /backup/DATABASE/GROUP` (`backup.rs`), `POST /archive` and `/history/DATABASE/GROUP/AFTER` (`archive.rs`),
-//! `POST /rebuild/DATABASE` and `POST /scrub`.
+//! `POST /rebuild/DATABASE`, `POST /scrub` and `POST /upgrade/finalize`.
 //!
 //! `access.rs` authorizes the caller, and does so again once the body arrives because the client can delay
 //! it. Requests also need the `X-Samyama-Request` header. A cross-origin page can only send it after a CORS
@@ -17,6 +17,7 @@ use samyama_base::failpoints;
 use samyama_raft::{GroupId, Member, ReadError};
 use samyama_replica::catalog::SYSTEM;
 use samyama_session::database::Database;
+use samyama_session::upgrade::{self, FinalizeError};
 use serde_json::json;
 
 use super::access::{Permission, RequestOrigin};
@@ -59,6 +60,7 @@ pub async fn respond(
         Some(PostRoute::Seed) => seed::respond(handlers, origin, request.into_body()).await,
         Some(PostRoute::Members) => members::respond(handlers, origin, parameter, request.into_body()).await,
         Some(PostRoute::Scrub) => scrub(handlers, target_database(handlers, &request)).await,
+        Some(PostRoute::Finalize) => finalize(handlers).await,
         Some(PostRoute::Rebuild) => rebuild(handlers, parameter),
         Some(PostRoute::TransferLeadership) if parameter.is_empty() => {
             transfer(target_database(handlers, &request), None).await
@@ -72,7 +74,7 @@ pub async fn respond(
             text(StatusCode::OK, format!("{parameter} is armed\n"))
         }
         Some(PostRoute::Failpoint) | None => {
-            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /scrub, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
+            let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /scrub, /upgrade/finalize, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
             text(StatusCode::NOT_FOUND, format!("valid POST endpoints: {all}\n"))
         }
     };
@@ -84,6 +86,14 @@ async fn scrub(handlers: &Handlers, database: Option<Arc<Database>>) -> Response
     match Arc::clone(&handlers.scrubber).scrub_now(database).await {
         Some(problems) => json(json!({ "problems": problems }).to_string()),
         None => backup::unavailable("its replica is being loaded or closed, or too many files are open"),
+    }
+}
+
+async fn finalize(handlers: &Handlers) -> Response<Full<Bytes>> {
+    match upgrade::finalize(&handlers.node_context).await {
+        Ok(version) => json(json!({ "cluster_version": version }).to_string()),
+        Err(FinalizeError::Refused(reason)) => error_response(StatusCode::BAD_REQUEST, &reason, None),
+        Err(FinalizeError::Retryable(reason)) => backup::unavailable(&reason),
     }
 }
 

@@ -13,7 +13,11 @@ use super::{Handlers, NOT_SERVED, console, json, status, text};
 /// Returns this node's addresses, using the host name from the request.
 pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     let bolt = console::bolt_address(handlers, host);
-    let address = handlers.node_context.cluster_status().address.http;
+    let status = handlers.node_context.cluster_status();
+    // A node with an empty directory needs this before it can log in.
+    let cluster = (handlers.node_context.catalog().is_initialized())
+        .then(|| json!({ "id": status.cluster_id, "next_node_id": status.next_id }));
+    let address = status.address.http;
     let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &address } else { host });
     let document = json!({
         "bolt_direct": format!("bolt://{bolt}"),
@@ -23,6 +27,7 @@ pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
         "neo4j_version": NEO4J_VERSION,
         "neo4j_edition": handlers.node_context.settings.edition,
         "samyama_version": env!("CARGO_PKG_VERSION"),
+        "samyama_cluster": cluster,
         "console": format!("{http}/console/"),
     });
     json(document.to_string())

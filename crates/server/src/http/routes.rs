@@ -70,6 +70,7 @@ pub enum PostRoute {
     History,
     Rebuild,
     Scrub,
+    Finalize,
     Failpoint,
 }
 
@@ -130,6 +131,7 @@ static POST: LazyLock<Router<PostRoute>> = LazyLock::new(|| {
         ("/history/{*database}", PostRoute::History),
         ("/rebuild/{database}", PostRoute::Rebuild),
         ("/scrub", PostRoute::Scrub),
+        ("/upgrade/finalize", PostRoute::Finalize),
         ("/failpoints/{name}", PostRoute::Failpoint),
     ])
 });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use samyama_raft::replicas::{ReplicaStatus, Replicas};
+use samyama_raft::version::NEWEST_VERSION;
 use samyama_raft::{GroupId, MemberStatus, MembershipState, NodeHealth, RaftStatus};
 use samyama_replica::catalog::DatabaseRecord;
 use samyama_replica::consensus::role_name;
@@ -24,12 +25,10 @@ pub fn page(handlers: &Handlers) -> String {
     let mut others = handlers.node_context.databases();
     others.retain(|other| other.group != database.group && !other.is_composite());
     let health = handlers.node_context.health();
-    let rolled_back: Vec<_> = status
-        .members
-        .iter()
-        .map(|member| member.id)
-        .filter(|id| health.is_some_and(|health| health.is_rolled_back(*id)))
-        .collect();
+    let members_with = |has: fn(&NodeHealth, u64) -> bool| -> Vec<_> {
+        let ids = status.members.iter().map(|member| member.id);
+        ids.filter(|id| health.is_some_and(|health| has(health, *id))).collect()
+    };
     let mut page = json!({
         "id": status.id,
         "cluster_id": status.cluster_id,
@@ -42,7 +41,8 @@ pub fn page(handlers: &Handlers) -> String {
         "stall": lifecycle.stall.load_full().map(|stall| stall.to_string()),
         "is_cut_off": health.is_some_and(NodeHealth::is_cut_off),
         "clock_offset_ms": health.map_or(0, NodeHealth::clock_offset_ms),
-        "rolled_back_members": rolled_back,
+        "rolled_back_members": members_with(NodeHealth::is_rolled_back),
+    "unreachable_members": members_with(NodeHealth::is_down),
         "log_corruption": *handlers.scrubber.log_corruption.lock(),
         "preserved_replicas": handlers.node_context.replicas().map(Replicas::preserved).unwrap_or_default(),
         "preserve_error": handlers.node_context.replicas().and_then(Replicas::preserve_error),
@@ -59,6 +59,8 @@ pub fn page(handlers: &Handlers) -> String {
         "next_id": status.next_id,
         "procedures_hash": handlers.procedures_hash,
         "version": env!("CARGO_PKG_VERSION"),
+        "cluster_version": handlers.node_context.version().active(),
+        "cluster_version_max": NEWEST_VERSION,
     });
     if let (Value::Object(page), Value::Object(system_status)) = (&mut page, replica(database, &status)) {
         page.extend(system_status);

@@ -133,14 +133,14 @@ impl Node {
             Isolation::new(serving.handle().clone(), isolated.as_ref().unwrap_or(&serving).handle().clone());
         let tickers = (Ticker::start()?, is_server.then(|| Arc::clone(&isolation).watch()).transpose()?);
         let http_state = Arc::new(HttpState::new(config, startup, Arc::new(encryption), isolation));
-        let replica = reconciler::replica(config, &http_state.startup.memory);
+        let replica = reconciler::replica(config, &http_state.startup.memory, &Arc::default());
         let catalog = SharedCatalog::new();
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
         let mut http = None;
         // Serve HTTP during log replay, which can take minutes, so that liveness probes do not kill the node.
         let SystemLog { consensus, process: raft, thread } =
-            open_log(config, machine, &inbound, &http_state, serving.handle(), || {
+            open_log(config, (machine, &replica.version), &inbound, &http_state, serving.handle(), || {
                 http = serving.block_on(open_http(config, &http_state))?;
                 Ok(())
             })?;

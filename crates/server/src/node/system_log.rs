@@ -10,6 +10,7 @@ use samyama_base::panics;
 use samyama_base::polling::Poller;
 use samyama_config::Config;
 use samyama_raft::network::PeerStream;
+use samyama_raft::version::NodeVersion;
 use samyama_raft::{Member, NodeConfig, RaftProcess, StreamHandler, Tokio};
 use samyama_replica::consensus::{Consensus, InMemoryLog, random_uuid};
 use samyama_replica::state_machine::Machine;
@@ -36,7 +37,7 @@ pub(super) struct SystemLog {
 /// node, before the log is read.
 pub(super) fn open_log(
     config: &Config,
-    machine: Machine,
+    (machine, version): (Machine, &Arc<NodeVersion>),
     inbound: &Arc<Inbound>,
     http_state: &HttpState,
     serving: &Handle,
@@ -45,6 +46,7 @@ pub(super) fn open_log(
     let startup = &http_state.startup;
     let mut raft_config =
         config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+    raft_config.version = Arc::clone(version);
     raft_config.tls = http_state.encryption.peer_tls(&config.tls, serving);
     if raft_config.directory.is_none() {
         locked()?;

@@ -9,6 +9,7 @@ use samyama_base::watch;
 use samyama_config::Config;
 use samyama_memory::{Load, MemoryPool};
 use samyama_raft::replicas::{DesiredGroup, DesiredState, ReplicaHost, SeedReport};
+use samyama_raft::version::NodeVersion;
 use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
@@ -26,6 +27,7 @@ pub struct DatabaseHost {
     catalog: Arc<SharedCatalog>,
     config: Arc<Config>,
     memory: Arc<MemoryPool>,
+    version: Arc<NodeVersion>,
     serving: Handle,
     /// The last attempt to load each replica, while it is open or lacks memory.
     loads: Mutex<BTreeMap<GroupId, Arc<Load>>>,
@@ -45,6 +47,7 @@ impl DatabaseHost {
             catalog: Arc::clone(node_context.shared_catalog()),
             config,
             memory: Arc::clone(&node_context.memory),
+            version: Arc::clone(node_context.version()),
             serving: Handle::current(),
             states: Mutex::default(),
             loads: Mutex::default(),
@@ -70,9 +73,9 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.catalog.changes()
     }
 
-    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine> {
+    fn create(&self, group: GroupId, was_serving: bool, later_bytes: u64) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
-        let replica = reconciler::replica(&self.config, &self.memory);
+        let replica = reconciler::replica(&self.config, &self.memory, &self.version);
         // Retention only sees a replica once it has caught up, which may evict history before.
         retention::hold_for_archive(&replica.history, &self.catalog.load());
         if let Some(data) = self.node_context.upgrade().and_then(|node| node.settings.data_directory.clone())
@@ -82,7 +85,9 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.states.lock().insert(group, Arc::clone(&replica));
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
-        let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving));
+        let load = Arc::new(
+            Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving).before(later_bytes),
+        );
         self.loads.lock().insert(group, Arc::clone(&load));
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }

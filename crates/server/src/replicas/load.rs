@@ -2,14 +2,16 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use samyama_config::Config;
 use samyama_graph::View;
+use samyama_raft::version::NEWEST_VERSION;
 use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 use samyama_session::controller::maintain_placement;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
+use samyama_session::upgrade::{FinalizeError, finalize, follow_cluster_version};
 use tokio::time::{sleep, timeout};
 
 use super::host::DatabaseHost;
@@ -29,6 +31,19 @@ pub async fn early_service(node_context: &NodeContext) {
     }
 }
 
+async fn finalize_when_leading(node_context: &Arc<NodeContext>) -> io::Result<()> {
+    let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
+    loop {
+        match finalize(node_context).await {
+            Ok(_) => return Ok(()),
+            Err(FinalizeError::Retryable(_)) if Instant::now() < deadline => sleep(START_POLL_INTERVAL).await,
+            Err(FinalizeError::Retryable(reason) | FinalizeError::Refused(reason)) => {
+                return Err(io::Error::other(format!("could not upgrade the directory: {reason}")));
+            }
+        }
+    }
+}
+
 /// Starts the tasks that watch the catalog, and waits until the replicas on the disk are loaded. The only
 /// voter of a new cluster creates the default database first, from `seed` if there is one.
 pub async fn load_databases(
@@ -39,6 +54,8 @@ pub async fn load_databases(
 ) -> io::Result<()> {
     tokio::spawn(stop_on_failure(Arc::clone(node_context.system()), Arc::clone(node_context)));
 
+    node_context.version().check(node_context.catalog().cluster_version).map_err(io::Error::other)?;
+    tokio::spawn(follow_cluster_version(Arc::clone(node_context)));
     let cluster = node_context.system().raft.status();
     let is_only_voter =
         cluster.members.iter().filter(|member| member.voter).map(|member| member.id).eq([cluster.id]);
@@ -53,6 +70,11 @@ pub async fn load_databases(
         return Err(io::Error::other(
             "could not initialize the database `system`; set log.level to info for details",
         ));
+    }
+    // An embedded database has no operator to finalize its upgrade.
+    let is_old = node_context.version().active() < NEWEST_VERSION;
+    if is_old && config.is_embedded() && cluster.members.len() == 1 && !node_context.settings.is_read_only {
+        finalize_when_leading(node_context).await?;
     }
     reconcile(node_context, &config);
     tokio::spawn(watch_catalog(Arc::clone(node_context), Arc::clone(&config)));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use samyama_config::Config;
 use samyama_memory::MemoryPool;
 use samyama_raft::GroupId;
+use samyama_raft::version::NodeVersion;
 use samyama_replica::catalog::{DatabaseRecord, SystemCatalog};
 use samyama_replica::consensus::{Consensus, InMemoryLog};
 use samyama_replica::state::{ReplicaState, WriteOptions};
@@ -63,8 +64,8 @@ pub fn reconcile(node_context: &Arc<NodeContext>, config: &Config) {
 }
 
 /// Returns the empty state of a replica, with the limit of its history.
-pub fn replica(config: &Config, memory: &Arc<MemoryPool>) -> Arc<ReplicaState> {
-    let replica = ReplicaState::new();
+pub fn replica(config: &Config, memory: &Arc<MemoryPool>, version: &Arc<NodeVersion>) -> Arc<ReplicaState> {
+    let replica = ReplicaState::with_version(Arc::clone(version));
     replica.set_memory(memory);
     replica.history.configure(retention::limits(config, memory));
     replica
@@ -95,7 +96,7 @@ fn open_new(node_context: &Arc<NodeContext>, config: &Config, catalog: &SystemCa
         if record.desired.is_stopped || databases.iter().any(|database| database.is(record)) {
             continue;
         }
-        let replica = replica(config, &node_context.memory);
+        let replica = replica(config, &node_context.memory, node_context.version());
         let machine = machine(Arc::clone(&replica)).with_seed(node_context.seeds.take(&record.seed));
         let (catalog, key, group) =
             (Arc::clone(node_context.shared_catalog()), Arc::clone(name), record.group);

@@ -12,7 +12,7 @@ pub const SETTINGS: &str = r#"{
     "listen": {"bolt": "127.0.0.1:0", "peer": "127.0.0.1:0", "http": "127.0.0.1:0", "insecure": false},
     "tls": {"certificate_file": "", "key_file": "", "clients": "required", "peers": "off", "ca_file": ""},
     "advertise": {"bolt": "", "peer": "", "http": ""},
-    "cluster": {"members": [], "join": [], "id": "", "dial": {}, "secret_file": "",
+    "cluster": {"members": [], "join": [], "rejoin": [], "id": "", "dial": {}, "secret_file": "",
                 "allow_unauthenticated_peers": false},
     "raft": {"election_timeout_ms_min": 150, "election_timeout_ms_max": 300, "heartbeat_interval_ms": 50, "stall_timeout_ms": 2000,
              "snapshot_log_bytes": 67108864, "snapshot_log_entries": 1000000, "snapshot_log_percent": 25},
@@ -36,7 +36,7 @@ pub const SETTINGS: &str = r#"{
 /// These tests run without Python, so they supply the procedure that initializes `system`.
 pub fn procedures() -> Arc<ProcedureRegistry> {
     let native = Native {
-        signature: "admin.reconcile(seed :: STRING, replicated :: LIST<INTEGER>)",
+        signature: "admin.reconcile(seed :: STRING, replicated :: LIST<INTEGER>, version :: INTEGER)",
         ..Native::write(initialize)
     };
     Arc::new(

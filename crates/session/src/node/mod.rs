@@ -27,6 +27,7 @@ use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_memory::MemoryPool;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
+use samyama_raft::version::NodeVersion;
 use samyama_raft::{
     ClockCorrection, GroupId, LogIndex, MemberId, MembershipState, NodeAddress, NodeHealth, RaftProcess,
     RaftStatus, Tokio,
@@ -239,6 +240,10 @@ impl NodeContext {
             }
         }
         members
+    }
+
+    pub fn version(&self) -> &Arc<NodeVersion> {
+        &self.system().replica.version
     }
 
     /// Returns None for an in-memory node.

@@ -3,7 +3,7 @@
 The planner turns each such command into one call of an internal procedure. A command that changes something runs as a
 transaction of the database ``system``, whose graph has these nodes::
 
-    (:Cluster {lastGroup, voters, learners, abandonedGroups, abandonedNodes})
+    (:Cluster {version, lastGroup, voters, learners, abandonedGroups, abandonedNodes})
     (:User {id, sessionEpoch, name, password, passwordChangeRequired, suspended, home})-[:HAS_ROLE]->(:Role {name})
     (:Privilege {denied, action, graph, segment, pattern, resource, part})-[:OF_ROLE]->(:Role)
     (:Database {name, uuid, group, primaries, secondaries, leader, ...})

@@ -36,10 +36,12 @@ BUILT_IN_ROLES = {
 
 
 @procedure("admin.reconcile", mode="WRITE", is_internal=True)
-def reconcile(context: Context, seed: str | None, replicated: list[int]) -> None:
+def reconcile(
+    context: Context, seed: str | None, replicated: list[int], version: int | None
+) -> None:
     """Places the databases on the current members. A new cluster first gets its roles and its default database.
 
-    ``replicated`` lists the groups whose seeds have reached a quorum.
+    ``replicated`` lists the groups whose seeds have reached a quorum. ``version`` is that of a new cluster.
     """
     cluster = Cluster(context)
     if cluster.last_group == 0:
@@ -48,10 +50,18 @@ def reconcile(context: Context, seed: str | None, replicated: list[int]) -> None
             FOREACH (item IN $roles[name] | CREATE (privilege:Privilege)-[:OF_ROLE]->(role) SET privilege = item)"""
         context.run(query, roles=BUILT_IN_ROLES)
         cluster.create(DEFAULT_DATABASE, seed=seed)
+        cluster.version = version
     for database in cluster.databases.values():
         if database.group in replicated:
             database.unreplicated = database.source_group = None
     cluster.save()
+
+
+@procedure("admin.raiseVersion", mode="WRITE", is_internal=True)
+def raise_version(context: Context, version: int) -> None:
+    """Finalizes an upgrade. The caller has checked that all members support the version."""
+    query = "MATCH (cluster:Cluster) WHERE coalesce(cluster.version, 0) < $version SET cluster.version = $version"
+    context.run(query, version=version)
 
 
 @procedure("admin.createFirstUser", mode="WRITE", is_internal=True)

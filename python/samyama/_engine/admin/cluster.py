@@ -71,6 +71,7 @@ class Cluster:
         (stored,) = nodes(context, "Cluster") or [{"lastGroup": 0, "voters": []}]
         self._placed_voters = set(stored["voters"])
         self.last_group: int = stored["lastGroup"]
+        self.version: int | None = stored.get("version")
         #: The group and node of each replica that a promotion has given up on. The node keeps its files.
         self.abandoned: set[tuple[int, int]] = set(
             zip(stored.get("abandonedGroups", ()), stored.get("abandonedNodes", ()), strict=True)
@@ -117,7 +118,12 @@ class Cluster:
         for name in self._before.keys() - after.keys():
             self._context.run("MATCH (database:Database {name: $name}) DELETE database", name=name)
         learners = sorted(self.members.keys() - self.voters)
-        cluster = {"lastGroup": self.last_group, "voters": self.voters, "learners": learners}
+        cluster = {
+            "lastGroup": self.last_group,
+            "voters": self.voters,
+            "learners": learners,
+            "version": self.version,
+        }
         if abandoned := sorted(pair for pair in self.abandoned if pair[1] in self.members):
             groups, hosts = map(list, zip(*abandoned, strict=True))
             cluster |= {"abandonedGroups": groups, "abandonedNodes": hosts}

@@ -1,6 +1,7 @@
 """The OPTIONS of CREATE INDEX, and the rows of SHOW INDEXES and SHOW CONSTRAINTS, as in Neo4j 5."""
 
 import reprlib
+import zlib
 from collections.abc import Iterator
 from typing import Any
 
@@ -179,8 +180,9 @@ class ConstraintRow(Row):
 
 @procedure("show.constraints", is_internal=True)
 def constraints(context: Context, names: list[str], kinds: list[str]) -> Iterator[ConstraintRow]:
-    numbered = enumerate(context.call("engine.constraints"), 1)
-    for id, constraint in sorted(numbered, key=lambda pair: pair[1]["name"]):
+    for constraint in sorted(context.call("engine.constraints"), key=lambda row: row["name"]):
+        # No id is stored, and the order of the constraints differs between replicas.
+        id = zlib.crc32(constraint["name"].encode())
         name, kind, entity, labels, properties, has_index, value_type = constraint.values()
         if not all(word in f"{entity} {kind}" for word in kinds):
             continue

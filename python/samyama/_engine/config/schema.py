@@ -164,6 +164,13 @@ class Cluster(_Section, frozen=True):
             description="HTTP addresses of a cluster to join. Read at first startup; the node waits to be added."
         ),
     ] = []
+    rejoin: Annotated[
+        list[Address],
+        Meta(
+            description="HTTP addresses of the other nodes. If the data directory is empty and they report a"
+            " running cluster, the node waits to be added, and raises node.id in steps of 100 until it is unused."
+        ),
+    ] = []
     id: Annotated[
         str,
         Meta(

@@ -138,6 +138,7 @@ def _addresses(settings: Settings) -> Iterator[str]:
             yield f"{name} = {address}: already used by {other}"
     named += [(f"advertise.{kind}", getattr(advertise, kind)) for kind in ("bolt", "peer", "http")]
     named += [("cluster.join", address) for address in cluster.join]
+    named += [("cluster.rejoin", address) for address in cluster.rejoin]
     named += [("cluster.dial", address) for address in cluster.dial.values()]
     for member in cluster.members:
         named += [("cluster.members", getattr(member, kind)) for kind in ("bolt", "peer", "http")]

@@ -21,7 +21,7 @@ from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.state import ClusterState, fetch_state
 from samyama.errors import Rejected, Unavailable
 
-__all__ = ["Members", "Progress", "add_member", "remove_member"]
+__all__ = ["Members", "Progress", "add_member", "predecessor", "remove_member"]
 
 #: A learner within this lag counts as caught up. The leader still decides whether to promote it.
 _MAX_LAG_ENTRIES = 1_000
@@ -143,6 +143,19 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     members.step("promote", {"id": node.id, "instead_of": instead_of})
     _wait_until_placed(members, node.id, "is a voter")
     return node
+
+
+def predecessor(members: Members, new: str) -> int | None:
+    """Return the member whose peer address the node at ``new`` has, or None if that was already replaced.
+
+    Raises: Unreachable, Rejected, TimeoutError.
+    """
+    node = Admin(new, members.login).status()
+    current = members.wait_for(lambda _, leader: leader.members)
+    same = [member.id for member in current if member.peer == node.peer]
+    if not same:
+        raise Rejected(f"no member has the peer address {node.peer}: give the id of the old member")
+    return next((id for id in same if id != node.id), None)
 
 
 def remove_member(members: Members, id: int) -> None:

@@ -182,10 +182,19 @@ def stop_blockers(state: ClusterState, node: int) -> list[Blocker]:
             others = " and ".join(str(id) for id in voters if id != node and id not in remaining)
             text = f"it needs {needed} of its {len(voters)} primaries, and node {others} is down or behind"
             found.append(Blocker(database=database.name, text=text))
+        elif not _has_connected_quorum(state, remaining, needed):
+            text = f"nodes {' and '.join(map(str, remaining))} cannot reach each other"
+            found.append(Blocker(database=database.name, text=text))
     if any(status.id == node and status.log_corruption for status in state.statuses):
         text = f"a file of node {node} is corrupt, so it could not restart: replace it instead"
         found.append(Blocker(database=SYSTEM_DATABASE, text=text))
     return found
+
+
+def _has_connected_quorum(state: ClusterState, voters: list[int], needed: int) -> bool:
+    """Return whether one of the voters reaches enough of them to be elected."""
+    candidates = (status for status in state.statuses if status.id in voters)
+    return any(len({*voters} - {*node.unreachable_members}) >= needed for node in candidates)
 
 
 def _healthy_voters(database: DatabaseState) -> list[int]:

@@ -348,7 +348,13 @@ def _versions(state: ClusterState) -> Iterator[Finding]:
             severity="note",
             text="the nodes run different versions: "
             + ", ".join(f"{version} on {count}" for version, count in sorted(versions.items())),
-            advice="finish the upgrade",
+            advice="upgrade the other nodes, or roll back",
+        )
+    elif state.can_finalize:
+        yield Finding(
+            severity="note",
+            text=f"all nodes are upgraded, but the cluster still has version {state.version}",
+            advice="run `samyama cluster finalize` once you no longer want to roll back",
         )
 
 

@@ -60,6 +60,19 @@ class ClusterState(msgspec.Struct, frozen=True, kw_only=True):
         )
 
     @property
+    def version(self) -> int | None:
+        """The cluster version, which decides the formats and features that the nodes may write."""
+        return max((status.cluster_version for status in self.statuses), default=None)
+
+    @property
+    def can_finalize(self) -> bool:
+        """Whether every member responds, and supports a newer cluster version."""
+        return all(
+            response.status and response.status.cluster_version_max > (self.version or 0)
+            for response in self.responses
+        )
+
+    @property
     def addresses(self) -> dict[int, str]:
         """The HTTP addresses at which nodes responded, by their ids."""
         return {a.status.id: a.http for a in self.responses if a.status is not None}

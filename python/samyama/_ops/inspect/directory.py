@@ -10,7 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from samyama._ops.inspect.corruption import Corruption
-from samyama._ops.inspect.entry import read_proposal
+from samyama._ops.inspect.entry import read_membership, read_proposal
 from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.history import verify_history_file
 from samyama._ops.inspect.identity import (
@@ -153,6 +153,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
     _verify_log(report, progress)
     _verify_snapshots(report, progress)
     _verify_snapshot_coverage(report)
+    _verify_peers_file(report)
     _verify_histories(report)
     with suppress(Corruption, OSError):
         system = replay(directory, group=SYSTEM, log=report.log).graph
@@ -180,6 +181,25 @@ def _verify_log(report: Report, progress: Progress | None) -> None:
                     _verify_entry(record.value, parts[record.group], segment.file, record.offset)
                 except Corruption as corruption:
                     report.corruptions.append(corruption)
+
+
+def _verify_peers_file(report: Report) -> None:
+    """An initial member needs the file until its log names the incarnations of the others."""
+    identity, file = report.identity, report.directory / "PEERS"
+    if identity is None or not identity.initial_member or report.log is None or file.exists():
+        return
+    memberships = []
+    with suppress(Corruption):
+        for path in snapshot_files(snapshots_of(report.directory, SYSTEM))[:1]:
+            with open_snapshot(path) as snapshot:
+                memberships.append(snapshot.file_header.membership)
+        entries = report.log.groups[SYSTEM].entries if SYSTEM in report.log.groups else []
+        memberships += [
+            read_membership(e.payload) for e in entries if e.kind is EntryKind.membership
+        ]
+    members = memberships[-1].members if memberships else ()
+    if any(member.id != identity.node and not member.incarnation for member in members):
+        report.corruptions.append(Corruption(file, 0, "it is missing"))
 
 
 def _had_log(directory: Path) -> bool:

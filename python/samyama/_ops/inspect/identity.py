@@ -24,6 +24,8 @@ __all__ = [
 ]
 
 IDENTITY_VERSION = 8
+#: The newest cluster version whose files this package decodes.
+CLUSTER_VERSION_MAX = 1
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined", "discarded", "sole_copy", "closed")
 
@@ -69,6 +71,10 @@ def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
 
 def read_identity(directory: Path) -> Identity:
     """Read the identity of a node's data directory. Raises: Corruption; FileNotFoundError."""
+    if (file := directory / "VERSION").exists():
+        with _open_checked(file, b"SAMYVERS", 1) as cursor:
+            if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
+                raise Corruption(file, 10, f"cluster version {version} needs a newer release")
     with _open_checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
         return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 

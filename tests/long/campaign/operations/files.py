@@ -155,6 +155,8 @@ def inspect_a_node(run: Run) -> None:
         raise Skip
     with stopped(run) as node:
         data = node.directory / "data"
+        # It cannot read RocksDB.
+        run.command("log move", data, "--to", "files")
         run.command("log verify", data)
         snapshots = sorted(data.rglob("snap-" + "?" * 16 + "-" + "?" * 16))
         database = DEFAULT if DEFAULT in run.model.databases else "system"
@@ -167,3 +169,4 @@ def inspect_a_node(run: Run) -> None:
                 *[lambda: run.command("snapshot show", snapshots[-1])] * bool(snapshots),
             ]
         )()
+        run.command("log move", data, "--to", run.settings.get("storage.log", "files"))

@@ -173,6 +173,12 @@ def restart_if_it_can_stop(run: Run) -> None:
 
 
 @operation(0.3)
+def finalize_upgrade(run: Run) -> None:
+    """All nodes have one build, so this changes nothing. It is refused while a member is down."""
+    run.command("cluster finalize", *_options(run), may_reject=run.has_fault)
+
+
+@operation(0.3)
 def rebuild_a_healthy_replica(run: Run) -> None:
     """Only a quarantined replica may be discarded."""
     name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)

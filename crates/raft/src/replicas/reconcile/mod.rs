@@ -299,10 +299,13 @@ impl<T: Runtime> Reconciler<T> {
             due.push(((was_closed, stored_bytes), *group, database));
         }
         due.sort_by_key(|(rank, ..)| *rank);
+        let mut later_bytes =
+            due.iter().filter(|((was_closed, _), ..)| !was_closed).map(|(rank, ..)| rank.1).sum::<u64>();
         for ((_, stored_bytes), group, database) in due {
+            later_bytes = later_bytes.saturating_sub(stored_bytes);
             if self.loads.is_empty() || *self.node.is_loaded.borrow() && self.loads.may_overtake(stored_bytes)
             {
-                self.open(group, stored_bytes, database).instrument(span(database)).await;
+                self.open(group, (stored_bytes, later_bytes), database).instrument(span(database)).await;
                 self.update(group, database).await;
             } else {
                 self.waiting.insert(group, stored_bytes);
@@ -310,9 +313,15 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
-    async fn open(&mut self, group: GroupId, stored_bytes: u64, desired: &DesiredGroup) {
+    async fn open(
+        &mut self,
+        group: GroupId,
+        (stored_bytes, later_bytes): (u64, u64),
+        desired: &DesiredGroup,
+    ) {
         let record = self.records.groups.get(&group).cloned().unwrap_or_default();
-        let open = Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone());
+        let open =
+            Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone(), later_bytes);
         if let Some(opened) = self.loads.start(Arc::clone(&self.node), (group, stored_bytes), open).await {
             self.finish_opening(group, opened).await;
         }

@@ -1,4 +1,4 @@
-"""``python -m tests.cluster.operations.upgrade PYTHON``: upgrades a cluster under load and switches security on.
+"""``python -m tests.cluster.versions.security_rollout PYTHON``: upgrades a cluster under load and switches security on.
 
 ``PYTHON`` is the interpreter of an environment in which an older version of Samyama is installed. Three nodes start
 with that version. Then every step of ``docs/operations/security.md`` restarts one node at a time, while clients
@@ -11,56 +11,20 @@ from __future__ import annotations
 import logging
 import os
 import sys
-import threading
 import time
 from pathlib import Path
 from typing import Any
 
 import click
 import neo4j
+from tests.cluster.versions.clients import running_clients
 
 from samyama._ops.cluster.creation import create_cluster
 from samyama.testing import Cluster, Node
 
-__all__ = ["Client", "upgrade"]
+__all__ = ["upgrade"]
 
 PASSWORD = "chosen before the upgrade"
-CLIENTS = 8
-
-
-def _write(transaction: neo4j.ManagedTransaction, key: str) -> None:
-    transaction.run("MERGE (:Fact {key: $key})", key=key).consume()
-
-
-def _count(transaction: neo4j.ManagedTransaction, key: str) -> int:
-    return len(transaction.run("MATCH (f:Fact {key: $key}) RETURN f", key=key).value())
-
-
-class Client(threading.Thread):
-    """Writes and reads until stopped, recording acknowledgements and failures."""
-
-    def __init__(self, number: int, driver: neo4j.Driver) -> None:
-        super().__init__(daemon=True)
-        self.number, self.driver = number, driver
-        self.acknowledged = 0
-        self.failures: list[str] = []
-        self.longest_s = 0.0
-        self.stop_requested = False
-
-    def run(self) -> None:
-        while not self.stop_requested:
-            started = time.monotonic()
-            key = f"{self.number}-{self.acknowledged}"
-            try:
-                with self.driver.session() as session:
-                    session.execute_write(_write, key)
-                    count = session.execute_read(_count, key)
-                assert count == 1, f"{key} was acknowledged and exists {count} times"
-                self.acknowledged += 1
-            except Exception as error:  # Whatever the driver does not retry is a finding.
-                self.failures.append(f"{type(error).__name__}: {error}")
-                time.sleep(0.05)
-            self.longest_s = max(self.longest_s, time.monotonic() - started)
 
 
 def _configure(cluster: Cluster, node: Node, changes: dict[str, dict[str, Any]]) -> None:
@@ -133,33 +97,22 @@ def upgrade(old: Path, log: Any) -> list[str]:
     with cluster:
         auth = ("neo4j", PASSWORD)
         with cluster.driver(auth=auth, max_transaction_retry_time=30) as driver:
-            clients = [Client(number, driver) for number in range(CLIENTS)]
-            for client in clients:
-                client.start()
             os.environ["SAMYAMA_USER"], os.environ["SAMYAMA_PASSWORD"] = auth
-            time.sleep(1)
             for node in cluster:
                 node.interpreter = sys.executable
-            problems = []
-            for name, settings in _steps(cluster, files):
-                before = sum(client.acknowledged for client in clients)
-                started = time.monotonic()
-                for client in clients:
-                    client.longest_s = 0.0
-                _restart_all(cluster, settings)
-                completed = sum(client.acknowledged for client in clients) - before
-                failures = [failure for client in clients for failure in client.failures]
-                problems += [f"{name}: {failure}" for failure in failures]
-                for client in clients:
-                    client.failures.clear()
-                log(
-                    f"{name}: {time.monotonic() - started:.1f} s, {completed:,} writes, {len(failures)} failed,"
-                    f" the slowest took {max(client.longest_s for client in clients):.1f} s"
-                )
-            for client in clients:
-                client.stop_requested = True
-            for client in clients:
-                client.join()
+            with running_clients(driver) as clients:
+                for name, settings in _steps(cluster, files):
+                    before, started = (
+                        sum(client.acknowledged for client in clients),
+                        time.monotonic(),
+                    )
+                    _restart_all(cluster, settings)
+                    completed = sum(client.acknowledged for client in clients) - before
+                    log(
+                        f"{name}: {time.monotonic() - started:.1f} s, {completed:,} writes,"
+                        f" the slowest took {max(client.take_longest_s() for client in clients):.1f} s"
+                    )
+            problems = [failure for client in clients for failure in client.failures]
             facts = driver.execute_query(
                 "MATCH (f:Fact) RETURN count(f), count(DISTINCT f.key)"
             ).records[0]

@@ -1,0 +1,69 @@
+//! Finalizes an upgrade, and activates the resulting cluster version (`docs/architecture/versions.md`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use itertools::Itertools;
+use samyama_base::log_throttle::LogThrottle;
+use samyama_base::panics::Fatal;
+use samyama_graph::Value;
+use samyama_raft::version::{ClusterVersion, NEWEST_VERSION};
+
+use crate::controller::{run_command, supported_versions};
+use crate::node::NodeContext;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+pub enum FinalizeError {
+    /// The operator has to act first.
+    Refused(String),
+    Retryable(String),
+}
+
+/// Raises the cluster version to that of this build, on the leader of `system`. Returns it.
+///
+/// # Errors
+/// A member does not respond or runs an older build, or the transaction failed.
+pub async fn finalize(node_context: &Arc<NodeContext>) -> Result<ClusterVersion, FinalizeError> {
+    let supported = supported_versions(node_context).await;
+    let target = supported.values().flatten().copied().max().unwrap_or(NEWEST_VERSION);
+    let nodes_with = |is_listed: &dyn Fn(Option<ClusterVersion>) -> bool| {
+        supported
+            .iter()
+            .filter(|(_, version)| is_listed(**version))
+            .map(|(id, _)| format!("node {id}"))
+            .join(", ")
+    };
+    match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
+        (silent, _) if !silent.is_empty() => Err(FinalizeError::Refused(format!(
+            "no response from {silent}: every member must be running, or be removed from the cluster"
+        ))),
+        (_, old) if !old.is_empty() => Err(FinalizeError::Refused(format!(
+            "cluster version {target} is too new for {old}: upgrade every node first"
+        ))),
+        _ => {
+            let committed =
+                run_command(node_context, "admin.raiseVersion", vec![Value::Integer(target.into())]);
+            committed.await.map_err(FinalizeError::Retryable)?;
+            let raised = node_context.version().raise(target).await;
+            raised.map(|()| target).map_err(|error| FinalizeError::Retryable(error.to_string()))
+        }
+    }
+}
+
+/// Activates the version in the catalog, until the node stops. Stops a node that is too old for it.
+pub async fn follow_cluster_version(node_context: Arc<NodeContext>) {
+    let (version, warnings) = (node_context.version(), LogThrottle::default());
+    loop {
+        let committed = node_context.catalog().cluster_version;
+        if let Err(reason) = version.check(committed) {
+            return node_context.lifecycle.end(Err(Fatal::Disk(reason)));
+        }
+        if let Err(error) = version.raise(committed).await
+            && warnings.due().is_some()
+        {
+            tracing::warn!("could not store the cluster version yet: {error}");
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}

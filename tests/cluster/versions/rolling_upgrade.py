@@ -1,0 +1,270 @@
+"""Upgrades a loaded cluster to a build with other formats, rolls it back, upgrades it again, and finalizes."""
+
+from __future__ import annotations
+
+import json
+import logging
+import os
+import random
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+import click
+from tests.cluster.history.archives import background, run
+from tests.cluster.security.tenants import PASSWORD, administer, secure_cluster
+from tests.cluster.versions import next_release
+from tests.cluster.versions.clients import Client, running_clients
+
+import samyama
+from samyama._ops.inspect.log import read_log
+from samyama.testing import Cluster, Node, StartFailed, wait_until
+
+__all__ = ["main"]
+
+TIMEOUT_S = 120
+SETTINGS = {"raft": {"snapshot_log_bytes": 1 << 18, "snapshot_log_percent": 0}}
+
+
+@dataclass
+class Upgrade:
+    cluster: Cluster
+    #: The ``PYTHONPATH`` of the next release.
+    next_build: Path
+    kills: int = 0
+
+    def kill(self, node: Node) -> None:
+        node.kill()
+        self.kills += 1
+
+    def command(self, *arguments: str, code: int = 0) -> str:
+        return run("cluster", *arguments, *(n.http for n in self.cluster if n.alive), code=code)
+
+    def install(self, node: Node, *, is_new: bool, kill: bool = False) -> None:
+        self.kill(node) if kill else node.stop()
+        node.environment["PYTHONPATH"] = str(self.next_build) if is_new else _own_path()
+        node.restart()
+        assert node.status().cluster_version_max == 1 + is_new
+        self.command("wait")
+
+    def kill_leader(self) -> None:
+        self.kill(leader := self.cluster.leader())
+        leader.restart()
+        self.command("wait")
+
+    def send_snapshot(self, leader: Node, follower: Node) -> None:
+        applied = follower.status().last_log_index
+        self.kill(follower)
+        self.cluster.leader()
+        self.command("transfer-leader", str(leader.id), "--database=neo4j")
+
+        def is_compacted() -> bool:
+            administer(leader, "MERGE (p:Padding) SET p.text = [i IN range(1, 5000) | rand()]")
+            return all(n.status().purged_index > applied + 1000 for n in self.cluster if n.alive)
+
+        wait_until("the log to be compacted", is_compacted, TIMEOUT_S)
+        follower.restart()
+        self.command("wait")
+        wait_until("the snapshot", lambda: follower.status().snapshot_index > applied, TIMEOUT_S)
+
+    def has_new_formats(self, node: Node) -> list[bool]:
+        """Return whether a node has a log entry, a snapshot and a peer message of the next release."""
+        node.stop()
+        entries = read_log(node.directory / "data/log").groups[1].entries
+        snapshots = node.directory.glob("data/groups/1/snapshots/snap-*")
+        found = [
+            any(entry.payload.startswith(b"SMYE\6") for entry in entries),
+            any(b"SMYC\7" in file.read_bytes() for file in snapshots),
+            next_release.NEW_MESSAGE in node.log_text(),
+        ]
+        node.restart()
+        self.command("wait")
+        return found
+
+    def mix(self) -> None:
+        new, old, other = self.cluster.nodes
+        self.install(new, is_new=True)
+        self.send_snapshot(new, old)
+        self.send_snapshot(old, new)
+        self.kill_leader()
+        self.install(other, is_new=True, kill=True)
+        self.kill_leader()
+        assert f"too new for node {old.id}" in self.command("finalize", code=4)
+        assert "cluster version 1, not finalized" in self.command("status")
+        self.install(old, is_new=True)
+        assert "samyama cluster finalize" in self.command("status")
+        assert not any(any(self.has_new_formats(node)) for node in self.cluster)
+
+    def roll_back(self) -> None:
+        for node in self.cluster:
+            self.install(node, is_new=False, kill=node is self.cluster.leader())
+
+    def upgrade(self) -> None:
+        for node in self.cluster:
+            self.install(node, is_new=True)
+
+    def finalize(self) -> None:
+        first, second, third = self.cluster.nodes
+        third.stop()
+        assert f"no response from node {third.id}" in self.command("finalize", code=4)
+        third.restart()
+        self.command("wait")
+        assert "raised from 1 to 2" in self.command("finalize")
+        self.kill_leader()
+        self.send_snapshot(first, second)
+        assert all(all(self.has_new_formats(node)) for node in self.cluster)
+
+    def reject_old_builds(self) -> None:
+        node = self.cluster.nodes[0]
+        try:
+            self.install(node, is_new=False)
+            raise AssertionError("the old build started")
+        except StartFailed as error:
+            failure = str(error)
+        assert "cannot be rolled back" in failure
+        node.environment["PYTHONPATH"] = str(self.next_build)
+        node.restart()
+        self.cluster.spares[0].environment["SAMYAMA_PASSWORD"] = PASSWORD
+        spare = self.cluster.start_spare()
+        assert "supports at most 1" in self.command("add", spare.http, "--timeout-s=10", code=4)
+        spare.stop()
+        spare.environment["PYTHONPATH"] = str(self.next_build)
+        assert self.cluster.join().status().cluster_version == 2
+
+
+def _own_path() -> str:
+    return str(Path(samyama.__file__).parents[1])
+
+
+@contextmanager
+def _using(build: Path) -> Iterator[None]:
+    """Run commands with another build."""
+    os.environ["PYTHONPATH"] = str(build)
+    try:
+        yield
+    finally:
+        os.environ["PYTHONPATH"] = _own_path()
+
+
+def _step(step: Callable[[], None], upgrade: Upgrade, clients: list[Client]) -> None:
+    before, began_s = sum(client.acknowledged for client in clients), time.monotonic()
+    upgrade.kills = unknown = 0
+    step()
+    for client in clients:
+        failures, client.failures = client.failures, []
+        # No driver can know the outcome of a COMMIT whose node is killed. The client repeats its MERGE.
+        assert all(text.startswith("IncompleteCommit") for text in failures), failures
+        assert len(failures) <= upgrade.kills, failures
+        unknown += len(failures)
+    writes = sum(client.acknowledged for client in clients) - before
+    longest_s = max(client.take_longest_s() for client in clients)
+    elapsed_s = time.monotonic() - began_s
+    print(
+        f"{step.__name__}: {elapsed_s:.0f} s, {writes:,} writes, the slowest {longest_s:.1f} s;"
+        f" {upgrade.kills} kills interrupted {unknown} commits"
+    )
+
+
+def _feed_keys(file: Path) -> list[str]:
+    lines = file.read_text().splitlines(keepends=True)
+    events = (json.loads(line)["event"] for line in lines if line[0] == "{" and line[-1] == "\n")
+    return [e["state"]["after"]["properties"]["key"] for e in events if "Fact" in e["labels"]]
+
+
+def _upgrade_cluster(work: Path, next_build: Path) -> None:
+    os.environ["SAMYAMA_USER"], os.environ["SAMYAMA_PASSWORD"] = "neo4j", PASSWORD
+    facts, archive, feed = "MATCH (f:Fact) RETURN f.key", work / "archive", work / "feed"
+    with ExitStack() as stack:
+        cluster = stack.enter_context(secure_cluster(3, work / "cluster", spares=1, **SETTINGS))
+        upgrade = Upgrade(cluster, next_build)
+        administer(cluster.leader(), "ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
+        administer(cluster.leader(), "CREATE INDEX FOR (f:Fact) ON f.key")
+        out = stack.enter_context(feed.open("w"))
+        consumer = stack.enter_context(
+            background("changes", cluster.uri, "--from=earliest", out=out)
+        )
+        archiver = stack.enter_context(background("archive", cluster.uri, "--to", archive))
+        driver = stack.enter_context(cluster.driver(auth=("neo4j", PASSWORD)))
+        with running_clients(driver) as clients:
+            for step in (upgrade.mix, upgrade.roll_back, upgrade.upgrade):
+                _step(step, upgrade, clients)
+            # The archiver decodes snapshots, so it is upgraded like a node.
+            assert archiver.poll() is None
+            archiver.terminate()
+            archiver.wait()
+            stack.enter_context(_using(next_build))
+            archiver = stack.enter_context(background("archive", cluster.uri, "--to", archive))
+            for step in (upgrade.finalize, upgrade.reject_old_builds):
+                _step(step, upgrade, clients)
+        keys = sorted(f"{c.number}-{number}" for c in clients for number in range(c.acknowledged))
+        assert sorted(row[0] for row in driver.execute_query(facts).records) == keys
+        upgrade.command("verify")
+        wait_until("the feed", lambda: sorted(_feed_keys(feed)) == keys, TIMEOUT_S)
+        assert (consumer.poll(), archiver.poll()) == (None, None)
+        archiver.terminate()
+        archiver.wait()
+        run("archive", cluster.uri, "--to", archive, "--once")
+        run("backup", "verify", archive)
+        run("restore", archive, "--to", cluster.uri, "--database=neo4j", "--as=copy")
+        assert (
+            sorted(row[0] for row in driver.execute_query(facts, database_="copy").records) == keys
+        )
+    print(f"the graph, the feed and the archive have all {len(keys):,} writes")
+
+
+_OPEN = """import samyama, sys
+print(flush=True)
+with samyama.open(sys.argv[1]) as db:
+    assert db.execute("MATCH (n:Old) RETURN count(n)").single()[0] == 1000
+    db.execute("CREATE (:New)").consume()"""
+
+
+def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
+    """Kill the next release at random times while it opens a directory of this one."""
+    states, duration_s = [], 0.0
+    for number in range(rounds):
+        with samyama.open(data := work / f"embedded-{number}") as db:
+            db.execute("UNWIND range(1, 1000) AS i CREATE (:Old)").consume()
+        command = [sys.executable, "-c", _OPEN, data]
+        with _using(next_build), subprocess.Popen(command, stdout=subprocess.PIPE) as process:
+            assert process.stdout
+            process.stdout.readline()
+            began_s = time.monotonic()
+            if duration_s:
+                time.sleep(random.uniform(0, duration_s))
+                process.kill()
+        duration_s = duration_s or time.monotonic() - began_s
+        states.append((data / "VERSION").exists())
+        if number % 2:
+            # As after a crash between the commit and the rename, which random kills rarely hit.
+            (data / "VERSION").unlink(missing_ok=True)
+        old = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert "cannot be rolled back" in old.stderr or (old.returncode == 0 and not states[-1]), (
+            old
+        )
+        with _using(next_build):
+            subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
+        assert (data / "VERSION").exists()
+    print(
+        f"{rounds} embedded directories were upgraded; {states.count(False)} were killed before it"
+    )
+
+
+@click.command(help=__doc__)
+@click.option("--rounds", default=30, show_default=True, help="Kills of an embedded upgrade.")
+def main(rounds: int) -> None:
+    # The driver logs every retry.
+    logging.getLogger("neo4j").setLevel(logging.CRITICAL)
+    next_build = next_release.build()
+    with tempfile.TemporaryDirectory() as work:
+        _upgrade_cluster(Path(work), next_build)
+        _upgrade_embedded(Path(work), next_build, rounds)
+
+
+if __name__ == "__main__":
+    main()
