@@ -19,6 +19,7 @@ WORKDIR /source
 COPY . .
 # Without the npm registry, tools/console.py only warns. An image must include the console.
 RUN /tools/bin/python tools/console.py && test -f python/samyama/_engine/console/index.html
+RUN /tools/bin/python tools/crate_licences.py
 RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dist \
     ${ROCKSDB:+--features pyo3/extension-module,rocksdb --auditwheel skip}
 
@@ -34,7 +35,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 RUN python3 -m venv /opt/samyama
 COPY --from=wheel / /wheels/
-RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile /wheels/samyama_db-*.whl \
+RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile "$(ls /wheels/samyama_db-*.whl)[s3]" \
     && /opt/samyama/bin/pip uninstall --yes pip
 
 FROM debian:${DEBIAN}-slim

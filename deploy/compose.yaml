@@ -36,6 +36,15 @@ x-environment: &environment
       {id = 2, peer = "node2:7688", http = "node2:7474", bolt = "localhost:7697"},
       {id = 3, peer = "node3:7688", http = "node3:7474", bolt = "localhost:7707"},
     ]
+  # A node whose volume was lost takes a new id, and waits for `samyama cluster replace`.
+  SAMYAMA_CLUSTER__REJOIN: '["node1:7474", "node2:7474", "node3:7474"]'
+
+x-tool: &tool
+  <<: *node
+  depends_on: [node1, node2, node3]
+  environment:
+    SAMYAMA_PASSWORD: ${SAMYAMA_PASSWORD}
+  healthcheck: {disable: true}
 
 services:
   node1:
@@ -59,8 +68,19 @@ services:
       SAMYAMA_NODE__ID: "3"
     ports: ["127.0.0.1:7707:7687", "127.0.0.1:7494:7474"]
     volumes: ["data3:/data"]
+  # For point-in-time recovery. It also restores each database as a test, once per hour.
+  archiver:
+    <<: *tool
+    command: [archive, "bolt://node1:7687", --to=/data/archive]
+    volumes: ["archive:/data"]
+  # Checks and compares all replicas once per day.
+  verification:
+    <<: *tool
+    init: true
+    entrypoint: [sh, -c, "while sleep 86400; do samyama cluster verify node1:7474; done"]
 
 volumes:
+  archive:
   data1:
   data2:
   data3:

@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: 6d2badf6b9bb286b0467fc4395b4e2ba725e601ab7f8fe142c39daab2bcaf7e0
+# Checksum of the chart: be015751ae452a53b6628860f95eceb908bd56c211398dc9b26ece1cb3877fab
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -27,6 +27,14 @@ spec:
             matchLabels:
               app.kubernetes.io/name: samyama
               app.kubernetes.io/instance: samyama
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: samyama-tools
+              app.kubernetes.io/instance: samyama
+      ports:
+        - {port: bolt}
+        - {port: http}
     - from:
         - podSelector: {}
       ports:
@@ -69,7 +77,7 @@ data:
   samyama-1.toml: |
     [node]
     id = 1
-    data_directory = "/data/node-1"
+    data_directory = "/data/node"
 
     [listen]
     bolt = "0.0.0.0:7687"
@@ -89,6 +97,11 @@ data:
 
     [cluster]
     secret_file = "/etc/samyama/secret/secret"
+    # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
+    rejoin = [
+      "samyama-2.samyama-nodes.samyama.svc.cluster.local:7474",
+      "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474",
+    ]
 
     [[cluster.members]]
     id = 1
@@ -110,7 +123,7 @@ data:
   samyama-2.toml: |
     [node]
     id = 2
-    data_directory = "/data/node-2"
+    data_directory = "/data/node"
 
     [listen]
     bolt = "0.0.0.0:7687"
@@ -130,6 +143,11 @@ data:
 
     [cluster]
     secret_file = "/etc/samyama/secret/secret"
+    # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
+    rejoin = [
+      "samyama-1.samyama-nodes.samyama.svc.cluster.local:7474",
+      "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474",
+    ]
 
     [[cluster.members]]
     id = 1
@@ -151,7 +169,7 @@ data:
   samyama-3.toml: |
     [node]
     id = 3
-    data_directory = "/data/node-3"
+    data_directory = "/data/node"
 
     [listen]
     bolt = "0.0.0.0:7687"
@@ -171,6 +189,11 @@ data:
 
     [cluster]
     secret_file = "/etc/samyama/secret/secret"
+    # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
+    rejoin = [
+      "samyama-1.samyama-nodes.samyama.svc.cluster.local:7474",
+      "samyama-2.samyama-nodes.samyama.svc.cluster.local:7474",
+    ]
 
     [[cluster.members]]
     id = 1
@@ -189,6 +212,26 @@ data:
     bolt = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7687"
     peer = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7688"
     http = "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474"
+
+---
+# Source: samyama/templates/archiver.yaml
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata:
+  name: samyama-archive
+  labels:
+    app.kubernetes.io/name: samyama
+    app.kubernetes.io/instance: samyama
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: samyama-0.1.0
+  annotations:
+    helm.sh/resource-policy: keep
+spec:
+  accessModes: [ReadWriteOnce]
+  resources:
+    requests:
+      storage: 40Gi
 
 ---
 # Source: samyama/templates/services.yaml
@@ -235,6 +278,80 @@ spec:
     - {name: http, port: 7474, targetPort: http}
 
 ---
+# Source: samyama/templates/archiver.yaml
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: samyama-archiver
+  labels:
+    app.kubernetes.io/name: samyama
+    app.kubernetes.io/instance: samyama
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: samyama-0.1.0
+spec:
+  replicas: 1
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: samyama-tools
+      app.kubernetes.io/instance: samyama
+      app.kubernetes.io/component: archiver
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: samyama-tools
+        app.kubernetes.io/instance: samyama
+        app.kubernetes.io/component: archiver
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: archiver
+          image: "samyama:0.1.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          args:
+            - archive
+            - neo4j://samyama:7687
+            - --to=/archive/samyama
+            - --keep=7d
+            - --user=neo4j
+            - --password-file=/etc/samyama/secret/password
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: 100m
+              memory: 4Gi
+          volumeMounts:
+            - {name: temporary, mountPath: /tmp}
+            - {name: secret, mountPath: /etc/samyama/secret, readOnly: true}
+            - {name: archive, mountPath: /archive}
+      volumes:
+        - name: temporary
+          emptyDir: {}
+        - name: secret
+          secret:
+            secretName: samyama
+            defaultMode: 0440
+        - name: archive
+          persistentVolumeClaim:
+            claimName: samyama-archive
+---
 # Source: samyama/templates/nodes.yaml
 apiVersion: apps/v1
 kind: StatefulSet
@@ -268,14 +385,13 @@ spec:
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: samyama-0.1.0
       annotations:
-        # Settings are read at startup, so changing them replaces the pods. Scaling up and newIds are excluded: healthy
-        # pods must not restart while one is lost.
+        # Settings are read at startup, so changing them replaces the pods. Scaling up does not.
         samyama/settings: e8ff94a9cbf0d249e1343b5577eb65005bdf6ecfb50646b0610e4db1c9d0615b
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
       # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: 180
+      automountServiceAccountToken: false
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -304,6 +420,11 @@ spec:
         - name: samyama
           image: "samyama:0.1.0"
           imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           args:
             - server
             - --config=/etc/samyama/settings/$(POD_NAME).toml
@@ -350,11 +471,6 @@ spec:
             requests:
               cpu: "1"
               memory: 4Gi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /etc/samyama/settings, readOnly: true}
@@ -382,3 +498,65 @@ spec:
         resources:
           requests:
             storage: 20Gi
+
+---
+# Source: samyama/templates/verification.yaml
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: samyama-verify
+  labels:
+    app.kubernetes.io/name: samyama
+    app.kubernetes.io/instance: samyama
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: samyama-0.1.0
+spec:
+  schedule: "17 3 * * *"
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      # A pod that is restarting fails the first attempt.
+      backoffLimit: 3
+      template:
+        metadata:
+          labels:
+            app.kubernetes.io/name: samyama-tools
+            app.kubernetes.io/instance: samyama
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          enableServiceLinks: false
+          securityContext:
+            runAsNonRoot: true
+            runAsUser: 10001
+            runAsGroup: 10001
+            fsGroup: 10001
+            fsGroupChangePolicy: OnRootMismatch
+            seccompProfile:
+              type: RuntimeDefault
+          containers:
+            - name: verify
+              image: "samyama:0.1.0"
+              imagePullPolicy: IfNotPresent
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities:
+                  drop: [ALL]
+              args:
+                - cluster
+                - verify
+                - --user=neo4j
+                - --password-file=/etc/samyama/secret/password
+                - samyama-1.samyama-nodes.samyama.svc.cluster.local:7474
+              volumeMounts:
+                - {name: temporary, mountPath: /tmp}
+                - {name: secret, mountPath: /etc/samyama/secret, readOnly: true}
+          volumes:
+            - name: temporary
+              emptyDir: {}
+            - name: secret
+              secret:
+                secretName: samyama
+                defaultMode: 0440

@@ -59,7 +59,7 @@ PRERM = """\
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now samyama.service
+    systemctl disable --now samyama-verify.timer samyama-archive.service samyama.service
 fi
 """
 
@@ -93,7 +93,7 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
                 size_kib=sum(f.stat().st_size for f in root.rglob("*") if f.is_file()) // 1024,
             ),
         )
-        _write(root / "DEBIAN/conffiles", "/etc/samyama/samyama.toml\n")
+        _write(root / "DEBIAN/conffiles", "/etc/samyama/samyama.toml\n/etc/samyama/tools.env\n")
         _write(root / "DEBIAN/postinst", POSTINST, mode=0o755)
         _write(root / "DEBIAN/prerm", PRERM, mode=0o755)
         target.mkdir(parents=True, exist_ok=True)
@@ -130,8 +130,11 @@ def _rocksdb_package(root: Path) -> str | None:
 
 
 def _install_service(root: Path) -> None:
+    units = [*SYSTEMD.glob("*.service"), *SYSTEMD.glob("*.timer")]
+    # It may hold a password.
+    _write(root / "etc/samyama/tools.env", (SYSTEMD / "tools.env").read_text("utf-8"), 0o600)
     for source, destination in (
-        ("samyama.service", "lib/systemd/system/samyama.service"),
+        *((unit.name, f"lib/systemd/system/{unit.name}") for unit in units),
         ("samyama.sysusers", "usr/lib/sysusers.d/samyama.conf"),
         ("samyama.toml", "etc/samyama/samyama.toml"),
     ):

@@ -9,17 +9,13 @@ image:
   # Names of secrets with the credentials of the registry, for example [{name: registry}].
   pullSecrets: []
 
-# How many pods run. The pods are called samyama-1, samyama-2 and so on, and each is the node with that id.
+# How many pods run. The pods are called samyama-1, samyama-2 and so on, and each starts as the node with that id.
 replicas: 3
 # How many of them form the cluster at its first start: 1, 3, 5 or 7. Never change this later. Further pods wait until
 # they are added with `samyama cluster add`.
 initialMembers: 3
-# New ids for pods that have lost their disks, because ids cannot be reused. {"2": 4} means that pod samyama-2 is node 4
-# from now on. It waits until `samyama cluster replace` substitutes it for node 2.
-newIds: {}
-# The cluster's id, `cluster_id` in /status. Pods that join the cluster later need it: those above initialMembers, and
-# those in newIds.
-clusterId: ""
+# Lets a single pod create a cluster on an empty volume. Set it to false if you scale down to one pod.
+bootstrap: true
 
 # Additional settings in TOML, the same for all nodes. The sections [node], [listen], [advertise], [cluster],
 # [tls] and [security] are written by the chart. Example:
@@ -37,6 +33,8 @@ secret: samyama
 # The name of a Secret of the type kubernetes.io/tls, with a certificate for the service name and all pod names. Empty:
 # passwords and data are not encrypted in transit.
 tlsSecret: ""
+# Whether that Secret has the key ca.crt. Set it to false if the system trusts the certificate.
+tlsHasCa: true
 # With tlsSecret: `required`, or `optional` while you switch TLS on and some clients do not use it yet.
 tlsClients: required
 # required: the nodes use TLS with each other, too. The Secret then needs the CA certificate under the key ca.crt, as
@@ -46,9 +44,33 @@ tlsPeers: "off"
 # Before a pod stops, it waits until every database would keep its majority without it (`samyama cluster can-stop`).
 canStop:
   waitSeconds: 120
-  # A user with the privilege SHOW SERVERS, and the key of `secret` that has this user's current password.
+
+# The administrator as which that check, the archiver and the verification log in, and the key of `secret` that has
+# this user's current password.
+login:
   user: neo4j
   passwordKey: password
+
+# Runs `samyama archive` for point-in-time recovery. It also restores each database as a test, once per hour.
+archiver:
+  enabled: true
+  # s3://BUCKET/PREFIX, with its credentials in `environment`. Empty: a volume of this size and storage class.
+  target: ""
+  size: 40Gi
+  class: ""
+  keep: 7d
+  environment: []
+  # The test restore loads the largest database into this memory.
+  resources:
+    requests:
+      cpu: 100m
+      memory: 4Gi
+    limits:
+      memory: 4Gi
+
+# When `samyama cluster verify` checks and compares all replicas, in cron syntax. Empty: never.
+verification:
+  schedule: "17 3 * * *"
 
 storage:
   # Space for the log, two snapshots, and future growth.

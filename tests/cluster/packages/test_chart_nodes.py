@@ -8,17 +8,22 @@ from __future__ import annotations
 import base64
 import os
 import random
+import re
 import shutil
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
+from typing import Any
 
 import neo4j
 import pytest
 import trustme
 import yaml
-from tests.support.command import cluster_command
+from tests.cluster.history.archives import background, run
 from tools.render_chart import RENDERED, render
 
+from samyama._client.admin import Admin
 from samyama.testing.node import Node, wait_until
 from samyama.testing.reaper import Reaper
 
@@ -26,6 +31,14 @@ pytestmark = pytest.mark.cluster
 
 PASSWORD = "in the Secret"
 PORTS = (7687, 7688, 7474)
+
+
+def _objects(chart: str) -> dict[str, Any]:
+    return {document["kind"]: document for document in yaml.safe_load_all(chart) if document}
+
+
+def _container(owner: dict[str, Any]) -> Any:
+    return owner["spec"]["template"]["spec"]["containers"][0]
 
 
 class Pods:
@@ -55,16 +68,21 @@ class Pods:
         self._write("tls/tls.key", issued.private_key_pem.bytes())
         return self._write("tls/ca.crt", ca.cert_pem.bytes())
 
+    def localize(self, text: str) -> str:
+        """Replace the host names and paths of Kubernetes. The service leads to the first pod."""
+        text = text.replace("$POD_NAME", "samyama-1").replace("//samyama:", f"//{self._network}.1:")
+        text = re.sub(r"samyama-(\d)\.samyama-nodes[a-z.]+", rf"{self._network}.\1", text)
+        text = text.replace("=/archive/", f"={self._directory}/archive-")
+        return text.replace("/etc/samyama", str(self._directory))
+
+    def arguments(self, owner: dict[str, Any]) -> list[str]:
+        return [self.localize(argument) for argument in _container(owner)["args"]]
+
     def start(self, chart: str, pod: int) -> Node:
         """Start a pod from the rendered chart."""
-        objects = {document["kind"]: document for document in yaml.safe_load_all(chart) if document}
         name = f"samyama-{pod}"
-        text = objects["ConfigMap"]["data"][f"{name}.toml"]
-        for other in range(1, 4):
-            host = f"samyama-{other}.samyama-nodes.samyama.svc.cluster.local"
-            text = text.replace(host, f"{self._network}.{other}")
+        text = self.localize(_objects(chart)["ConfigMap"]["data"][f"{name}.toml"])
         text = text.replace("0.0.0.0", f"{self._network}.{pod}")
-        text = text.replace("/etc/samyama", str(self._directory))
         pod_directory = self._directory / name
         pod_directory.mkdir(exist_ok=True)
         text = text.replace('"/data/', f'"{pod_directory}/')
@@ -103,6 +121,29 @@ def test_the_pods_find_each_other(pods: Pods) -> None:
     for node in nodes:
         node.wait_ready()
     assert [count(node) for node in nodes] == [1, 2, 3]
+    check_commands(pods, chart, nodes[0])
+
+
+def check_commands(pods: Pods, chart: str, first: Node) -> None:
+    """Run the probes, the hook, the verification and the archiver. Only their arguments have the password."""
+    objects, wrong = _objects(chart), "not the password"
+    container = _container(objects["StatefulSet"])
+    for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
+        request = container[probe]["httpGet"]
+        address = f"{request['scheme'].lower()}://{first.http}"
+        wait_until(probe, lambda a=address, path=request["path"]: Admin(a).get(path)[0] == 200)
+    hook = map(pods.localize, container["lifecycle"]["preStop"]["exec"]["command"])
+    path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])
+    subprocess.run([*hook], env=os.environ | {"PATH": path, "SAMYAMA_PASSWORD": wrong}, check=True)
+    verified = run(*pods.arguments(objects["CronJob"]["spec"]["jobTemplate"]), password=wrong)
+    assert "have the same graph" in verified
+    with background(*pods.arguments(objects["Deployment"]), password=wrong) as archiver:
+
+        def is_archived() -> bool:
+            assert archiver.poll() is None
+            return any(first.directory.glob("node/groups/1/history/ARCHIVED"))
+
+        wait_until("the archiver", is_archived, 120)
 
 
 @pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
@@ -111,21 +152,19 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
 ) -> None:
     ca = str(pods.certify())
     monkeypatch.setenv("SSL_CERT_FILE", ca)
-    values = ("--set", "tlsSecret=certificate")
-    nodes = [pods.start(render(*values), pod) for pod in (1, 2, 3)]
+    chart = render("--set", "tlsSecret=certificate")
+    nodes = [pods.start(chart, pod) for pod in (1, 2, 3)]
     for node in nodes:
         node.wait_ready()
     assert count(nodes[0]) == 1
 
     nodes[1].kill()
     shutil.rmtree(nodes[1].directory)
-    cluster = nodes[0].status().cluster_id
-    new = pods.start(
-        render(*values, "--set", "newIds.2=4", "--set-string", f"clusterId={cluster}"), 2
+    new = pods.start(chart, 2)
+    assert wait_until("the new node to respond", new.try_status).id == 102
+    assert "node 2 was removed" in run(
+        "cluster", "replace", "--ca", ca, new.http_url, nodes[0].http_url, password=PASSWORD
     )
-    wait_until("the new node to respond", new.try_status)
-    secured = ("--ca", ca, "--password-file", str(pods.password))
-    result = cluster_command("replace", *secured, "2", new.http_url, nodes[0].http_url)
-    assert result.returncode == 0, result.stdout + result.stderr
-    new.wait_ready()
-    assert count(new) == 2
+    new.restart()
+    assert (count(new), new.status().id) == (2, 102)
+    check_commands(pods, chart, nodes[0])

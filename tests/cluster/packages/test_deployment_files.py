@@ -76,18 +76,22 @@ def test_compose_starts_one_cluster_whose_clients_find_it(tmp_path: Path) -> Non
     nodes = {
         name: settings("", tmp_path, **image_variables() | service["environment"])
         for name, service in compose["services"].items()
+        if "ports" in service
     }
     first, *others = nodes.values()
     assert all(node.cluster == first.cluster for node in others)
     assert (
         len(nodes) == len(first.cluster.members) == len({node.node.id for node in nodes.values()})
     )
-    volumes = [volume for service in compose["services"].values() for volume in service["volumes"]]
+    volumes = [
+        volume for service in compose["services"].values() for volume in service.get("volumes", [])
+    ]
     assert {volume.partition(":")[0] for volume in volumes} == set(compose["volumes"])
     for name, node in nodes.items():
         member = next(member for member in first.cluster.members if member.id == node.node.id)
         assert member.peer == f"{name}:{port(node.listen.peer)}"
         assert member.http == f"{name}:{port(node.listen.http)}"
+        assert member.http in node.cluster.rejoin
         published = f"127.0.0.1:{port(member.bolt)}:{port(node.listen.bolt)}"
         assert member.bolt.startswith("localhost:")
         assert published in compose["services"][name]["ports"]
@@ -111,9 +115,10 @@ def test_the_systemd_service_finds_its_files(tmp_path: Path) -> None:
 @pytest.mark.skipif(
     shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed"
 )
-def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path) -> None:
-    unit = tmp_path / "samyama.service"
-    text = (DEPLOY / "systemd/samyama.service").read_text("utf-8")
+@pytest.mark.parametrize("name", sorted(unit.name for unit in DEPLOY.glob("systemd/*.service")))
+def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path, name: str) -> None:
+    unit = tmp_path / name
+    text = (DEPLOY / "systemd" / name).read_text("utf-8")
     # systemd requires the program, which is not installed here.
     unit.write_text(text.replace("/usr/bin/samyama", sys.executable), "utf-8")
     # From 0 (fully sandboxed) to 100. An unrestricted service scores 96.
@@ -216,8 +221,7 @@ def test_a_chart_with_other_values(tmp_path: Path) -> None:
     values.write_text(
         """
 replicas: 5
-newIds: {"2": 6}
-clusterId: 0123456789abcdef0123456789abcdef
+archiver: {target: "s3://bucket/graph", environment: [{name: AWS_REGION, value: eu-north-1}]}
 tlsSecret: certificate
 tlsClients: optional
 networkPolicy: {clients: []}
@@ -233,8 +237,9 @@ antiAffinity: preferred
     )
     created = objects(render("--values", str(values)))
     nodes = check_cluster(created, tmp_path)
-    assert [node.node.id for node in nodes.values()] == [1, 6, 3, 4, 5]
-    assert [bool(node.cluster.join) for node in nodes.values()] == [False, True, False, True, True]
+    assert [node.node.id for node in nodes.values()] == [1, 2, 3, 4, 5]
+    assert [bool(node.cluster.join) for node in nodes.values()] == [False, False, False, True, True]
+    assert not any(kind == "PersistentVolumeClaim" for kind, _ in created)
     assert {node.limits.connections_max for node in nodes.values()} == {2_000_000}
     assert not any(node.listen.insecure for node in nodes.values())
     assert {node.tls.clients for node in nodes.values()} == {"optional"}
@@ -246,8 +251,6 @@ antiAffinity: preferred
         "initialMembers=2": "initialMembers",
         "replicas=2": "replicas",
         "antiAffinity=never": "antiAffinity",
-        "newIds.1=7": "clusterId",
-        "clusterId=a,newIds.1=2": "pods 1 and 2 would both be node 2",
         "tlsPeers=required": "tlsPeers",
     }.items():
         with pytest.raises(ValueError, match=message):

@@ -25,3 +25,77 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $name := include "samyama.name" .root -}}
 {{ $name }}-{{ .pod }}.{{ $name }}-nodes.{{ .root.Release.Namespace }}.svc.{{ .root.Values.clusterDomain }}
 {{- end }}
+
+{{/* The fields that all pods share. */}}
+{{- define "samyama.pod" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets: {{- toYaml . | nindent 8 }}
+{{- end }}
+securityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 8 }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "samyama.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end }}
+
+{{/* The mounts that all containers share. */}}
+{{- define "samyama.mounts" -}}
+- {name: temporary, mountPath: /tmp}
+- {name: secret, mountPath: /etc/samyama/secret, readOnly: true}
+{{- if .Values.tlsSecret }}
+- {name: tls, mountPath: /etc/samyama/tls, readOnly: true}
+{{- end }}
+{{- end }}
+
+{{/* The volumes for those mounts. */}}
+{{- define "samyama.volumes" -}}
+- name: temporary
+  emptyDir: {}
+- name: secret
+  secret:
+    secretName: {{ required "secret must name a Secret with the keys password and secret" .Values.secret }}
+    defaultMode: 0440
+{{- with .Values.tlsSecret }}
+- name: tls
+  secret:
+    secretName: {{ . }}
+    defaultMode: 0440
+{{- end }}
+{{- end }}
+
+{{/* The labels of the archiver and the verification. The services must not select them. */}}
+{{- define "samyama.toolSelector" -}}
+app.kubernetes.io/name: samyama-tools
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{/* The arguments with which a tool logs in. */}}
+{{- define "samyama.login" -}}
+- --user={{ .Values.login.user }}
+- --password-file=/etc/samyama/secret/{{ .Values.login.passwordKey }}
+{{- if and .Values.tlsSecret .Values.tlsHasCa }}
+- --ca=/etc/samyama/tls/ca.crt
+{{- end }}
+{{- end }}

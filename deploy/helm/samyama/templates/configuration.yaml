@@ -14,19 +14,12 @@ metadata:
   name: {{ include "samyama.name" . }}
   labels: {{- include "samyama.labels" . | nindent 4 }}
 data:
-  {{- $taken := dict }}
   {{- range $pod := untilStep 1 (int (add1 .Values.replicas)) 1 }}
   {{- $host := include "samyama.host" (dict "root" $ "pod" $pod) }}
-  {{- $newId := get $.Values.newIds (toString $pod) }}
-  {{- $id := $newId | default $pod | int }}
-  {{- with get $taken (toString $id) }}
-  {{- fail (printf "newIds: pods %v and %v would both be node %d; give pod %v an id that was never used" . $pod $id $pod) }}
-  {{- end }}
-  {{- $_ := set $taken (toString $id) $pod }}
   {{ include "samyama.name" $ }}-{{ $pod }}.toml: |
     [node]
-    id = {{ $id }}
-    data_directory = "/data/node-{{ $id }}"
+    id = {{ $pod }}
+    data_directory = "/data/node"
 
     [listen]
     bolt = "0.0.0.0:7687"
@@ -59,13 +52,18 @@ data:
 
     [cluster]
     secret_file = "/etc/samyama/secret/secret"
-    {{- if or $newId (gt $pod (int $.Values.initialMembers)) }}
-    id = {{ required "clusterId is needed by pods that join the cluster later" $.Values.clusterId | quote }}
+    # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
+    rejoin = [
+      {{- range $other := untilStep 1 (int (add1 $.Values.replicas)) 1 }}
+      {{- if ne $other $pod }}
+      "{{ include "samyama.host" (dict "root" $ "pod" $other) }}:7474",
+      {{- end }}
+      {{- end }}
+    ]
+    {{- if gt $pod (int $.Values.initialMembers) }}
     join = [
       {{- range $member := untilStep 1 (int (add1 $.Values.initialMembers)) 1 }}
-      {{- if ne $member $pod }}
       "{{ include "samyama.host" (dict "root" $ "pod" $member) }}:7474",
-      {{- end }}
       {{- end }}
     ]
     {{- else }}

@@ -19,26 +19,13 @@ spec:
     metadata:
       labels: {{- include "samyama.labels" . | nindent 8 }}
       annotations:
-        # Settings are read at startup, so changing them replaces the pods. Scaling up and newIds are excluded: healthy
-        # pods must not restart while one is lost.
+        # Settings are read at startup, so changing them replaces the pods. Scaling up does not.
         samyama/settings: {{ printf "%s%s%s" .Values.tlsClients .Values.tlsPeers .Values.settings | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      automountServiceAccountToken: false
-      enableServiceLinks: false
       # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: {{ add 60 (int .Values.canStop.waitSeconds) }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
+      {{- include "samyama.pod" . | nindent 6 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -62,20 +49,13 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "samyama.selector" . | nindent 14 }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
       containers:
         - name: samyama
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "samyama.container" . | nindent 10 }}
           args:
             - server
             - --config=/etc/samyama/settings/$(POD_NAME).toml
-            {{- if and (eq (int .Values.replicas) 1) (eq (int .Values.initialMembers) 1) (not .Values.clusterId) }}
+            {{- if and (eq (int .Values.replicas) 1) .Values.bootstrap }}
             - --bootstrap
             {{- end }}
             {{- with .Values.arguments }}{{ toYaml . | nindent 12 }}{{ end }}
@@ -97,11 +77,11 @@ spec:
                   - sh
                   - -c
                   - >-
-                    SAMYAMA_USER={{ .Values.canStop.user | squote }}
-                    SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/{{ .Values.canStop.passwordKey }})"
+                    SAMYAMA_USER={{ .Values.login.user | squote }}
+                    SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/{{ .Values.login.passwordKey }})"
                     samyama cluster can-stop --allow-downtime --timeout-s {{ int .Values.canStop.waitSeconds }}
-                    {{- if .Values.tlsSecret }}
-                    $(test -f /etc/samyama/tls/ca.crt && echo --ca /etc/samyama/tls/ca.crt)
+                    {{- if and .Values.tlsSecret .Values.tlsHasCa }}
+                    --ca /etc/samyama/tls/ca.crt
                     {{- end }}
                     {{ if .Values.tlsSecret }}https://{{ end }}$POD_NAME.{{ include "samyama.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:7474
           # Replaying a large log is slow. This probe allows up to an hour for it.
@@ -121,35 +101,15 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 2
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: settings, mountPath: /etc/samyama/settings, readOnly: true}
-            - {name: temporary, mountPath: /tmp}
-            - {name: secret, mountPath: /etc/samyama/secret, readOnly: true}
-            {{- if .Values.tlsSecret }}
-            - {name: tls, mountPath: /etc/samyama/tls, readOnly: true}
-            {{- end }}
+            {{- include "samyama.mounts" . | nindent 12 }}
       volumes:
         - name: settings
           configMap:
             name: {{ include "samyama.name" . }}
-        - name: temporary
-          emptyDir: {}
-        - name: secret
-          secret:
-            secretName: {{ required "secret must name a Secret with the keys password and secret" .Values.secret }}
-            defaultMode: 0440
-        {{- with .Values.tlsSecret }}
-        - name: tls
-          secret:
-            secretName: {{ . }}
-            defaultMode: 0440
-        {{- end }}
+        {{- include "samyama.volumes" . | nindent 8 }}
   # Volumes are retained on uninstall and scale-down. Delete them manually.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain

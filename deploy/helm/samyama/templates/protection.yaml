@@ -23,6 +23,12 @@ spec:
     - from:
         - podSelector:
             matchLabels: {{- include "samyama.selector" . | nindent 14 }}
+    - from:
+        - podSelector:
+            matchLabels: {{- include "samyama.toolSelector" . | nindent 14 }}
+      ports:
+        - {port: bolt}
+        - {port: http}
     {{- /* An empty list would allow everybody. */}}
     {{- with .Values.networkPolicy.clients }}
     - from: {{- toYaml . | nindent 8 }}
