@@ -45,7 +45,13 @@ test-rest: build ## Run the Rust tests, all cluster tests and the linters
 	@$(STEP) --show "Lints" $(SUBMAKE) run-lints --and "Rust tests" $(SUBMAKE) rust-test \
 		--and --show "Python tests" $(PYTEST) $(addprefix --ignore=,$(MAIN_TESTS))
 
-verify: test test-rest ## Run test and test-rest, as CI does
+verify: test test-rest ## Run test and test-rest
+
+# `make build` restores the default engine.
+test-rocksdb: $(VENV)/.test ## Rebuild the engine with RocksDB, and run a failover on it
+	@$(SUBMAKE) engine FEATURES="$(FEATURES)$(ROCKSDB_FEATURE)"
+	@$(BIN)/python -c 'from samyama._core import log_stores; assert "rocksdb" in log_stores()'
+	@$(STEP) --show "RocksDB tests" $(PYTEST) tests/cluster/log/test_rocksdb.py
 
 # Compilers run with `nice`, because cluster tests have timeouts.
 rust-test: export RUSTC_WRAPPER := $(CURDIR)/tools/rustc_for_tests.sh
@@ -85,7 +91,7 @@ run-lints:
 
 # LINT_ROCKSDB=1 includes that feature. On Debian, it needs librocksdb-dev and libclang-dev.
 ROCKSDB_FEATURE := ,samyama-py/rocksdb
-long run-lints wheel-rocksdb: export ROCKSDB_LIB_DIR ?= \
+long run-lints test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= \
 	$(dir $(firstword $(wildcard /usr/lib*/librocksdb.so /usr/lib/*/librocksdb.so /usr/local/lib/librocksdb.so)))
 
 licences:
@@ -134,10 +140,13 @@ engine: $(VENV)/.demo
 demo-engine: $(VENV)/.demo
 	@$(SUBMAKE) engine PROFILE=$(if $(wildcard $(or $(CARGO_TARGET_DIR),target)/release/lib_core.*),release,demo)
 
-wheel: console ## Build the release wheel in dist/
+licence-texts:
+	@$(PYTHON) tools/crate_licences.py
+
+wheel: console licence-texts ## Build the release wheel in dist/
 	@$(STEP) "Building the wheel" $(BIN)/maturin build --profile wheel --out dist
 
-wheel-rocksdb: console ## Build the wheel with the system's RocksDB
+wheel-rocksdb: console licence-texts ## Build the wheel with the system's RocksDB
 	@$(STEP) "Building the wheel" \
 		$(BIN)/maturin build --profile wheel --features pyo3/extension-module,rocksdb --auditwheel skip --out dist/rocksdb
 

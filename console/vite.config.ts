@@ -51,6 +51,7 @@ const page = defineConfig({
     emptyOutDir: true,
     target: "es2024",
     reportCompressedSize: false,
+    license: { fileName: "LICENSES.md" },
     rolldownOptions: { checks: { pluginTimings: false } },
     // The grammar for completion is large. It is loaded on the first keystroke.
     chunkSizeWarningLimit: 1500,

@@ -27,7 +27,7 @@ jobs:
         if: github.event_name == 'push'
         run: python3 tools/release_notes.py "$GITHUB_REF_NAME"
       - run: rustup toolchain install
-      - run: make console
+      - run: make console licence-texts
       - uses: actions/upload-artifact@v7
         with:
           name: console
@@ -58,6 +58,7 @@ jobs:
         with:
           name: console
           path: python/samyama/_engine/console
+      - run: python tools/crate_licences.py
       - uses: PyO3/maturin-action@v1
         with:
           maturin-version: v${{ env.MATURIN_VERSION }}

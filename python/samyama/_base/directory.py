@@ -8,6 +8,7 @@ import os
 import shutil
 import stat
 import struct
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -29,6 +30,7 @@ __all__ = [
     "scratch_file",
     "shared_lock",
     "sync_directory",
+    "sync_file",
 ]
 
 ENGINE_DIRECTORIES = ("log", "snapshots", "history", "groups")
@@ -57,11 +59,19 @@ def make_private_directory(path: Path) -> None:
     path.mkdir(0o700, exist_ok=True)
 
 
+def sync_file(descriptor: int) -> None:
+    """Make a file's content durable. On macOS, ``fsync`` does not flush the drive's cache."""
+    if sys.platform == "darwin":
+        fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+    else:
+        os.fsync(descriptor)
+
+
 def sync_directory(directory: Path) -> None:
     """Make a directory's entries durable."""
     descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
-        os.fsync(descriptor)
+        sync_file(descriptor)
     finally:
         os.close(descriptor)
 
@@ -141,7 +151,7 @@ def create_durable(path: Path, *, may_exist: bool = False) -> Iterator[BinaryIO]
     with create_private(path, may_exist=may_exist) as file:
         yield file
         file.flush()
-        os.fsync(file.fileno())
+        sync_file(file.fileno())
 
 
 def check_new_path(path: Path) -> None:

@@ -5,7 +5,12 @@ from __future__ import annotations
 import importlib
 from typing import Any
 
-__all__ = ["require"]
+__all__ = ["install_hint", "require"]
+
+
+def install_hint(extra: str) -> str:
+    """The package is not on PyPI yet, so its name would find nothing there, or another project."""
+    return f"run `pip install '.[{extra}]'` in a clone of Samyama's repository"
 
 
 def require(module: str, extra: str) -> Any:
@@ -17,5 +22,5 @@ def require(module: str, extra: str) -> Any:
         return importlib.import_module(module)
     except ImportError as error:
         raise ImportError(
-            f"this needs {module}, which is not installed: pip install 'samyama-db[{extra}]'"
+            f"this needs {module}, which is not installed: {install_hint(extra)}"
         ) from error

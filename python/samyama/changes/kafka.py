@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
+from samyama._base.optional import install_hint
 from samyama._client.convert.json_values import encode_json
 from samyama.changes.change import Change
 from samyama.changes.debezium import envelope
@@ -31,7 +32,7 @@ class KafkaSink:
             from confluent_kafka import admin
         except ImportError:
             raise ValueError(
-                "Kafka requires an optional dependency: pip install 'samyama-db[kafka]'"
+                f"Kafka requires an optional dependency: {install_hint('kafka')}"
             ) from None
         self._kafka, self._options = confluent_kafka, options
         self._topic, self._positions, self._database = topic, f"{topic}.position", database

@@ -7,7 +7,7 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from samyama._base.directory import create_durable, sync_directory
+from samyama._base.directory import create_durable, sync_directory, sync_file
 from samyama._client.convert.json_values import encode_json
 from samyama.changes.change import Change
 
@@ -33,7 +33,7 @@ class LinesSink:
         if self._file is None:
             return
         if stat.S_ISREG(os.fstat(self._out.fileno()).st_mode):
-            os.fsync(self._out.fileno())
+            sync_file(self._out.fileno())
         temporary = self._file.with_name(f"{self._file.name}.part")
         with create_durable(temporary, may_exist=True) as file:
             file.write(f"{position}\n".encode())

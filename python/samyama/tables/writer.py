@@ -16,6 +16,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
+from dataclasses import replace
 from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
@@ -79,10 +80,14 @@ class TableWriter:
         self._server, self._statement, self._batch_rows = server, statement, batch_rows
         self._job = None if idempotent else f"tables {uuid.uuid4()}"
         with _Connection(server, (server.uri,)) as connection:
-            if connection.columns(statement):
+            columns, database = connection.explain(statement)
+            if columns:
                 # The database stores only small results with a key, so a repeated batch could fail.
                 raise ValueError("the statement must not return rows: remove its RETURN clause")
             self._members = connection.members()
+            if idempotent:
+                # An alias may be retargeted during the job. With keys, the sentinel detects that.
+                self._server = replace(server, database=database)
             self._sentinel = self._job and connection.run(_NO_OP, self._job)
 
     def write(self, partition: int, batches: Iterable[Any]) -> int:
@@ -152,9 +157,14 @@ class _Connection(ExitStack):
         query = Query(text, {IDEMPOTENCY_KEY: key} if key else None)
         return self._with_retries(lambda session: session.run(query, parameters).values())
 
-    def columns(self, text: str) -> list[str]:
-        """Compile a statement, and return the names of its columns."""
-        return self._with_retries(lambda session: session.run(f"EXPLAIN {text}", rows=[]).keys())
+    def explain(self, text: str) -> tuple[list[str], str | None]:
+        """Compile a statement. Return the names of its columns, and that of the session's database."""
+
+        def attempt(session: Session) -> tuple[list[str], str | None]:
+            result = session.run(f"EXPLAIN {text}", rows=[])
+            return result.keys(), session.run("EXPLAIN RETURN 1").consume().database
+
+        return self._with_retries(attempt)
 
     def run_with_key(
         self, text: str, key: str, **parameters: Any

@@ -210,3 +210,21 @@ def test_partitions_show_one_transaction_although_their_member_is_killed(
     rest = [batch for stream in streams for batch in stream]
     assert len(first_batches) == 3 < len(rest)
     assert sorted(pa.Table.from_batches(first_batches + rest)["i"].to_pylist()) == list(range(300))
+
+
+def test_an_idempotent_job_stays_in_its_database_when_an_alias_is_retargeted(
+    server: Server,
+) -> None:
+    with server._client() as client:
+        for command in (
+            "DATABASE blue WAIT",
+            "DATABASE green WAIT",
+            "ALIAS live FOR DATABASE blue",
+        ):
+            client.execute_query(f"CREATE {command}", database_="system")
+        merge = "UNWIND $rows AS row MERGE (:Row {n: row.n})"
+        writer = TableWriter(replace(server, database="live"), merge, idempotent=True)
+        client.execute_query("ALTER ALIAS live SET DATABASE TARGET green", database_="system")
+        writer.write(0, [pa.record_batch({"n": [1, 2]})])
+        count = "MATCH (n) RETURN count(n)"
+        assert client.execute_query(count, database_="blue").records[0][0] == 2

@@ -17,7 +17,13 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Protocol
 
-from samyama._base.directory import create_private, make_private_directory, sync_directory
+from samyama._base.directory import (
+    create_private,
+    make_private_directory,
+    sync_directory,
+    sync_file,
+)
+from samyama._base.optional import install_hint
 
 __all__ = ["is_unreadable", "MARKER", "Store", "is_archive", "open_store"]
 
@@ -125,7 +131,7 @@ class DirectoryStore:
                 else:
                     file.write(content)
                 file.flush()
-                os.fsync(descriptor)
+                sync_file(descriptor)
             yield Path(name)
         except OSError as error:
             error.filename = error.filename or str(directory)
@@ -154,9 +160,7 @@ class BucketStore:
             from obstore import exceptions
             from obstore.store import S3Store
         except ImportError:
-            raise ValueError(
-                "S3 requires an optional dependency: pip install 'samyama-db[s3]'"
-            ) from None
+            raise ValueError(f"S3 requires an optional dependency: {install_hint('s3')}") from None
         self._url, self._exceptions = url.rstrip("/"), exceptions
         with self._translate_errors(""):
             # Fail fast: the archiver retries on its own, and must report the outage.

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import os
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._base.directory import create_private, sync_directory
+from samyama._base.directory import create_private, sync_directory, sync_file
 from samyama._core import LoadedGraph
 from samyama._ops.cluster.seeding import GraphSeed
 from samyama._ops.inspect import Corruption
@@ -115,7 +114,7 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
         file.write(dump_checked(manifest))
     for path in directory.iterdir():
         with path.open("r+b") as written:
-            os.fsync(written.fileno())
+            sync_file(written.fileno())
     sync_directory(directory)
 
 

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 from dataclasses import dataclass
 from pathlib import Path
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._base.directory import create_private, scratch_directory
+from samyama._base.directory import create_private, scratch_directory, sync_file
 from samyama._base.quorum import is_quorum
 from samyama._client.admin import Member, ReplicaStream
 from samyama._client.retry import RetryPolicy
@@ -113,7 +112,7 @@ class Download:
             for chunk in replica.chunks:
                 unsynced_bytes += file.write(chunk)
                 if unsynced_bytes >= UNSYNCED_BYTES_MAX:
-                    os.fsync(file.fileno())
+                    sync_file(file.fileno())
                     unsynced_bytes = 0
                 self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
         try:
