@@ -176,7 +176,9 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     for _ in Poll(timeout_s):
         state = fetch_state(http_addresses(addresses), current_login())
         findings = diagnose(state)
-        have_leaders = all(db.is_stopped or db.leader is not None for db in by_database(state))
+        # A stalled leader keeps its role if no other member can take it.
+        working = {status.id for status in state.statuses if status.stall is None}
+        have_leaders = all(db.is_stopped or db.leader in working for db in by_database(state))
         is_placed = state.leader is not None and not state.leader.is_placement_pending
         if is_placed and (have_leaders if leader_only else is_healthy(findings)):
             echo(_leadership(_database(state, None)))

@@ -178,6 +178,7 @@ def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None
             assert "is stalled: its consensus thread" in administer(
                 cluster, "status", code=Exit.FAILED
             )
+            administer(cluster, "wait", "--leader", "--timeout-s", 0, code=Exit.FAILED)
             wait_until("silence", lambda: not receive(1.5), TIMEOUT_S)
         assert receive(TIMEOUT_S) == b"READY=1\nWATCHDOG=1"
 
