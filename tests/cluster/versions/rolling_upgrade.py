@@ -129,7 +129,8 @@ class Upgrade:
         assert "cannot be rolled back" in failure
         node.environment["PYTHONPATH"] = str(self.next_build)
         node.restart()
-        self.cluster.spares[0].environment["SAMYAMA_PASSWORD"] = PASSWORD
+        old_build = {"PYTHONPATH": _own_path(), "SAMYAMA_PASSWORD": PASSWORD}
+        self.cluster.spares[0].environment |= old_build
         spare = self.cluster.start_spare()
         assert "supports at most 1" in self.command("add", spare.http, "--timeout-s=10", code=4)
         spare.stop()
