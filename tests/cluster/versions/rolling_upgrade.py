@@ -245,9 +245,9 @@ def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
             # As after a crash between the commit and the rename, which random kills rarely hit.
             (data / "VERSION").unlink(missing_ok=True)
         old = subprocess.run(command, capture_output=True, text=True, check=False)
-        assert "cannot be rolled back" in old.stderr or (old.returncode == 0 and not states[-1]), (
-            old
-        )
+        # Without the file, nothing has a new format, and the old build runs until it applies the commit.
+        may_open = not (data / "VERSION").exists()
+        assert "cannot be rolled back" in old.stderr or (may_open and not old.returncode), old
         with _using(next_build):
             subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
         assert (data / "VERSION").exists()
