@@ -197,9 +197,9 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 @click.option("--timeout-s", default=60.0, show_default=True, help="How long to wait.")
 @json_option
 def finalize_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
-    """Finish a rolling upgrade. This cannot be undone.
+    """Finish a rolling upgrade.
 
-    Until then, upgraded nodes write the previous formats, and can be rolled back. Every member must be running
+    This cannot be undone. Until then, upgraded nodes write the previous formats, and can be rolled back. Every member must be running
     the new release.
 
     \b

@@ -208,8 +208,10 @@ def _parse_rules(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
 
 
 def _existing_rules(context: Context) -> Iterator[tuple[str, _Rule]]:
-    found = context.call("show.indexes", [], []) + context.call("show.constraints", [], [])
-    for entry in sorted(found, key=lambda entry: ("ownedIndex" in entry, entry["id"])):
+    indexes = sorted(context.call("show.indexes", [], []), key=lambda entry: entry["id"])
+    constraints = {entry["name"]: entry for entry in context.call("show.constraints", [], [])}
+    # APOC lists them in the order of their creation.
+    for entry in indexes + [constraints[row["name"]] for row in context.call("engine.constraints")]:
         is_unique = entry["type"] == "UNIQUENESS"
         if is_unique or (
             entry["type"] == "RANGE"
