@@ -199,8 +199,8 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 def finalize_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
     """Finish a rolling upgrade.
 
-    This cannot be undone. Until then, upgraded nodes write the previous formats, and can be rolled back. Every member must be running
-    the new release.
+    This cannot be undone. Until then, upgraded nodes write the previous formats, and can be rolled back.
+    Every member must be running the new release.
 
     \b
     Example: samyama cluster finalize 10.0.0.1:7474

@@ -59,14 +59,15 @@ impl Admission<'_> {
         };
         let is_new = build.rounds() == 0 && !build.is_admitted();
         let bytes = if is_new { build.size_bytes(view).saturating_mul(self.estimate_factor) } else { 0 };
-        if build.reserve(bytes, take).is_err() && !std::mem::take(&mut self.may_ignore_estimate) {
+        let is_reserved = build.reserve(bytes, take).is_ok();
+        if !is_reserved && !std::mem::take(&mut self.may_ignore_estimate) {
             return false;
         }
         if bytes > 0 && build.unique_index().is_none() {
             let load = Load::begin(memory, 0, false);
             if !try_build(build, view, &|demand| is_wanted() && load.has_room(demand)) {
                 build.release_memory();
-                self.estimate_factor = self.estimate_factor.saturating_mul(2);
+                self.estimate_factor = self.estimate_factor.saturating_mul(1 + usize::from(is_reserved));
                 return false;
             }
         }
