@@ -316,6 +316,7 @@ POST /archive | ... | BACKUP
 POST /history/{*database} | POST /history/missing/9/0 | BACKUP
 POST /rebuild/{database} | POST /rebuild/missing | SERVER MANAGEMENT
 POST /scrub | POST /scrub?database=missing | SERVER MANAGEMENT
+POST /upgrade/finalize | ... | SERVER MANAGEMENT
 POST /failpoints/{name} | POST /failpoints/missing | SERVER MANAGEMENT
 """
 
