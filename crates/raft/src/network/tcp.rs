@@ -27,6 +27,7 @@ use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
 use crate::limits::{REQUESTS_QUEUED_MAX, SMALL_FRAME_BYTES_MAX};
+use crate::version::NodeVersion;
 use crate::{GroupId, MemberId, NodeAddress};
 
 /// The pause after a failed connection, before the next attempt.
@@ -391,7 +392,8 @@ impl ConnectionTask {
     ) -> io::Result<()> {
         let (read, mut write) = stream::split(stream);
         let pending = Arc::new(Pending::default());
-        let reader = tokio::spawn(read_responses(read, Arc::clone(&pending), Arc::clone(&self.contact)));
+        let (contact, version) = (Arc::clone(&self.contact), Arc::clone(&self.credentials.version));
+        let reader = tokio::spawn(read_responses(read, Arc::clone(&pending), contact, version));
         // This is created outside the loop, so that a busy connection is checked too.
         let mut ticker = tokio::time::interval(POLL_INTERVAL);
         ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -457,20 +459,33 @@ impl ConnectionTask {
     }
 }
 
-async fn read_responses(read: PeerReader, pending: Arc<Pending>, contact: Arc<LastContact>) {
+async fn read_responses(
+    read: PeerReader,
+    pending: Arc<Pending>,
+    contact: Arc<LastContact>,
+    version: Arc<NodeVersion>,
+) {
     // All callers get an error and the connection is closed, even after a panic.
-    let reason = panics::contained_future(pin!(dispatch_responses(read, &pending, &contact))).await;
+    let reason = panics::contained_future(pin!(dispatch_responses(read, &pending, &contact, &version))).await;
     let reason = reason.unwrap_or_else(|id| format!("internal error; see {id}"));
     pending.fail_all(&reason);
     pending.broken.notify_one();
 }
 
 /// Reads responses until the connection ends. Returns the reason why it ended.
-async fn dispatch_responses(mut read: PeerReader, pending: &Pending, contact: &LastContact) -> String {
+async fn dispatch_responses(
+    mut read: PeerReader,
+    pending: &Pending,
+    contact: &LastContact,
+    version: &Arc<NodeVersion>,
+) -> String {
     loop {
         match read_frame(&mut read, SMALL_FRAME_BYTES_MAX).await {
             Ok(Some(frame)) if frame.kind == FrameKind::Response => {
                 contact.touch();
+                if let Err(error) = version.raise(frame.version).await {
+                    return error.to_string();
+                }
                 pending.respond(frame.request, frame.body);
             }
             Ok(Some(_)) => return "expected a response from the peer, got a request".to_owned(),
