@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use samyama_raft::version::NodeVersion;
 use serde::Deserialize;
 
 /// The whole document. Its fields are the sections of `Settings`.
@@ -353,7 +354,7 @@ impl Config {
     }
 
     /// Returns the configuration for `crates/raft`, without the certificates.
-    pub fn raft_config(&self) -> Result<samyama_raft::NodeConfig, ConfigError> {
+    pub fn raft_config(&self, version: Arc<NodeVersion>) -> Result<samyama_raft::NodeConfig, ConfigError> {
         let mut members = BTreeMap::new();
         for member in &self.cluster.members {
             let address = samyama_raft::NodeAddress {
@@ -395,7 +396,7 @@ impl Config {
             ));
         }
         Ok(samyama_raft::NodeConfig {
-            version: Default::default(),
+            version,
             node_id: self.node.id,
             listen: self.listen.peer.clone(),
             members,

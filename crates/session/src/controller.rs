@@ -10,7 +10,7 @@ use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, SecurityContext};
 use samyama_graph::Value;
 use samyama_raft::MemberId;
-use samyama_raft::version::{ClusterVersion, FIRST_VERSION, NEWEST_VERSION};
+use samyama_raft::version::{ClusterVersion, NEWEST_VERSION};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::engine::{Program, Statement};
 use samyama_replica::keys::TransactionKeys;
@@ -33,13 +33,14 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
     let mut leader = raft.leader();
     loop {
         leader.mark_seen();
-        if (node_context.catalog().is_initialized() || all_members_connected(&node_context).await)
+        // Followers fetch the reports too, which is how they contact each other.
+        if let Some(version) = initial_version(&node_context).await
             && raft.current_leader() == Some(node_context.settings.node)
             && let replicated = replicated_seeds(&node_context).await
             && !(replicated.is_empty() && node_context.catalog().is_placed_on(&raft.status().members))
         {
             let seed = seed.clone().map_or(Value::Null, Value::from);
-            let arguments = vec![seed, replicated.into(), initial_version(&node_context).await];
+            let arguments = vec![seed, replicated.into(), version];
             let done = run_command(&node_context, "admin.reconcile", arguments).await;
             if let Err(reason) = done
                 && let Some(suppressed) = warnings.due()
@@ -53,29 +54,40 @@ pub async fn maintain_placement(node_context: Arc<NodeContext>, seed: Option<Str
     }
 }
 
-/// Returns the newest version that each member supports, or None for one that does not respond.
-pub(crate) async fn supported_versions(
-    node_context: &NodeContext,
-) -> BTreeMap<MemberId, Option<ClusterVersion>> {
-    let members = node_context.system().raft.status().members;
-    let mut versions: BTreeMap<_, _> = members.iter().map(|member| (member.id, None)).collect();
-    if let Some(replicas) = node_context.replicas() {
-        let reports = replicas.fetch_reports().await;
-        versions
-            .iter_mut()
-            .for_each(|(id, version)| *version = reports.0.get(id).map(|report| report.newest_version));
-    }
-    versions.insert(node_context.settings.node, Some(NEWEST_VERSION));
-    versions
+/// What a member reports about itself.
+pub(crate) struct MemberReport {
+    pub newest_version: ClusterVersion,
+    knows_all_peers: bool,
+}
+
+/// Returns the report of each member, or None for one that does not respond.
+pub(crate) async fn member_reports(node_context: &NodeContext) -> BTreeMap<MemberId, Option<MemberReport>> {
+    let members = node_context.system().raft.status().members.into_iter().map(|member| member.id);
+    let Some(replicas) = node_context.replicas() else {
+        let is_alone = members.len() == 1;
+        let report = || MemberReport { newest_version: NEWEST_VERSION, knows_all_peers: true };
+        return members.map(|id| (id, is_alone.then(report))).collect();
+    };
+    let reports = replicas.fetch_reports().await;
+    let report = |id| {
+        let report = reports.0.get(&id)?;
+        Some(MemberReport { newest_version: report.newest_version, knows_all_peers: report.knows_all_peers })
+    };
+    members.map(|id| (id, report(id))).collect()
 }
 
 /// Returns the newest version that all members of a new cluster support, and null for an existing one.
-async fn initial_version(node_context: &NodeContext) -> Value {
+///
+/// Returns None until every member of a new cluster has contacted every other, because a member with a wiped disk
+/// could form a majority with one that has never seen it (decision 0354).
+async fn initial_version(node_context: &NodeContext) -> Option<Value> {
     if node_context.catalog().is_initialized() {
-        return Value::Null;
+        return Some(Value::Null);
     }
-    let common = supported_versions(node_context).await.into_values().min().flatten();
-    Value::Integer(common.unwrap_or(FIRST_VERSION).into())
+    let reports = member_reports(node_context).await.into_values();
+    let versions = reports
+        .map(|report| report.filter(|report| report.knows_all_peers).map(|report| report.newest_version));
+    versions.min().flatten().map(|version| Value::Integer(version.into()))
 }
 
 /// Returns the groups whose seeds have reached a quorum of their primaries, unless the catalog already says so.
@@ -90,16 +102,6 @@ async fn replicated_seeds(node_context: &NodeContext) -> Vec<Value> {
         });
     }
     records.iter().map(|record| Value::Integer(record.group.0.into())).collect()
-}
-
-/// Returns whether every member has contacted every other. No writes are allowed until then, because a member
-/// with a wiped disk could form a majority with one that has never seen it (decision 0354).
-async fn all_members_connected(node_context: &NodeContext) -> bool {
-    let members = node_context.system().raft.status().members;
-    let Some(replicas) = node_context.replicas() else { return members.len() == 1 };
-    let reports = replicas.fetch_reports().await;
-    !members.is_empty()
-        && members.iter().all(|member| reports.0.get(&member.id).is_some_and(|report| report.knows_all_peers))
 }
 
 /// Runs an internal procedure as a transaction of `system`, on the writer of this node.

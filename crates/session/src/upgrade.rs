@@ -1,5 +1,6 @@
 //! Finalizes an upgrade, and activates the resulting cluster version (`docs/architecture/versions.md`).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,10 +10,10 @@ use samyama_base::panics::Fatal;
 use samyama_graph::Value;
 use samyama_raft::version::{ClusterVersion, NEWEST_VERSION};
 
-use crate::controller::{run_command, supported_versions};
+use crate::controller::{member_reports, run_command};
 use crate::node::NodeContext;
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub enum FinalizeError {
     /// The operator has to act first.
@@ -25,7 +26,9 @@ pub enum FinalizeError {
 /// # Errors
 /// A member does not respond or runs an older build, or the transaction failed.
 pub async fn finalize(node_context: &Arc<NodeContext>) -> Result<ClusterVersion, FinalizeError> {
-    let supported = supported_versions(node_context).await;
+    let reports = member_reports(node_context).await.into_iter();
+    let supported: BTreeMap<_, _> =
+        reports.map(|(id, report)| (id, report.map(|report| report.newest_version))).collect();
     let target = supported.values().flatten().copied().max().unwrap_or(NEWEST_VERSION);
     let nodes_with = |is_listed: &dyn Fn(Option<ClusterVersion>) -> bool| {
         supported
@@ -54,16 +57,18 @@ pub async fn finalize(node_context: &Arc<NodeContext>) -> Result<ClusterVersion,
 /// Activates the version in the catalog, until the node stops. Stops a node that is too old for it.
 pub async fn follow_cluster_version(node_context: Arc<NodeContext>) {
     let (version, warnings) = (node_context.version(), LogThrottle::default());
+    let mut changes = node_context.shared_catalog().changes();
     loop {
+        changes.mark_seen();
         let committed = node_context.catalog().cluster_version;
         if let Err(reason) = version.check(committed) {
             return node_context.lifecycle.end(Err(Fatal::Disk(reason)));
         }
-        if let Err(error) = version.raise(committed).await
-            && warnings.due().is_some()
-        {
-            tracing::warn!("could not store the cluster version yet: {error}");
+        if let Err(error) = version.raise(committed).await {
+            warnings.due().inspect(|_| tracing::warn!("could not store the cluster version yet: {error}"));
+            tokio::time::sleep(RETRY_INTERVAL).await;
+        } else if changes.changed().await.is_err() {
+            return;
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

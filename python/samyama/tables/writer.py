@@ -80,14 +80,13 @@ class TableWriter:
         self._server, self._statement, self._batch_rows = server, statement, batch_rows
         self._job = None if idempotent else f"tables {uuid.uuid4()}"
         with _Connection(server, (server.uri,)) as connection:
-            columns, database = connection.explain(statement)
-            if columns:
+            if connection.explain(statement)[0]:
                 # The database stores only small results with a key, so a repeated batch could fail.
                 raise ValueError("the statement must not return rows: remove its RETURN clause")
             self._members = connection.members()
             if idempotent:
                 # An alias may be retargeted during the job. With keys, the sentinel detects that.
-                self._server = replace(server, database=database)
+                self._server = replace(server, database=connection.explain("RETURN 1")[1])
             self._sentinel = self._job and connection.run(_NO_OP, self._job)
 
     def write(self, partition: int, batches: Iterable[Any]) -> int:
@@ -158,11 +157,11 @@ class _Connection(ExitStack):
         return self._with_retries(lambda session: session.run(query, parameters).values())
 
     def explain(self, text: str) -> tuple[list[str], str | None]:
-        """Compile a statement. Return the names of its columns, and that of the session's database."""
+        """Compile a statement. Return the names of its columns, and that of its database."""
 
         def attempt(session: Session) -> tuple[list[str], str | None]:
             result = session.run(f"EXPLAIN {text}", rows=[])
-            return result.keys(), session.run("EXPLAIN RETURN 1").consume().database
+            return result.keys(), result.consume().database
 
         return self._with_retries(attempt)
 

@@ -112,7 +112,9 @@ def _record(work: Path) -> tuple[int, bytes]:
     group = next(database.group for database in status.databases if database.name == "logged")
     entries = read_log(work / "data/log").groups[group].entries
     payloads = [entry.payload for entry in entries if entry.kind == EntryKind.proposal]
-    return status.cluster_version, b"".join(struct.pack("<I", len(one)) + one for one in payloads)
+    return status.cluster_version, b"".join(
+        struct.pack("<I", len(payload)) + payload for payload in payloads
+    )
 
 
 def main() -> None:

@@ -2,7 +2,6 @@
 
 use super::Analyzer;
 use super::postings::{BlockWriter, Posting, PostingBlock, term_prefix};
-pub(crate) use super::vocabulary::LENGTH_TERM;
 use super::vocabulary::{ChunkedVec, Vocabulary};
 use crate::Value;
 use crate::store::heap_size::{HeapSize, SeenPages};

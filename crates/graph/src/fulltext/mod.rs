@@ -8,7 +8,7 @@ pub(crate) mod inverted;
 mod languages;
 pub(crate) mod postings;
 mod tokenizer;
-mod vocabulary;
+pub(crate) mod vocabulary;
 
 use std::sync::Arc;
 

@@ -1,7 +1,8 @@
 //! Reads one field of a full-text index. Hidden values are excluded from both postings and statistics.
 
-use crate::fulltext::inverted::{Blocks, FieldStatistics, InvertedIndex, LENGTH_TERM};
+use crate::fulltext::inverted::{Blocks, FieldStatistics, InvertedIndex};
 use crate::fulltext::postings::{Posting, PostingBlock, term_prefix};
+use crate::fulltext::vocabulary::LENGTH_TERM;
 use crate::{EntityKind, Graph, IndexId, KeyId};
 
 /// Skipping this many blocks costs about as much as a search from the root.

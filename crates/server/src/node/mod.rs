@@ -139,11 +139,18 @@ impl Node {
         let inbound = Arc::new(Inbound::default());
         let mut http = None;
         // Serve HTTP during log replay, which can take minutes, so that liveness probes do not kill the node.
-        let SystemLog { consensus, process: raft, thread } =
-            open_log(config, (machine, &replica.version), &inbound, &http_state, serving.handle(), || {
+        let SystemLog { consensus, process: raft, thread } = open_log(
+            config,
+            machine,
+            Arc::clone(&replica.version),
+            &inbound,
+            &http_state,
+            serving.handle(),
+            || {
                 http = serving.block_on(open_http(config, &http_state))?;
                 Ok(())
-            })?;
+            },
+        )?;
         let planner = Planner::start(frontend)?;
         let is_listening = raft.as_ref().is_some_and(RaftProcess::is_listening);
         let peer = if is_listening { config.listen.peer.as_str() } else { "none" };

@@ -37,7 +37,8 @@ pub(super) struct SystemLog {
 /// node, before the log is read.
 pub(super) fn open_log(
     config: &Config,
-    (machine, version): (Machine, &Arc<NodeVersion>),
+    machine: Machine,
+    version: Arc<NodeVersion>,
     inbound: &Arc<Inbound>,
     http_state: &HttpState,
     serving: &Handle,
@@ -45,8 +46,7 @@ pub(super) fn open_log(
 ) -> io::Result<SystemLog> {
     let startup = &http_state.startup;
     let mut raft_config =
-        config.raft_config().map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
-    raft_config.version = Arc::clone(version);
+        config.raft_config(version).map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
     raft_config.tls = http_state.encryption.peer_tls(&config.tls, serving);
     if raft_config.directory.is_none() {
         locked()?;

@@ -4,7 +4,7 @@
 //! other databases, projections and old views. So a database stops growing while any of its nodes is above its limit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_memory::Consumer;
@@ -19,7 +19,8 @@ const ROUNDS_BEFORE_EVICTION: u32 = 30;
 
 /// Reports this node's memory to its peers and acts on their reports, until the node stops.
 pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
-    let (mut overloaded_rounds, mut catalog) = (0_u32, Weak::new());
+    let (mut overloaded_rounds, mut catalog_version) = (0_u32, None);
+    let changes = node_context.shared_catalog().changes();
     while let Some(health) = node_context.health() {
         let is_overloaded = node_context.memory.is_overloaded();
         health.set_out_of_memory(is_overloaded);
@@ -29,9 +30,9 @@ pub async fn watch_peer_memory(node_context: Arc<NodeContext>) {
         }
         let full_members = full_members(&node_context, &health.peers_out_of_memory());
         node_context.shares.peers.write().full_members = full_members;
-        let current = Arc::clone(&node_context.catalog());
-        if !std::mem::replace(&mut catalog, Arc::downgrade(&current)).ptr_eq(&catalog) {
-            let other_leaders = leaders_max(&current).saturating_sub(1);
+        let current = *changes.borrow();
+        if catalog_version.replace(current) != Some(current) {
+            let other_leaders = leaders_max(&node_context.catalog()).saturating_sub(1);
             node_context.shares.peers.write().other_leaders = other_leaders;
         }
         tokio::time::sleep(INTERVAL).await;
