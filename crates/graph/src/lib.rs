@@ -34,7 +34,7 @@ pub use compare::Equivalent;
 
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
-pub use graph::builds::{BuildRound, SchemaBuild};
+pub use graph::builds::{Admission, BuildRound, SchemaBuild};
 pub use graph::diff::Difference;
 pub use graph::draft::{Draft, Versions, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};

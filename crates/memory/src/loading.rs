@@ -15,8 +15,6 @@ pub const SMALL_DATABASE_BYTES: u64 = 16 * MIB;
 /// How long it takes for a graph to be freed, such as the one that a load replaces.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// A graph of small values takes this much more in memory than on disk.
-const MEMORY_PER_STORED_BYTE: u64 = 5;
 const MIB: u64 = 1 << 20;
 
 /// What a load still needs, in bytes.
@@ -41,8 +39,8 @@ pub struct Load {
     allowance_bytes: u64,
     /// How far it may exceed it in the end.
     final_allowance_bytes: u64,
-    /// The estimated size of the databases that load after it at startup.
-    later_bytes: u64,
+    /// See [`Load::claim`].
+    claimed_bytes: AtomicU64,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
@@ -76,7 +74,7 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             final_allowance_bytes: if was_serving { pool.thresholds.restart_allowance } else { 0 },
-            later_bytes: 0,
+            claimed_bytes: AtomicU64::new(0),
             others_bytes: pool.stored_bytes().into(),
             checks_if_alone: pool.load_checks.lock().0.into(),
             rejection: OnceLock::new(),
@@ -86,10 +84,16 @@ impl Load {
         }
     }
 
-    /// Makes [`Load::has_room`] leave memory at startup for databases of this size on disk.
-    #[must_use]
-    pub fn before(self, stored_bytes: u64) -> Self {
-        Self { later_bytes: stored_bytes.saturating_mul(MEMORY_PER_STORED_BYTE), ..self }
+    /// Keeps paused indexes from taking the memory of a graph that is freed but will be loaded again. Zero ends that.
+    pub fn claim(&self, bytes: u64) {
+        self.pool.claimed_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.pool
+            .claimed_bytes
+            .fetch_sub(self.claimed_bytes.swap(bytes, Ordering::Relaxed), Ordering::Relaxed);
+    }
+
+    pub fn claimed_bytes(&self) -> u64 {
+        self.claimed_bytes.load(Ordering::Relaxed)
     }
 
     /// Starts again, after the previous state of the database was dropped.
@@ -116,10 +120,8 @@ impl Load {
 
     /// Like [`Load::admit`], for a part that the database can open without. Later checks may still succeed.
     pub fn has_room(&self, demand: Demand) -> bool {
-        let starves_others = self.later_bytes > 0
-            && !self.pool.is_started()
-            && self.pool.stored_bytes().saturating_add(self.later_bytes) > self.pool.thresholds.limit;
-        !starves_others && matches!(self.find_shortage(demand), Ok(None))
+        !self.pool.are_indexes_postponed.load(Ordering::Relaxed)
+            && matches!(self.find_shortage(demand), Ok(None))
     }
 
     fn find_shortage(&self, demand: Demand) -> io::Result<Option<Shortage>> {
@@ -189,7 +191,23 @@ impl Load {
     }
 }
 
+impl Drop for Load {
+    fn drop(&mut self) {
+        self.claim(0);
+    }
+}
+
 impl MemoryPool {
+    /// Makes databases open without their optional indexes until startup ends. Returns false if they already do.
+    pub fn postpone_indexes(&self) -> bool {
+        !self.are_indexes_postponed.swap(true, Ordering::Relaxed)
+    }
+
+    /// Returns the sum of all [claims](Load::claim).
+    pub fn claimed_bytes(&self) -> u64 {
+        self.claimed_bytes.load(Ordering::Relaxed)
+    }
+
     /// Returns whether the node is above its limit, other than by a load, which ends by itself if it does not fit.
     pub fn is_overloaded(&self) -> bool {
         let (_, checked_at) = *self.load_checks.lock();

@@ -95,6 +95,8 @@ pub struct MemoryPool {
     may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
     is_started: AtomicBool,
+    pub(crate) are_indexes_postponed: AtomicBool,
+    pub(crate) claimed_bytes: AtomicU64,
     /// The number of measurements by all loads, and the time of the last one.
     pub(crate) load_checks: Mutex<(u64, Option<Instant>)>,
     rejected: AtomicU64,
@@ -127,6 +129,8 @@ impl MemoryPool {
             may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
             is_started: AtomicBool::new(false),
+            are_indexes_postponed: AtomicBool::new(false),
+            claimed_bytes: AtomicU64::new(0),
             load_checks: Mutex::default(),
             rejected: AtomicU64::new(0),
             growth_rejected: AtomicU64::new(0),
@@ -204,6 +208,7 @@ impl MemoryPool {
     }
 
     pub fn finish_startup(&self) {
+        self.are_indexes_postponed.store(false, Ordering::Relaxed);
         self.is_started.store(true, Ordering::Relaxed);
     }
 

@@ -106,66 +106,6 @@ def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int)
         assert run(node, "MATCH (n) RETURN count(n)") == count
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
-def test_a_database_opens_without_an_index_that_does_not_fit(log_bytes: int) -> None:
-    raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
-    with Cluster(1, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
-        [node] = cluster.nodes
-        run(node, TEXT_INDEX)
-        run(node, "CREATE CONSTRAINT unique FOR (n:Text) REQUIRE n.text IS UNIQUE")
-        for _ in range(20):
-            run(node, GROW_INDEX)
-        [[text]] = run(node, "MATCH (n) RETURN n.text LIMIT 1")
-        set_limit(cluster, node, 180 * MIB)
-        node.restart()
-        wait_until("the build to pause", lambda: "is paused" in node.log_text(), TIMEOUT_S)
-        states = run(node, "SHOW INDEXES YIELD name, state, type WHERE type <> 'LOOKUP'")
-        assert [row[:2] for row in states] == [["texts", "POPULATING"], ["unique", "ONLINE"]]
-        assert run(node, f"MATCH (n:Text) WHERE n.text ENDS WITH '{text}' RETURN count(n)") == [[1]]
-        # The limit, the allowances of a load, and the mapped libraries.
-        assert peak_bytes(node) < (180 + 45 + 60) * MIB + min(log_bytes, 100 * MIB)
-        run(node, TEXT_INDEX.replace("texts", "texts IF NOT EXISTS"))
-        # Writes neither reserve memory for the index, nor admit it.
-        for _ in range(10):
-            run(node, GROW_INDEX.replace("7000", "300"))
-        assert ("neo4j", "index builds") not in consumers(node)
-        while run(node, "MATCH (n) WITH n SKIP 1000 LIMIT 5000 DELETE n RETURN count(*)") != [[0]]:
-            pass
-        run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
-
-
-def test_a_build_stops_if_the_index_is_larger_than_its_estimate() -> None:
-    """Each byte of these vectors takes four in the index."""
-    add = "UNWIND range(1, 4000) AS i CREATE (:V {v: vector([i % 99 + 1] + $rest, 1024, INTEGER8)})"
-    with Cluster(1, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        [node] = cluster.nodes
-        run(node, "CREATE VECTOR INDEX v FOR (n:V) ON n.v")
-        for _ in range(12):
-            run(node, add.replace("$rest", str([1] * 1_023)))
-        set_limit(cluster, node, 270 * MIB)
-        node.restart()
-        wait_until("the build to pause", lambda: "an index does" in node.log_text(), TIMEOUT_S)
-        wait_until("a write", partial(succeeds, node, "CREATE ()"), TIMEOUT_S)
-        with pytest.raises(BoltFailure, match="MemoryPoolOutOfMemoryError"):
-            run(node, f"CALL db.index.vector.queryNodes('v', 1, {[1] * 1_024})")
-
-
-def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
-    with Cluster(1, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        [node] = cluster.nodes
-        run(node, "CREATE DATABASE larger WAIT", "system")
-        for _ in range(15):
-            run(node, GROW_INDEX)
-            run(node, GROW, "larger")
-        run(node, TEXT_INDEX)
-        set_limit(cluster, node, 290 * MIB)
-        node.restart()
-        wait_until("the build to pause", lambda: "is paused" in node.log_text(), TIMEOUT_S)
-        assert run(node, "MATCH (n) RETURN count(n)", "larger") == [[150_000]]
-        run(node, "STOP DATABASE larger WAIT", "system")
-        run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
-
-
 def test_a_database_whose_projections_exceed_its_share_can_drop_them() -> None:
     settings = {"limits": {"memory_bytes_max": 300 * MIB}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:

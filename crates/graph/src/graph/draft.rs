@@ -95,12 +95,8 @@ impl View {
     /// # Errors
     /// The first error of `check`, which is called every few milliseconds.
     pub fn with_all_indexes<E>(self, check: &dyn Fn() -> Result<(), E>) -> Result<View, E> {
-        let mut graph = Graph::clone(&self);
-        for (id, build) in self.populations() {
-            // A violated constraint is reported when its index is installed.
-            drop(build.run_checked_round(&self, check)?);
-            graph.finish_population(id);
-        }
+        self.populations().try_for_each(|(_, build)| build.make_ready(&self, check))?;
+        let mut graph = Graph::clone(&self.with_ready_indexes());
         graph.builds = Default::default();
         Ok(View::from_graph(graph))
     }

@@ -136,8 +136,8 @@ impl Graph {
         let (epoch, next_index) = (self.schema_epoch, self.next_index);
         // A dropped index is restored with its old id.
         self.next_index = 0;
-        // Historical graphs have no background builder.
-        self.builds.registry = None;
+        // A dropped index is left to the statements that search it. That of a constraint is restored inline.
+        self.builds.registry = matches!(inverse, Effect::CreateIndex(_)).then(Default::default);
         let result = match inverse {
             Effect::CreateToken { kind, id, name } => self.remove_token(*kind, *id, name),
             _ => self.change(inverse),

@@ -117,8 +117,7 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
 
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
     /// `was_serving` is true at startup for a replica that was open when the node stopped.
-    /// `later_bytes` is the size on disk of the replicas that wait for this one to load.
-    fn create(&self, group: GroupId, was_serving: bool, later_bytes: u64) -> Box<dyn StateMachine>;
+    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine>;
 
     /// Makes the opening of a replica fail soon.
     fn cancel_load(&self, _group: GroupId) {}
@@ -131,6 +130,12 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Returns false if a replica ran out of memory, and too little has been freed since.
     fn may_fit_now(&self, _group: GroupId) -> bool {
         true
+    }
+
+    /// Called at startup if a replica that was serving does not fit. Returns the open replicas that would free memory
+    /// if they were opened again, which then postpones their indexes.
+    fn postpone_indexes(&self) -> Vec<GroupId> {
+        Vec::new()
     }
 
     /// Lets clients use an open replica, because it has become a member of its group.
@@ -150,6 +155,9 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
 
     /// Frees the state created by [`ReplicaHost::create`]. The replica is closed, or could not be opened.
     fn free(&self, group: GroupId);
+
+    /// Forgets a freed replica that will not be opened again.
+    fn forget(&self, _group: GroupId) {}
 }
 
 /// Creates and removes the directory with the snapshots of each group. All functions may block.

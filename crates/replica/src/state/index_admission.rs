@@ -6,71 +6,90 @@
 use std::io;
 use std::sync::Arc;
 
-use samyama_graph::{SchemaBuild, View};
+use samyama_graph::{Admission, SchemaBuild, View};
 use samyama_memory::{Consumer, Demand, Load, MemoryPool, Reservation};
+
+/// An index below this size is built even if the graphs may not grow.
+const SMALL_INDEX_BYTES: usize = 256 << 10;
 
 /// Makes the populating indexes of constraints ready.
 pub(crate) fn build_required_indexes(view: &View, load: Option<&Load>) -> io::Result<()> {
-    for (_, build) in view.populations().filter(|(_, build)| build.unique_index().is_some()) {
-        // A violated constraint is reported when its index is installed.
-        drop(build.run_checked_round(view, &|| load.map_or(Ok(()), |load| load.admit(Demand::Stored(0))))?);
-        build.set_ready(view);
+    let check = || load.map_or(Ok(()), |load| load.admit(Demand::Stored(0)));
+    let mut required = view.populations().filter(|(_, build)| build.unique_index().is_some());
+    required.try_for_each(|(_, build)| build.make_ready(view, &check))
+}
+
+/// Makes the indexes of an unpublished graph ready, because they may have been online for days. Unless all
+/// optional ones fit, it leaves them to the background builds, which keep room for writes.
+pub(crate) fn build_indexes(view: &View, load: Option<&Load>) -> io::Result<()> {
+    build_required_indexes(view, load)?;
+    let optional =
+        || view.populations().map(|(_, build)| build).filter(|build| build.unique_index().is_none());
+    let has_room = |demand| load.is_none_or(|load| load.has_room(demand));
+    if optional().all(|build| try_build(build, view, &has_room)) {
+        optional().for_each(|build| build.set_ready(view));
+    } else {
+        optional().for_each(|build| build.reset());
     }
     Ok(())
 }
 
-/// Makes the indexes of an unpublished graph ready, because they may have been online for days. From the first
-/// optional one that does not fit, it leaves them to the background builds.
-pub(crate) fn build_indexes(view: &View, load: Option<&Load>) -> io::Result<()> {
-    build_required_indexes(view, load)?;
-    let optional = view.populations().map(|(_, build)| build).filter(|build| build.unique_index().is_none());
-    let has_room = |demand| load.is_none_or(|load| load.has_room(demand));
-    optional.take_while(|build| try_build(build, view, &has_room)).for_each(|build| build.set_ready(view));
-    Ok(())
-}
-
-/// Runs the first round while it measures the memory. Keeps nothing if the index does not fit.
+/// Runs the first round while it measures the memory. Returns whether the index fits.
 fn try_build(build: &SchemaBuild, view: &View, has_room: &dyn Fn(Demand) -> bool) -> bool {
-    let check = |demand| if has_room(demand) { Ok(()) } else { Err(()) };
-    let build_and_check =
-        || build.run_checked_round(view, &|| check(Demand::Stored(0))).and_then(|_| check(Demand::Optional));
-    has_room(Demand::Optional) && build_and_check().inspect_err(|()| build.reset()).is_ok()
+    let check = || has_room(Demand::Stored(0)).then_some(()).ok_or(());
+    has_room(Demand::Optional) && build.run_checked_round(view, &check).is_ok() && has_room(Demand::Optional)
 }
 
 /// The attempts to admit a background build that no statement on this node has reserved memory for.
-pub(super) struct Admission<'a> {
+pub(super) struct Attempts<'a> {
     pub build: &'a SchemaBuild,
     pub memory: &'a Arc<MemoryPool>,
     pub is_wanted: &'a dyn Fn() -> bool,
     /// Doubles whenever the index turns out to be larger than what was reserved.
     pub estimate_factor: usize,
-    /// Allows one attempt whose estimate does not fit. That of a full-text index can be many times too high.
-    pub may_ignore_estimate: bool,
 }
 
-impl Admission<'_> {
-    /// Returns whether the build is admitted now.
-    pub fn attempt(&mut self, view: &View) -> bool {
-        let Self { build, memory, is_wanted, .. } = *self;
-        let take = |bytes| {
-            // At startup, the data of all databases comes first.
-            let reserve = || Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes);
-            memory.is_started().then(reserve).flatten().map(Reservation::into_resizer).ok_or(())
+impl Attempts<'_> {
+    /// Admits the build if its index fits, and otherwise pauses it. Returns whether it is admitted.
+    pub fn admit(&mut self, view: &View) -> bool {
+        let is_admitted = self.try_admit(view);
+        self.build.set_admission(if is_admitted { Admission::Admitted } else { Admission::Paused });
+        is_admitted
+    }
+
+    fn try_admit(&mut self, view: &View) -> bool {
+        let Self { build, memory, is_wanted, estimate_factor } = *self;
+        if build.rounds() > 0 || build.admission() == Admission::Admitted {
+            return true;
+        }
+        let bytes = build.size_bytes(view).saturating_mul(estimate_factor);
+        let is_optional = build.unique_index().is_none();
+        let claimed_bytes = if build.admission() == Admission::Paused { memory.claimed_bytes() } else { 0 };
+        // An optional index must not make the node reject writes.
+        let leaves_headroom = |needed_bytes: usize| {
+            memory.measure_headroom();
+            !is_optional
+                || bytes < SMALL_INDEX_BYTES
+                || memory.idle_headroom() > claimed_bytes.saturating_add(needed_bytes as u64)
         };
-        let is_new = build.rounds() == 0 && !build.is_admitted();
-        let bytes = if is_new { build.size_bytes(view).saturating_mul(self.estimate_factor) } else { 0 };
-        let is_reserved = build.reserve(bytes, take).is_ok();
-        if !is_reserved && !std::mem::take(&mut self.may_ignore_estimate) {
+        let take = |bytes| Reservation::new(Arc::clone(memory) as _, Consumer::IndexBuild, bytes).ok_or(());
+        if !leaves_headroom(bytes)
+            || build.reserve(bytes, |bytes| take(bytes).map(Reservation::into_resizer)).is_err()
+        {
             return false;
         }
-        if bytes > 0 && build.unique_index().is_none() {
-            let load = Load::begin(memory, 0, false);
-            if !try_build(build, view, &|demand| is_wanted() && load.has_room(demand)) {
-                build.release_memory();
-                self.estimate_factor = self.estimate_factor.saturating_mul(1 + usize::from(is_reserved));
-                return false;
-            }
+        if bytes == 0 || !is_optional {
+            return true;
         }
-        build.admit(0, take).is_ok()
+        build.set_admission(Admission::Pending);
+        let load = Load::begin(memory, 0, false);
+        let fits =
+            try_build(build, view, &|demand| is_wanted() && load.has_room(demand)) && leaves_headroom(0);
+        if !fits {
+            build.reset();
+            build.release_memory();
+            self.estimate_factor = estimate_factor.saturating_mul(2);
+        }
+        fits
     }
 }

@@ -3,10 +3,10 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use samyama_graph::{BuildRound, Draft, IndexId, SchemaBuild, View};
+use samyama_graph::{Admission, BuildRound, Draft, IndexId, SchemaBuild, View};
 use samyama_memory::MemoryPool;
 
-use super::index_admission::Admission;
+use super::index_admission::Attempts;
 use super::{Published, ReplicaState, vector_builds};
 use crate::limits::{BUILD_POLL_INTERVAL, MEMORY_POLL_INTERVAL};
 
@@ -28,7 +28,7 @@ pub(super) struct Rounds {
 impl Rounds {
     fn active_count(&self) -> usize {
         let tokens = self.running.iter().filter_map(|(_, token)| token.upgrade());
-        tokens.filter(|build| !build.is_paused()).count()
+        tokens.filter(|build| build.admission() != Admission::Paused).count()
     }
 }
 
@@ -91,25 +91,26 @@ fn admit_round(
     replica: &Weak<ReplicaState>,
 ) {
     let Some(memory) = memory else { return run_round(build, view, replica) };
-    let is_wanted = || build.is_scheduled() && replica.strong_count() > 0;
-    // Startup may have postponed it without measuring it, although it was online before.
-    let was_postponed = !memory.is_started() && !build.was_reset() && build.unique_index().is_none();
-    let mut admission =
-        Admission { build, memory, is_wanted: &is_wanted, estimate_factor: 1, may_ignore_estimate: false };
-    if admission.attempt(&view) {
+    let is_wanted = || is_wanted(build, replica);
+    // At startup, the data of all databases comes first.
+    if !memory.is_started() && build.admission() == Admission::Pending && build.unique_index().is_none() {
+        drop(view);
+        while !memory.is_started() && is_wanted() {
+            std::thread::sleep(STARTUP_POLL_INTERVAL);
+        }
+        return;
+    }
+    let mut attempts = Attempts { build, memory, is_wanted: &is_wanted, estimate_factor: 1 };
+    if attempts.admit(&view) {
         return run_round(build, view, replica);
     }
     drop(view);
-    build.set_paused(true);
+    // A paused build lets another one start.
     replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
-    while !memory.is_started() && is_wanted() {
-        std::thread::sleep(STARTUP_POLL_INTERVAL);
-    }
-    admission.may_ignore_estimate = was_postponed;
     for attempt in 0.. {
         // Deletions shrink the index, so it is estimated again.
         let (began, newest) = (Instant::now(), replica.upgrade().map(|replica| replica.published()));
-        if !is_wanted() || newest.is_none_or(|newest| admission.attempt(&newest.view)) {
+        if !is_wanted() || newest.is_none_or(|newest| attempts.admit(&newest.view)) {
             break;
         }
         if attempt == 0 {
@@ -121,13 +122,15 @@ fn admit_round(
         }
         std::thread::sleep((PAUSE_PER_ESTIMATE * began.elapsed()).clamp(MEMORY_POLL_INTERVAL, PAUSE_MAX));
     }
-    build.set_paused(false);
+}
+
+fn is_wanted(build: &SchemaBuild, replica: &Weak<ReplicaState>) -> bool {
+    build.is_scheduled() && replica.strong_count() > 0
 }
 
 fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
-    let is_wanted = || build.is_scheduled() && replica.strong_count() > 0;
     if !build.is_caught_up(&view) {
-        match build.run_round(&view, &is_wanted) {
+        match build.run_round(&view, &|| is_wanted(build, replica)) {
             Ok(BuildRound::Done) => {}
             Ok(_) => return,
             Err(error) => panic!("a committed constraint does not hold: {error}"),

@@ -260,6 +260,10 @@ impl Machine {
     fn admit(&self, demand: Demand) -> io::Result<()> {
         self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
+
+    fn claim_memory(&self, bytes: u64) {
+        self.load.iter().for_each(|load| load.claim(bytes));
+    }
 }
 
 /// Reads the next bytes of an entry's body. Applies the effects to the draft, if there is one, and collects
@@ -338,6 +342,7 @@ impl StateMachine for Machine {
         self.state.view =
             std::mem::take(&mut self.state.view).with_ready_indexes().with_deferred_builds(false);
         self.is_recovering = false;
+        self.claim_memory(0);
         self.publish();
         Ok(())
     }
@@ -437,6 +442,7 @@ impl StateMachine for Machine {
 
     fn release(&mut self) {
         self.set_catching_up(true);
+        self.claim_memory(self.bytes_before_catch_up.unwrap_or(0));
         self.drop_parts();
         self.replica.clear_prepared();
         self.state.view = self.state.view.schema_only();
@@ -463,6 +469,9 @@ impl StateMachine for Machine {
         self.partial = None;
         *self.replica.keys.lock() = keys;
         self.replica.history.install(history);
+        if !self.is_recovering {
+            self.claim_memory(0);
+        }
         self.replica.clear_prepared();
         self.publish();
     }

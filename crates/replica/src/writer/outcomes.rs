@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use samyama_graph::Admission;
 use samyama_raft::{Applied, Leadership, LogIndex, ProposeError};
 
 use super::core::abort_reason;
@@ -188,7 +189,7 @@ fn respond(
         // The client's next statement should find its new indexes online. They are committed, so a timeout only ends the wait.
         let (builds, clock) = (std::mem::take(&mut result.builds), Arc::clone(host));
         host.spawn(Box::pin(async move {
-            while builds.iter().any(|build| build.is_scheduled() && !build.is_paused())
+            while builds.iter().any(|build| build.is_scheduled() && build.admission() != Admission::Paused)
                 && abort_reason(&waiter.job, &*clock).is_none()
             {
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;

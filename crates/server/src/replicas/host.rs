@@ -20,6 +20,9 @@ use tokio::runtime::Handle;
 
 use super::reconciler;
 
+/// Smaller indexes are not worth reopening their database.
+const POSTPONED_BYTES_MIN: u64 = 1 << 20;
+
 /// Its methods are called on the Raft thread.
 pub struct DatabaseHost {
     /// The process owns the replicas, which own this value.
@@ -29,7 +32,7 @@ pub struct DatabaseHost {
     memory: Arc<MemoryPool>,
     version: Arc<NodeVersion>,
     serving: Handle,
-    /// The last attempt to load each replica, while it is open or lacks memory.
+    /// The last attempt to load each replica.
     loads: Mutex<BTreeMap<GroupId, Arc<Load>>>,
     /// The state of each open replica, whether clients can use it or not.
     states: Mutex<BTreeMap<GroupId, Arc<ReplicaState>>>,
@@ -73,7 +76,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.catalog.changes()
     }
 
-    fn create(&self, group: GroupId, was_serving: bool, later_bytes: u64) -> Box<dyn StateMachine> {
+    fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
         let replica = reconciler::replica(&self.config, &self.memory, &self.version);
         // Retention only sees a replica once it has caught up, which may evict history before.
@@ -85,10 +88,11 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.states.lock().insert(group, Arc::clone(&replica));
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
-        let load = Arc::new(
-            Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving).before(later_bytes),
-        );
-        self.loads.lock().insert(group, Arc::clone(&load));
+        let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving));
+        if let Some(previous) = self.loads.lock().insert(group, Arc::clone(&load)) {
+            load.claim(previous.claimed_bytes());
+            previous.claim(0);
+        }
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }
 
@@ -102,6 +106,16 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn may_fit_now(&self, group: GroupId) -> bool {
         self.loads.lock().get(&group).is_none_or(|load| load.may_fit_now())
+    }
+
+    fn postpone_indexes(&self) -> Vec<GroupId> {
+        let mut states = self.states.lock().clone();
+        states.retain(|_, replica| replica.published().view.index_bytes() >= POSTPONED_BYTES_MIN);
+        if !states.is_empty() && self.memory.postpone_indexes() {
+            states.into_keys().collect()
+        } else {
+            Vec::new()
+        }
     }
 
     fn serve(&self, group: GroupId, member: Member<Tokio>) {
@@ -136,10 +150,15 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     }
 
     fn free(&self, group: GroupId) {
-        self.loads.lock().retain(|other, load| *other != group || load.rejection().is_some());
         if let Some(replica) = self.states.lock().remove(&group) {
+            let bytes = replica.published().view.total_bytes();
+            self.loads.lock().get(&group).inspect(|load| load.claim(bytes.max(load.claimed_bytes())));
             // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());
         }
+    }
+
+    fn forget(&self, group: GroupId) {
+        self.loads.lock().remove(&group);
     }
 }

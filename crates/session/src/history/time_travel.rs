@@ -200,7 +200,11 @@ fn build(
         charge: None,
         reservation: None,
     };
-    let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
+    let step = |graph: &Graph, inverse: &Effect| match inverse {
+        // Only a statement that needs the index builds it.
+        Effect::CreateIndex(_) => meter.step(0, limits),
+        _ => meter.step(graph.index_growth_bytes(inverse), limits),
+    };
     let view = graph_after(number, later, segment_with, step).map_err(|error| match error {
         TimeTravelError::TooLarge(large) => not_retained(format!(
             "Transaction {large} was too large for the history to retain its old values (limits.query_memory_bytes_max, \

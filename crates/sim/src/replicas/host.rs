@@ -68,7 +68,7 @@ impl ReplicaHost<Simulated> for Host {
         self.changes.subscribe()
     }
 
-    fn create(&self, group: GroupId, _: bool, _: u64) -> Box<dyn StateMachine> {
+    fn create(&self, group: GroupId, _: bool) -> Box<dyn StateMachine> {
         self.process.world.trace(|| format!("node {}: opens group {group}", self.process.node));
         let is_diverged = Arc::<AtomicBool>::default();
         self.is_diverged.lock().insert(group, Arc::clone(&is_diverged));

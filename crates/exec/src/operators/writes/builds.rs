@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
+use samyama_graph::{Admission, ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
 use samyama_memory::{Consumer, Reservation};
 
 use crate::expression::Context;
@@ -61,7 +61,7 @@ fn reserve_for_builds(
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
     // The estimate covers all indexes, so attach it to a large, slow build.
-    let admitted = affected.iter().filter(|build| build.is_admitted());
+    let admitted = affected.iter().filter(|build| build.admission() == Admission::Admitted);
     let slowest = admitted.max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
     let take = |bytes| memory.reserve(Consumer::IndexBuild, bytes).map(Reservation::into_resizer);
     slowest.map_or(Ok(()), |build| build.reserve(net_growth_bytes(graph, effect), take))
@@ -132,14 +132,15 @@ impl Context<'_> {
         if let Some(memory) = self.caller.resources.memory.as_ref().filter(|_| build.unique_index().is_none())
         {
             // The background build decides for the newest graph. This statement's may be far smaller.
-            while build.is_scheduled() && !build.is_admitted() {
-                if build.is_paused() {
-                    return Err(memory.rejection());
+            while build.is_scheduled() {
+                match build.admission() {
+                    Admission::Pending => self.wait_limits().wait(POLL_INTERVAL)?,
+                    Admission::Paused => return Err(memory.rejection()),
+                    Admission::Admitted => break,
                 }
-                self.wait_limits().wait(POLL_INTERVAL)?;
             }
             // The newest graph no longer has this build, so each version pays for its own.
-            if !build.is_admitted() && !build.is_caught_up(self.graph()) {
+            if build.admission() != Admission::Admitted && !build.is_caught_up(self.graph()) {
                 _reservation = Some(memory.reserve(Consumer::IndexBuild, build.size_bytes(self.graph()))?);
             }
         }

@@ -35,8 +35,6 @@ pub struct SchemaBuild {
     /// The transaction number at which it caught up.
     pub(super) ready_at: OnceLock<u64>,
     is_scheduled: AtomicBool,
-    is_paused: AtomicBool,
-    was_reset: AtomicBool,
     reservations: Mutex<Reservations>,
     unreserved_bytes: AtomicUsize,
 }
@@ -47,8 +45,18 @@ struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
     current: Vec<ReservedMemory>,
     later: Vec<ReservedMemory>,
-    /// Whether the memory for the whole index was reserved. Until then, the entries of writes are part of that.
-    is_admitted: bool,
+    admission: Admission,
+}
+
+/// Whether a build has the memory for its whole index. Until it does, the entries of writes are part of that.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Admission {
+    /// This node has yet to reserve the memory, or is measuring the index.
+    #[default]
+    Pending,
+    /// The index does not fit at present.
+    Paused,
+    Admitted,
 }
 
 impl Reservations {
@@ -101,8 +109,6 @@ impl SchemaBuild {
             percent,
             ready_at,
             is_scheduled,
-            is_paused: AtomicBool::new(false),
-            was_reset: AtomicBool::new(false),
             reservations,
             unreserved_bytes,
         }
@@ -136,7 +142,7 @@ impl SchemaBuild {
             // The rescan reuses the old content's memory, so reserve it against other statements.
             let bytes = self.index().map_or(0, |index| graph.build_bytes(index));
             lock(&self.reservations).resize_current(bytes);
-            drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
+            self.free_content();
         }
         self.run_in(&self.shared, graph, proceed)
     }
@@ -156,6 +162,11 @@ impl SchemaBuild {
             checked.map_err(|error| failure.set(Some(error))).is_ok()
         });
         failure.into_inner().map_or(Ok(round.map(drop)), Err)
+    }
+
+    /// Runs a checked round and makes the index ready. A violated constraint is reported when it is installed.
+    pub fn make_ready<E>(&self, graph: &Graph, check: &dyn Fn() -> Result<(), E>) -> Result<(), E> {
+        self.run_checked_round(graph, check).map(|_| self.set_ready(graph))
     }
 
     /// Like [`SchemaBuild::run_round`], for a statement. It never blocks, and an old version does not regress
@@ -252,18 +263,12 @@ impl SchemaBuild {
         self.is_scheduled.store(is_scheduled, Ordering::Release);
     }
 
-    /// Returns whether it waits for the memory of its first round.
-    pub fn is_paused(&self) -> bool {
-        self.is_paused.load(Ordering::Relaxed)
+    pub fn admission(&self) -> Admission {
+        lock(&self.reservations).admission
     }
 
-    pub fn set_paused(&self, is_paused: bool) {
-        self.is_paused.store(is_paused, Ordering::Relaxed);
-    }
-
-    /// Returns whether it may run. A follower has yet to reserve its memory.
-    pub fn is_admitted(&self) -> bool {
-        lock(&self.reservations).is_admitted
+    pub fn set_admission(&self, admission: Admission) {
+        lock(&self.reservations).admission = admission;
     }
 
     /// Reserves the memory for the whole index. See [`SchemaBuild::reserve`].
@@ -272,7 +277,7 @@ impl SchemaBuild {
         bytes: usize,
         take: impl FnOnce(usize) -> Result<ReservedMemory, E>,
     ) -> Result<(), E> {
-        self.reserve(bytes, take).map(|()| lock(&self.reservations).is_admitted = true)
+        self.reserve(bytes, take).map(|()| self.set_admission(Admission::Admitted))
     }
 
     /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
@@ -298,14 +303,13 @@ impl SchemaBuild {
 
     /// Frees what it has built. It must be neither ready nor running.
     pub fn reset(&self) {
-        self.was_reset.store(true, Ordering::Relaxed);
-        drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
+        self.free_content();
         self.rounds.store(0, Ordering::Relaxed);
         self.percent.store(0, Ordering::Relaxed);
     }
 
-    pub fn was_reset(&self) -> bool {
-        self.was_reset.load(Ordering::Relaxed)
+    fn free_content(&self) {
+        drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
     }
 
     pub fn release_memory(&self) {

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, Weak};
 use imbl::OrdMap;
 
 use self::build::lock;
-pub use self::build::{BuildRound, SchemaBuild};
+pub use self::build::{Admission, BuildRound, SchemaBuild};
 use self::content::{BuildTarget, BuiltContent};
 use super::size::property_bytes;
 use crate::index::Index;

@@ -77,6 +77,7 @@ impl<T: Runtime> Reconciler<T> {
         let record = ReplicaRecord { phase, tombstone: Some(Tombstone { vote, removed_by }) };
         self.record(|records| drop(records.groups.insert(group, record))).await?;
         self.failures.remove(&group);
+        self.node.host.forget(group);
         self.node.requests.lock().quarantine.remove(&group);
         self.erase(group).await?;
         tracing::info!("deleted the local replica: this node was removed from the group");
@@ -139,6 +140,7 @@ impl<T: Runtime> Reconciler<T> {
             tracing::warn!(%group, "could not keep the files of a quarantined replica: {error}");
         }
         self.failures.remove(&group);
+        self.node.host.forget(group);
         self.node.states.lock().remove(&group);
         self.node.preserve_errors.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);

@@ -299,13 +299,10 @@ impl<T: Runtime> Reconciler<T> {
             due.push(((was_closed, stored_bytes), *group, database));
         }
         due.sort_by_key(|(rank, ..)| *rank);
-        let mut later_bytes =
-            due.iter().filter(|((was_closed, _), ..)| !was_closed).map(|(rank, ..)| rank.1).sum::<u64>();
         for ((_, stored_bytes), group, database) in due {
-            later_bytes = later_bytes.saturating_sub(stored_bytes);
             if self.loads.is_empty() || *self.node.is_loaded.borrow() && self.loads.may_overtake(stored_bytes)
             {
-                self.open(group, (stored_bytes, later_bytes), database).instrument(span(database)).await;
+                self.open(group, stored_bytes, database).instrument(span(database)).await;
                 self.update(group, database).await;
             } else {
                 self.waiting.insert(group, stored_bytes);
@@ -313,15 +310,9 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
-    async fn open(
-        &mut self,
-        group: GroupId,
-        (stored_bytes, later_bytes): (u64, u64),
-        desired: &DesiredGroup,
-    ) {
+    async fn open(&mut self, group: GroupId, stored_bytes: u64, desired: &DesiredGroup) {
         let record = self.records.groups.get(&group).cloned().unwrap_or_default();
-        let open =
-            Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone(), later_bytes);
+        let open = Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone());
         if let Some(opened) = self.loads.start(Arc::clone(&self.node), (group, stored_bytes), open).await {
             self.finish_opening(group, opened).await;
         }
@@ -332,7 +323,7 @@ impl<T: Runtime> Reconciler<T> {
         self.loads.cancel_unwanted(&*self.node.host, desired);
         for (group, opened, is_cancelled) in self.loads.take_finished() {
             let span = desired.groups.get(&group).map_or_else(tracing::Span::none, span);
-            if !is_cancelled {
+            if !is_cancelled && !self.make_room_for(group, desired).await {
                 self.finish_opening(group, opened).instrument(span).await;
                 continue;
             }
@@ -341,6 +332,21 @@ impl<T: Runtime> Reconciler<T> {
             }
             self.node.host.free(group);
         }
+    }
+
+    /// At startup, closes the replicas whose indexes have left too little memory for one that was serving. Returns
+    /// whether there were any. They are all opened again, without those indexes.
+    async fn make_room_for(&mut self, group: GroupId, desired: &DesiredState) -> bool {
+        if !self.node.was_serving(self.phase(group)) || self.node.host.memory_error(group).is_none() {
+            return false;
+        }
+        let holders = self.node.host.postpone_indexes();
+        for holder in &holders {
+            let span = desired.groups.get(holder).map_or_else(tracing::Span::none, span);
+            tracing::warn!(parent: &span, "another database does not fit, so this one is reopened without its indexes");
+            self.close(*holder).instrument(span).await;
+        }
+        !holders.is_empty()
     }
 
     async fn finish_opening(&mut self, group: GroupId, opened: io::Result<Member<T>>) {
