@@ -11,6 +11,7 @@ pub mod fatal_signals;
 pub mod histogram;
 pub mod log_queue;
 pub mod log_throttle;
+pub mod os_memory;
 pub mod os_usage;
 pub mod panics;
 pub mod polling;

@@ -1,11 +1,10 @@
-//! Process and disk usage. [`measure`] works on Linux only; elsewhere it returns 0 for everything.
+//! Process and disk usage.
 
 use rustix::fs::{AtFlags, statat};
+use rustix::time::{ClockId, clock_gettime};
 
 use crate::directory::Directory;
-
-/// The number of ticks per second in `/proc/self/stat`. This is fixed by the Linux ABI.
-const TICKS_PER_SECOND: u64 = 100;
+use crate::os_memory::ProcessMemory;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
@@ -16,26 +15,14 @@ pub struct Usage {
 }
 
 pub fn measure() -> Usage {
-    let resident_kib = std::fs::read_to_string("/proc/self/status").ok().and_then(|text| {
-        text.lines()
-            .find_map(|line| line.strip_prefix("VmRSS:"))?
-            .split_whitespace()
-            .next()?
-            .parse::<u64>()
-            .ok()
-    });
-    // The name of the command, in parentheses, may contain anything, so the fields are counted after it.
-    let ticks = std::fs::read_to_string("/proc/self/stat").ok().and_then(|text| {
-        let mut fields = text.rsplit_once(')')?.1.split_whitespace().skip(11);
-        let (user, system): (u64, u64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
-        Some(user + system)
-    });
+    let resident_bytes = ProcessMemory::open(None).read().unwrap_or_default().total_bytes;
+    let cpu = clock_gettime(ClockId::ProcessCPUTime);
     // Reading the directory uses one descriptor itself.
-    let open_fds = std::fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1));
+    let open_fds = std::fs::read_dir("/dev/fd").map_or(0, |files| files.count().saturating_sub(1));
     Usage {
-        resident_bytes: resident_kib.unwrap_or_default() * 1024,
+        resident_bytes,
         open_fds: open_fds as u64,
-        cpu_us: ticks.unwrap_or_default() * (1_000_000 / TICKS_PER_SECOND),
+        cpu_us: (cpu.tv_sec * 1_000_000 + cpu.tv_nsec / 1_000).cast_unsigned(),
     }
 }
 
@@ -62,7 +49,7 @@ pub fn directory_bytes(directory: &Directory) -> Option<u64> {
     Some(files.map(|file| file.st_blocks.cast_unsigned() * 512).sum())
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     #[test]
     fn reports_memory_files_and_cpu_time() {

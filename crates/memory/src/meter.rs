@@ -1,13 +1,14 @@
-//! Reads memory usage, limits and availability from the operating system. Linux only.
+//! Reads memory usage, limits and availability from the operating system.
 //!
 //! Container limits come from cgroups. Versions 1 and 2 use different files and can both be mounted. The
 //! limits of all ancestor groups also apply.
 
 use std::fmt;
-use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{PoisonError, RwLock};
+
+use samyama_base::os_memory::{ProcessMemory, machine_memory};
 
 /// The names of the files of one version of cgroups.
 struct CgroupVersion {
@@ -73,13 +74,15 @@ pub fn memory_limits() -> Vec<MemoryLimit> {
 }
 
 fn machine() -> Option<MemoryLimit> {
-    let text = fs::read_to_string("/proc/meminfo").ok()?;
-    let kib = |name| field(&text, name);
-    let (bytes, available_bytes) = (kib("MemTotal:")? * 1024, kib("MemAvailable:")? * 1024);
-    Some(MemoryLimit { name: "this machine".into(), bytes, available_bytes })
+    let machine = machine_memory()?;
+    Some(MemoryLimit {
+        name: "this machine".into(),
+        bytes: machine.total_bytes,
+        available_bytes: machine.available_bytes,
+    })
 }
 
-/// Returns the number after a name in lines such as `MemTotal:  24576 kB`.
+/// Returns the number after a name in lines such as `file 24576`.
 fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| {
         let mut words = line.split_whitespace();
@@ -118,36 +121,26 @@ fn limit(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     Some(MemoryLimit { name, bytes, available_bytes: bytes.saturating_sub(used) })
 }
 
-/// The `statm` files of the worker processes whose memory counts toward this process.
-static WORKERS: RwLock<Vec<File>> = RwLock::new(Vec::new());
+/// The worker processes whose memory counts toward this process.
+static WORKERS: RwLock<Vec<ProcessMemory>> = RwLock::new(Vec::new());
 
 /// Adds the memory of a child process to all measurements, until it ends.
 pub fn include_process(pid: u32) {
     let mut workers = WORKERS.write().unwrap_or_else(PoisonError::into_inner);
-    workers.retain(|statm| statm.read_at(&mut [0], 0).is_ok());
-    workers.extend(File::open(format!("/proc/{pid}/statm")).ok());
+    workers.retain(|worker| worker.read().is_some());
+    workers.push(ProcessMemory::open(Some(pid)));
 }
 
-/// Returns a process's anonymous resident pages, or 0 if it has exited.
-fn anonymous_pages(statm: &File) -> u64 {
-    let mut text = [0; 128];
-    let length = statm.read_at(&mut text, 0).unwrap_or(0);
-    let text = std::str::from_utf8(&text[..length]).unwrap_or("");
-    let mut pages = text.split_whitespace().skip(1).map_while(|number| number.parse::<u64>().ok());
-    let (resident, shared) = (pages.next().unwrap_or(0), pages.next().unwrap_or(0));
-    resident.saturating_sub(shared)
+fn anonymous_bytes(process: &ProcessMemory) -> u64 {
+    process.read().unwrap_or_default().anonymous_bytes
 }
 
 /// Reads how much memory this process and its compiler workers use.
-pub struct Meter {
-    /// Kept open, because opening is slower than reading.
-    statm: Option<File>,
-    page_bytes: u64,
-}
+pub struct Meter(ProcessMemory);
 
 impl Meter {
     pub(super) fn new() -> Self {
-        Self { statm: File::open("/proc/self/statm").ok(), page_bytes: rustix::param::page_size() as u64 }
+        Self(ProcessMemory::open(None))
     }
 
     /// Returns the process's unreclaimable memory, excluding file-backed pages, or 0 if unknown.
@@ -156,16 +149,16 @@ impl Meter {
     }
 
     pub(crate) fn own_bytes(&self) -> u64 {
-        self.statm.as_ref().map_or(0, anonymous_pages) * self.page_bytes
+        anonymous_bytes(&self.0)
     }
 
     pub(crate) fn worker_bytes(&self) -> u64 {
         let workers = WORKERS.read().unwrap_or_else(PoisonError::into_inner);
-        workers.iter().map(anonymous_pages).sum::<u64>() * self.page_bytes
+        workers.iter().map(anonymous_bytes).sum()
     }
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(test)]
 mod tests {
     use super::*;
 
