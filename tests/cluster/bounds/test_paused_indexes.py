@@ -91,8 +91,41 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
         assert run(node, "MATCH (n) RETURN count(n)", "larger") == [[200_000]]
         assert node.metrics()["samyama_quarantines_total"] == 0
 
+        # A quarantine does not cost it that priority.
+        for limit_bytes in (150 * MIB, 370 * MIB):
+            set_limit(cluster, node, limit_bytes)
+            node.stop()
+            node.start()
+            wait_until(
+                "startup",
+                lambda: "node started" in node.log_text().rpartition("has stopped")[2],
+                TIMEOUT_S,
+            )
+        assert run(node, "MATCH (n) RETURN count(n)", "larger") == [[200_000]]
+
         run(node, "DROP DATABASE larger WAIT", "system")
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
+
+
+def test_a_replica_with_a_pending_catch_up_gives_up_its_index() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        run(cluster.nodes[0], "CREATE DATABASE larger WAIT", "system")
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        for _ in range(15):
+            run(leader, GROW_INDEX)
+        for _ in range(20):
+            run(leader, GROW, "larger")
+        run(leader, TEXT_INDEX)
+        cluster.wait_converged(TIMEOUT_S)
+        follower.stop()
+        with BoltConnection(leader.bolt) as writer:
+            for letter in "abcdefghijklmnopqrstuvwxyz":
+                writer.run("MERGE (b:Blob) SET b.text = $text", {"text": letter * MIB})
+        set_limit(cluster, follower, 400 * MIB)
+        follower.restart()
+        cluster.wait_converged(TIMEOUT_S)
+        assert "reopened without its indexes" in follower.log_text()
+        assert follower.metrics()["samyama_quarantines_total"] == 0
 
 
 def test_indexes_that_do_not_all_fit_leave_room_for_writes() -> None:
@@ -137,3 +170,15 @@ def test_an_earlier_state_is_readable_without_its_dropped_index() -> None:
                 assert old.run(query).value == expected
                 assert past.run(query, tx_metadata={"samyama.as_of": last}).value == expected
         assert peak_bytes(node) < (180 + 45 + 60) * MIB
+
+
+def test_an_index_that_only_an_earlier_state_has_is_charged() -> None:
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt) as past:
+        [node] = cluster.nodes
+        run(node, GROW_INDEX)
+        run(node, "CREATE FULLTEXT INDEX words FOR (n:Text) ON EACH [n.text]")
+        [[last]] = run(node, "CALL samyama.history.transactions() YIELD txId RETURN max(txId)")
+        run(node, "DROP INDEX words")
+        past.begin(mode="r", tx_metadata={"samyama.as_of": last})
+        past.run("CALL db.index.fulltext.queryNodes('words', 'x')")
+        assert consumers(node)["neo4j", "time travel"] > MIB

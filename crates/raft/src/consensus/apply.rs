@@ -192,9 +192,6 @@ impl<T: Runtime> Machine<T> {
             true => Some(CatchUpStage::Behind),
             false => self.catch_up.end_batch(bytes, self.is_voter(&self.membership)),
         };
-        if self.catch_up.is_large() {
-            self.wait_for_other_replicas().await;
-        }
         match stage.filter(|stage| !is_quick || *stage != CatchUpStage::Behind) {
             Some(stage) => self.check_memory(stage).await,
             None => Ok(()),
@@ -265,6 +262,10 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     {
         loop {
             let Some(first) = entries.next().await else { return Ok(()) };
+            // No view is pinned here, so closing the replica frees its graph.
+            if self.catch_up.is_large() {
+                self.wait_for_other_replicas().await;
+            }
             let (mut batch, mut responders, mut batch_bytes) = (Vec::new(), Vec::new(), 0);
             let mut next = Some(first);
             while let Some(item) = next {

@@ -98,11 +98,6 @@ impl<T: Runtime> Loads<T> {
 }
 
 impl<T: Runtime> ReplicaManager<T> {
-    /// Returns whether the node is starting, and a replica in this phase was open when it stopped.
-    pub(super) fn was_serving(&self, phase: Option<&Phase>) -> bool {
-        !*self.is_loaded.borrow() && phase != Some(&Phase::Closed)
-    }
-
     /// Loads a replica, and routes peer requests to it.
     pub(super) async fn open_member(
         self: Arc<Self>,
@@ -113,7 +108,8 @@ impl<T: Runtime> ReplicaManager<T> {
         let disks = Arc::clone(&self.disks);
         let (snapshots, history) =
             self.run_disk_io(move || Ok((disks.open(group)?, disks.open_history(group)?))).await?;
-        let machine = self.host.create(group, self.was_serving(Some(&record.phase)));
+        let was_serving = !*self.is_loaded.borrow() && record.phase != Phase::Closed;
+        let machine = self.host.create(group, was_serving);
         let mut config = self.system.inner.config.clone();
         let is_listed = initial_members.contains_key(&config.node_id);
         let is_initial_member = record.phase == Phase::InitialMember && (is_listed || machine.is_seeded());

@@ -132,7 +132,7 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
         true
     }
 
-    /// Called at startup if a replica that was serving does not fit. Returns the open replicas that would free memory
+    /// Called at startup if a replica does not fit. Returns the open replicas that would free memory
     /// if they were opened again, which then postpones their indexes.
     fn postpone_indexes(&self) -> Vec<GroupId> {
         Vec::new()

@@ -109,7 +109,14 @@ impl Context<'_> {
         let graph = cached.get_or_insert_with(|| Box::new(self.graph().clone()));
         if let Some(build) = graph.population(index) {
             self.await_index(build)?;
-            **graph = graph.with_index(index);
+            let indexed = graph.with_index(index);
+            if let Some(memory) = &self.caller.resources.memory {
+                let bytes = || indexed.index_bytes().saturating_sub(graph.index_bytes()) as usize;
+                build.charge_if_orphaned(|| {
+                    memory.reserve(Consumer::TimeTravel, bytes()).map(Reservation::into_resizer)
+                })?;
+            }
+            **graph = indexed;
         }
         Ok(Cow::Owned(Graph::clone(graph)))
     }

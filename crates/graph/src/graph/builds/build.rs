@@ -45,6 +45,8 @@ struct Reservations {
     /// For the running round. Between rounds, an empty one remains for a rescan to resize.
     current: Vec<ReservedMemory>,
     later: Vec<ReservedMemory>,
+    /// See [`SchemaBuild::charge_if_orphaned`].
+    charge: Option<ReservedMemory>,
     admission: Admission,
 }
 
@@ -291,6 +293,18 @@ impl SchemaBuild {
             let reservation = take(self.unreserved_bytes.swap(0, Ordering::Relaxed))
                 .inspect_err(|_| self.unreserved_bytes.store(before, Ordering::Relaxed))?;
             lock(&self.reservations).later.push(reservation);
+        }
+        Ok(())
+    }
+
+    /// Keeps the result of `take` for as long as the content, if only old versions have this index.
+    pub fn charge_if_orphaned<E>(&self, take: impl FnOnce() -> Result<ReservedMemory, E>) -> Result<(), E> {
+        // An admitted build that is not scheduled belongs to a transaction that has yet to commit.
+        let is_orphaned =
+            !self.is_scheduled() && self.ready_at.get().is_none() && self.admission() != Admission::Admitted;
+        if is_orphaned && lock(&self.reservations).charge.is_none() {
+            let charge = take()?;
+            lock(&self.reservations).charge = Some(charge);
         }
         Ok(())
     }

@@ -334,10 +334,10 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
-    /// At startup, closes the replicas whose indexes have left too little memory for one that was serving. Returns
-    /// whether there were any. They are all opened again, without those indexes.
+    /// At startup, closes the replicas whose indexes have left too little memory for this one. Returns whether
+    /// there were any. They are all opened again, without those indexes.
     async fn make_room_for(&mut self, group: GroupId, desired: &DesiredState) -> bool {
-        if !self.node.was_serving(self.phase(group)) || self.node.host.memory_error(group).is_none() {
+        if *self.node.is_loaded.borrow() || self.node.host.memory_error(group).is_none() {
             return false;
         }
         let holders = self.node.host.postpone_indexes();
