@@ -12,7 +12,7 @@ mod thresholds;
 mod waiters;
 
 pub use consumer::{Allocation, Consumer};
-pub use loading::{Demand, Load, SMALL_DATABASE_BYTES};
+pub use loading::{Claim, Demand, Load, SMALL_DATABASE_BYTES};
 pub use pool::{MemoryPool, MemoryStats, run_measurements};
 pub use reservation::{Budget, Reservation};
 pub use thresholds::{Thresholds, limit_bytes};

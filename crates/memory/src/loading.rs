@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
+
 use crate::{MemoryPool, meter};
 
 /// A database of this size always opens, so that a full node keeps serving its small ones.
@@ -39,8 +41,7 @@ pub struct Load {
     allowance_bytes: u64,
     /// How far it may exceed it in the end.
     final_allowance_bytes: u64,
-    /// See [`Load::claim`].
-    claimed_bytes: AtomicU64,
+    claim: Mutex<Claim>,
     /// The node's usage without the database.
     others_bytes: AtomicU64,
     /// What [`MemoryPool::load_checks`] would be if no other database had loaded since this one began.
@@ -51,6 +52,14 @@ pub struct Load {
     /// Set once the replica is in use. Readers can then pin memory that reopening it would not need.
     is_open: AtomicBool,
     is_cancelled: AtomicBool,
+}
+
+/// The memory of a graph that was freed but will be loaded again. Paused indexes must not take it.
+#[derive(Clone, Copy, Default)]
+pub struct Claim {
+    pub bytes: u64,
+    /// Whether the graph had a paused index itself, which reloading must not resume at the expense of other claims.
+    pub has_paused_index: bool,
 }
 
 struct Shortage {
@@ -74,7 +83,7 @@ impl Load {
             pool: Arc::clone(pool),
             allowance_bytes: pool.thresholds.load_allowance.saturating_add(shrink_bytes),
             final_allowance_bytes: if was_serving { pool.thresholds.restart_allowance } else { 0 },
-            claimed_bytes: AtomicU64::new(0),
+            claim: Mutex::default(),
             others_bytes: pool.stored_bytes().into(),
             checks_if_alone: pool.load_checks.lock().0.into(),
             rejection: OnceLock::new(),
@@ -84,16 +93,23 @@ impl Load {
         }
     }
 
-    /// Keeps paused indexes from taking the memory of a graph that is freed but will be loaded again. Zero ends that.
-    pub fn claim(&self, bytes: u64) {
-        self.pool.claimed_bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.pool
-            .claimed_bytes
-            .fetch_sub(self.claimed_bytes.swap(bytes, Ordering::Relaxed), Ordering::Relaxed);
+    /// Raises the claim of this database.
+    pub fn claim(&self, other: Claim) {
+        let mut claim = self.claim.lock();
+        self.pool.claimed_bytes.fetch_add(other.bytes.saturating_sub(claim.bytes), Ordering::Relaxed);
+        claim.bytes = claim.bytes.max(other.bytes);
+        claim.has_paused_index |= other.has_paused_index;
     }
 
-    pub fn claimed_bytes(&self) -> u64 {
-        self.claimed_bytes.load(Ordering::Relaxed)
+    pub fn end_claim(&self) {
+        let claim = std::mem::take(&mut *self.claim.lock());
+        self.pool.claimed_bytes.fetch_sub(claim.bytes, Ordering::Relaxed);
+    }
+
+    /// Takes over the claim of the previous load of the database.
+    pub fn succeed(&self, previous: &Self) {
+        self.claim(*previous.claim.lock());
+        previous.end_claim();
     }
 
     /// Starts again, after the previous state of the database was dropped.
@@ -120,8 +136,10 @@ impl Load {
 
     /// Like [`Load::admit`], for a part that the database can open without. Later checks may still succeed.
     pub fn has_room(&self, demand: Demand) -> bool {
-        !self.pool.are_indexes_postponed.load(Ordering::Relaxed)
-            && matches!(self.find_shortage(demand), Ok(None))
+        let claim = *self.claim.lock();
+        let is_postponed = self.pool.are_indexes_postponed.load(Ordering::Relaxed)
+            || claim.has_paused_index && self.pool.claimed_bytes() > claim.bytes;
+        !is_postponed && matches!(self.find_shortage(demand), Ok(None))
     }
 
     fn find_shortage(&self, demand: Demand) -> io::Result<Option<Shortage>> {
@@ -193,7 +211,7 @@ impl Load {
 
 impl Drop for Load {
     fn drop(&mut self) {
-        self.claim(0);
+        self.end_claim();
     }
 }
 
@@ -203,7 +221,7 @@ impl MemoryPool {
         !self.are_indexes_postponed.swap(true, Ordering::Relaxed)
     }
 
-    /// Returns the sum of all [claims](Load::claim).
+    /// Returns the sum of all [claims](Claim).
     pub fn claimed_bytes(&self) -> u64 {
         self.claimed_bytes.load(Ordering::Relaxed)
     }

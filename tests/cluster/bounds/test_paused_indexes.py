@@ -84,9 +84,11 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
         wait_until("the build to pause", lambda: "is paused" in node.log_text(), TIMEOUT_S)
         assert "reopened without its indexes" in node.log_text()
 
-        run(node, "STOP DATABASE larger WAIT", "system")
-        with pytest.raises(Timeout):
-            wait_until("the index", lambda: run(node, STATES) == [["ONLINE"]], 4)
+        for commands in (["STOP DATABASE larger"], ["STOP DATABASE neo4j", "START DATABASE neo4j"]):
+            for command in commands:
+                run(node, f"{command} WAIT", "system")
+            with pytest.raises(Timeout):
+                wait_until("the index", lambda: run(node, STATES) == [["ONLINE"]], 3)
         run(node, "START DATABASE larger WAIT", "system")
         assert run(node, "MATCH (n) RETURN count(n)", "larger") == [[200_000]]
         assert node.metrics()["samyama_quarantines_total"] == 0

@@ -7,10 +7,20 @@ use std::io;
 use std::sync::Arc;
 
 use samyama_graph::{Admission, SchemaBuild, View};
-use samyama_memory::{Consumer, Demand, Load, MemoryPool, Reservation};
+use samyama_memory::{Claim, Consumer, Demand, Load, MemoryPool, Reservation};
 
 /// An index below this size is built even if the graphs may not grow.
 const SMALL_INDEX_BYTES: usize = 256 << 10;
+
+/// Returns the claim of a graph that is about to be freed and loaded again.
+pub fn claim_of(view: &View) -> Claim {
+    let is_paused =
+        |build: &SchemaBuild| matches!(build.admission(), Admission::Postponed | Admission::Paused);
+    Claim {
+        bytes: view.total_bytes(),
+        has_paused_index: view.populations().any(|(_, build)| is_paused(build)),
+    }
+}
 
 /// Makes the populating indexes of constraints ready.
 pub(crate) fn build_required_indexes(view: &View, load: Option<&Load>) -> io::Result<()> {
@@ -29,7 +39,10 @@ pub(crate) fn build_indexes(view: &View, load: Option<&Load>) -> io::Result<()> 
     if optional().all(|build| try_build(build, view, &has_room)) {
         optional().for_each(|build| build.set_ready(view));
     } else {
-        optional().for_each(|build| build.reset());
+        for build in optional() {
+            build.reset();
+            build.set_admission(Admission::Postponed);
+        }
     }
     Ok(())
 }
@@ -64,7 +77,8 @@ impl Attempts<'_> {
         }
         let bytes = build.size_bytes(view).saturating_mul(estimate_factor);
         let is_optional = build.unique_index().is_none();
-        let claimed_bytes = if build.admission() == Admission::Paused { memory.claimed_bytes() } else { 0 };
+        // The leader admits a new index regardless of the claims.
+        let claimed_bytes = if build.admission() == Admission::Pending { 0 } else { memory.claimed_bytes() };
         // An optional index must not make the node reject writes.
         let leaves_headroom = |needed_bytes: usize| {
             memory.measure_headroom();

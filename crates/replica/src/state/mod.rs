@@ -4,7 +4,7 @@
 //! transactions. In the other direction, the leader's writer supplies the views that it has already built
 //! ([`PreparedView`]).
 
-pub(crate) mod index_admission;
+pub mod index_admission;
 mod index_builds;
 mod vector_builds;
 mod vector_files;

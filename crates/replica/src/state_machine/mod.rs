@@ -39,7 +39,7 @@ use crate::history::HistoryCheckpoint;
 use crate::history::segment::{EntryRecords, Position};
 use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
-use crate::state::index_admission::{build_indexes, build_required_indexes};
+use crate::state::index_admission::{build_indexes, build_required_indexes, claim_of};
 
 const EFFECTS_PER_PROGRESS: usize = 16;
 /// The replay cost of one [`samyama_graph::Graph::updates`]. A log that costs a quarter of its snapshot's size, the
@@ -261,8 +261,8 @@ impl Machine {
         self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
 
-    fn claim_memory(&self, bytes: u64) {
-        self.load.iter().for_each(|load| load.claim(bytes));
+    fn end_claim(&self) {
+        self.load.iter().filter(|_| !self.is_recovering).for_each(|load| load.end_claim());
     }
 }
 
@@ -342,7 +342,7 @@ impl StateMachine for Machine {
         self.state.view =
             std::mem::take(&mut self.state.view).with_ready_indexes().with_deferred_builds(false);
         self.is_recovering = false;
-        self.claim_memory(0);
+        self.end_claim();
         self.publish();
         Ok(())
     }
@@ -442,7 +442,7 @@ impl StateMachine for Machine {
 
     fn release(&mut self) {
         self.set_catching_up(true);
-        self.claim_memory(self.bytes_before_catch_up.unwrap_or(0));
+        self.load.iter().for_each(|load| load.claim(claim_of(&self.state.view)));
         self.drop_parts();
         self.replica.clear_prepared();
         self.state.view = self.state.view.schema_only();
@@ -469,9 +469,7 @@ impl StateMachine for Machine {
         self.partial = None;
         *self.replica.keys.lock() = keys;
         self.replica.history.install(history);
-        if !self.is_recovering {
-            self.claim_memory(0);
-        }
+        self.end_claim();
         self.replica.clear_prepared();
         self.publish();
     }

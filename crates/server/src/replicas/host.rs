@@ -14,6 +14,7 @@ use samyama_raft::{GroupId, Member, RaftStatus, StateMachine, Tokio};
 use samyama_replica::catalog::{DatabaseRecord, SharedCatalog};
 use samyama_replica::consensus::Consensus;
 use samyama_replica::state::ReplicaState;
+use samyama_replica::state::index_admission::claim_of;
 use samyama_session::history::retention;
 use samyama_session::node::NodeContext;
 use tokio::runtime::Handle;
@@ -89,10 +90,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         let found = self.node_context.upgrade().zip(self.record(group));
         let seed = found.and_then(|(node_context, record)| node_context.seeds.take(&record.seed));
         let load = Arc::new(Load::begin(&self.memory, self.config.raft.snapshot_log_bytes, was_serving));
-        if let Some(previous) = self.loads.lock().insert(group, Arc::clone(&load)) {
-            load.claim(previous.claimed_bytes());
-            previous.claim(0);
-        }
+        self.loads.lock().insert(group, Arc::clone(&load)).inspect(|previous| load.succeed(previous));
         Box::new(reconciler::machine(replica).with_load(load).with_seed(seed))
     }
 
@@ -151,8 +149,7 @@ impl ReplicaHost<Tokio> for DatabaseHost {
 
     fn free(&self, group: GroupId) {
         if let Some(replica) = self.states.lock().remove(&group) {
-            let bytes = replica.published().view.total_bytes();
-            self.loads.lock().get(&group).inspect(|load| load.claim(bytes.max(load.claimed_bytes())));
+            self.loads.lock().get(&group).inspect(|load| load.claim(claim_of(&replica.published().view)));
             // Freeing a large graph is slow.
             self.serving.spawn_blocking(move || replica.close());
         }

@@ -141,7 +141,7 @@ impl Context<'_> {
             // The background build decides for the newest graph. This statement's may be far smaller.
             while build.is_scheduled() {
                 match build.admission() {
-                    Admission::Pending => self.wait_limits().wait(POLL_INTERVAL)?,
+                    Admission::Pending | Admission::Postponed => self.wait_limits().wait(POLL_INTERVAL)?,
                     Admission::Paused => return Err(memory.rejection()),
                     Admission::Admitted => break,
                 }

@@ -56,6 +56,8 @@ pub enum Admission {
     /// This node has yet to reserve the memory, or is measuring the index.
     #[default]
     Pending,
+    /// Like `Pending`, after a load has left the index unbuilt for lack of memory.
+    Postponed,
     /// The index does not fit at present.
     Paused,
     Admitted,
