@@ -250,6 +250,35 @@ def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
         assert "does not fit" not in follower.log_text()
 
 
+def test_polling_an_earlier_state_does_not_keep_a_replaced_graph() -> None:
+    raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
+    settings = {"raft": raft, "history": {"bytes_max": 64 * MIB}}
+    with Cluster(3, settings=settings, links=True) as cluster:
+        follower = cluster.followers()[0]
+        set_limit(cluster, follower, 330 * MIB)
+        follower.restart()
+        leader = cluster.leader()
+        for _ in range(15):
+            run(leader, GROW)
+        run(leader, "CREATE ()")
+        cluster.wait_converged(TIMEOUT_S)
+        with BoltConnection(follower.bolt) as reader:
+
+            def poll() -> int:
+                past = {"samyama.as_of": 15}
+                assert reader.run("RETURN COUNT { () }", tx_metadata=past).value == 150_000
+                return sum(consumers(follower).values())
+
+            before_bytes = poll()
+            cluster.isolate(follower.id)
+            applied = follower.status().applied_index
+            while leader.status().purged_index <= applied + 1:
+                run(leader, "MERGE (b:Blob) SET b.texts = [i IN range(1, 1000) | $text + rand()]")
+            cluster.heal()
+            cluster.wait_converged(TIMEOUT_S)
+            wait_until("the old graph to go", lambda: poll() < before_bytes + 80 * MIB, TIMEOUT_S)
+
+
 def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]

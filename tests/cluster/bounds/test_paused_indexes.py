@@ -105,6 +105,13 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
             )
         assert run(node, "MATCH (n) RETURN count(n)", "larger") == [[200_000]]
 
+        # Everything fits within the restart allowance, but the node would reject all writes.
+        set_limit(cluster, node, 0)
+        node.restart()
+        set_limit(cluster, node, sum(consumers(node).values()) - 25 * MIB)
+        node.restart()
+        wait_until("a write", partial(succeeds, node, "CREATE ()"), TIMEOUT_S)
+
         run(node, "DROP DATABASE larger WAIT", "system")
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
 

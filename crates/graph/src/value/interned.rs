@@ -4,7 +4,6 @@
 //! unique strings evict nothing. The second occurrence interns it. Interning affects memory usage, never
 //! content.
 
-use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
 use std::sync::{Arc, LazyLock, Mutex};
 
@@ -17,6 +16,10 @@ const LENGTH_BYTES_MAX: usize = 128;
 const SETS: usize = 4096;
 /// The set associativity of the table.
 const WAYS: usize = 4;
+/// A load remembers this many repeated strings, and one more for every [`STRINGS_PER_REPEATED`] that it reads. An
+/// entry takes up to 85 bytes while the table grows, and saves nothing if its string occurs only twice.
+const REPEATED_MIN: usize = 1 << 17;
+const STRINGS_PER_REPEATED: usize = 16;
 
 static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new()));
 
@@ -40,14 +43,15 @@ pub fn release_unused_strings() {
     }
 }
 
-/// Interns the strings of a snapshot. It has no size limit: repeats that were written together may be far apart in a
-/// snapshot, and the loaded graph must not be larger than the one that was saved.
+/// Interns the strings of a snapshot. Repeats that were written together may be far apart in it, so this grows with
+/// the snapshot, but only by a few bytes for each string.
 #[derive(Default)]
 pub(crate) struct BulkInterner {
     hasher: foldhash::quality::RandomState,
-    /// Partial hashes, so that a unique string costs few bytes.
-    seen: FxHashSet<u32>,
+    /// Partial hashes. They are sharded, because a load checks its memory only between sections.
+    seen: [FxHashSet<u32>; 32],
     repeated: FxHashMap<u64, Arc<str>>,
+    count: usize,
 }
 
 impl BulkInterner {
@@ -55,15 +59,16 @@ impl BulkInterner {
     pub(crate) fn intern(&mut self, value: &Value) -> Value {
         let Value::String(text) = value else { return value.clone() };
         let hash = self.hasher.hash_one(text);
-        if !self.seen.insert(hash as u32) {
-            match self.repeated.entry(hash) {
-                Entry::Occupied(known) if known.get() == text => {
-                    return Value::String(Arc::clone(known.get()));
-                }
-                entry => drop(entry.insert_entry(Arc::clone(text))),
+        let is_full = self.repeated.len() >= REPEATED_MIN + self.count / STRINGS_PER_REPEATED;
+        self.count += 1;
+        if !self.seen[(hash >> 32) as usize % self.seen.len()].insert(hash as u32) {
+            match self.repeated.get(&hash) {
+                Some(known) if known == text => return Value::String(Arc::clone(known)),
+                _ if is_full => {}
+                _ => drop(self.repeated.insert(hash, Arc::clone(text))),
             }
         }
-        value.clone()
+        if is_full { intern(value) } else { value.clone() }
     }
 }
 
@@ -127,6 +132,14 @@ mod tests {
         let address =
             |value: &Value| if let Value::String(text) = value { Some(text.as_ptr()) } else { None };
         assert!(loaded.iter().map(address).collect::<BTreeSet<_>>().len() <= 2 * distinct);
+    }
+
+    #[test]
+    fn strings_that_occur_twice_cost_a_load_few_bytes() {
+        let (mut strings, count) = (BulkInterner::default(), 3_000_000);
+        (0..count).for_each(|at| drop(strings.intern(&Value::from((at / 2).to_string()))));
+        let seen_bytes: usize = strings.seen.iter().map(|shard| 5 * shard.capacity()).sum();
+        assert!(seen_bytes + 25 * strings.repeated.capacity() < 10 * count);
     }
 
     #[test]

@@ -132,8 +132,12 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
         true
     }
 
-    /// Called at startup if a replica does not fit. Returns the open replicas that would free memory
-    /// if they were opened again, which then postpones their indexes.
+    fn is_above_limit(&self) -> bool {
+        false
+    }
+
+    /// Called at startup if memory is short. Returns the open replicas that would free some if they were opened
+    /// again, which then postpones their indexes.
     fn postpone_indexes(&self) -> Vec<GroupId> {
         Vec::new()
     }

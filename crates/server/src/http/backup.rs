@@ -24,7 +24,8 @@ use samyama_raft::replicas::StoppedCopy;
 use samyama_replica::history::Io;
 use samyama_replica::state::ReplicaState;
 use samyama_session::database::{Database, bookmark_prefix};
-use samyama_session::node::{NodeContext, old_views};
+use samyama_session::node::NodeContext;
+use samyama_session::node::old_views::{self, ViewAge};
 use samyama_session::security::CATCH_UP_TIMEOUT;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 
@@ -51,7 +52,7 @@ enum DatabaseCopy {
         /// The last commit time, since the Unix epoch.
         commit_us: u64,
         replica: Arc<ReplicaState>,
-        generation: u64,
+        age: ViewAge,
     },
     Stopped(StoppedCopy),
 }
@@ -66,8 +67,8 @@ pub async fn respond(
     let copy = find(&handlers.node_context, database_id, downloads).await?;
     let headers = copy.headers();
     let evicted = match &copy {
-        DatabaseCopy::Running { replica, generation, .. } => {
-            old_views::evicted(Arc::clone(&handlers.node_context), Arc::clone(replica), *generation).boxed()
+        DatabaseCopy::Running { replica, age, .. } => {
+            old_views::evicted(Arc::clone(&handlers.node_context), Arc::clone(replica), *age).boxed()
         }
         DatabaseCopy::Stopped(_) => pending().boxed(),
     };
@@ -156,7 +157,7 @@ async fn find(
 
 async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, ErrorResponse> {
     let index = database.read_index().await.map_err(|error| unavailable(&error.to_string()))?;
-    let (generation, published) = (database.replica.generation(), database.published());
+    let (age, published) = (ViewAge::now(&database.replica), database.published());
     if let Some(reason) = node_context.quarantined(database.group) {
         return Err(unavailable(&format!("its replica is quarantined, because {reason}")));
     }
@@ -169,7 +170,7 @@ async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<
     // commit time.
     let commit_us = position.map_or_else(|| microseconds(now_ns()), |last| last.commit_us);
     let (view, replica) = (published.view.clone(), Arc::clone(&database.replica));
-    Ok(DatabaseCopy::Running { view, commit_us, replica, generation })
+    Ok(DatabaseCopy::Running { view, commit_us, replica, age })
 }
 
 pub(super) fn unavailable(reason: &str) -> ErrorResponse {

@@ -106,6 +106,10 @@ impl ReplicaHost<Tokio> for DatabaseHost {
         self.loads.lock().get(&group).is_none_or(|load| load.may_fit_now())
     }
 
+    fn is_above_limit(&self) -> bool {
+        self.memory.is_above_limit()
+    }
+
     fn postpone_indexes(&self) -> Vec<GroupId> {
         let mut states = self.states.lock().clone();
         states.retain(|_, replica| replica.published().view.index_bytes() >= POSTPONED_BYTES_MIN);

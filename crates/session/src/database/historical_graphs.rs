@@ -10,16 +10,19 @@ use samyama_graph::View;
 use samyama_memory::Reservation;
 
 use crate::limits::HISTORICAL_GRAPH_TTL;
+use crate::node::old_views::ViewAge;
 
 pub struct HistoricalGraph {
     pub view: View,
+    /// That of the view whose pages it shares.
+    pub(crate) age: ViewAge,
     pub(crate) _charge: Option<Reservation>,
 }
 
 #[derive(Default)]
 pub struct HistoricalGraphs {
-    /// Graphs that may still be in use, by transaction number.
-    pub(crate) in_use: Mutex<BTreeMap<u64, Weak<HistoricalGraph>>>,
+    /// Graphs that may still be in use, by the generation of their replica and their transaction number.
+    pub(crate) in_use: Mutex<BTreeMap<(u64, u64), Weak<HistoricalGraph>>>,
     /// The most recently requested graph and the time of the request.
     last: Mutex<Option<(Arc<HistoricalGraph>, Instant)>>,
     /// Held during reconstruction so that concurrent readers build a graph only once.
@@ -28,8 +31,8 @@ pub struct HistoricalGraphs {
 }
 
 impl HistoricalGraphs {
-    pub fn find(&self, number: u64) -> Option<Arc<HistoricalGraph>> {
-        self.in_use.lock().get(&number)?.upgrade().inspect(|found| self.insert(found))
+    pub fn find(&self, generation: u64, number: u64) -> Option<Arc<HistoricalGraph>> {
+        self.in_use.lock().get(&(generation, number))?.upgrade().inspect(|found| self.insert(found))
     }
 
     pub(crate) fn insert(&self, graph: &Arc<HistoricalGraph>) {
@@ -47,6 +50,17 @@ impl HistoricalGraphs {
         drop_in_background(self.last.lock().take());
     }
 
+    /// Makes later readers build these graphs again, which frees the old pages once the current ones are done.
+    pub(crate) fn forget(&self, is_stale: impl Fn(ViewAge) -> bool) {
+        let graphs: Vec<_> =
+            self.in_use.lock().iter().filter_map(|(key, graph)| Some((*key, graph.upgrade()?))).collect();
+        for (key, graph) in graphs.into_iter().filter(|(_, graph)| is_stale(graph.age)) {
+            self.in_use.lock().remove(&key);
+            self.last.lock().take_if(|(last, _)| Arc::ptr_eq(last, &graph));
+            drop_in_background(Some(graph));
+        }
+    }
+
     pub fn drop_unused(&self) {
         drop_in_background(
             self.last.lock().take_if(|(_, requested)| requested.elapsed() > HISTORICAL_GRAPH_TTL),
@@ -56,7 +70,7 @@ impl HistoricalGraphs {
 }
 
 /// Freeing a large graph is slow.
-fn drop_in_background(graph: Option<(Arc<HistoricalGraph>, Instant)>) {
+fn drop_in_background(graph: Option<impl Send + 'static>) {
     if graph.is_some() {
         tokio::task::spawn_blocking(move || drop(graph));
     }

@@ -21,6 +21,7 @@ use super::request::PointInTime;
 use super::time_value;
 use crate::database::Database;
 use crate::database::historical_graphs::HistoricalGraph;
+use crate::node::old_views::ViewAge;
 use crate::node::resources::SessionState;
 use crate::shares::memory::TenantMemory;
 
@@ -151,20 +152,22 @@ pub fn graph_at(
     current: &View,
     limits: &WaitLimits,
 ) -> Result<Arc<HistoricalGraph>, ExecError> {
-    let cache = &session.database.historical_graphs;
+    let (cache, age) = (&session.database.historical_graphs, ViewAge::now(&session.database.replica));
     if number == current.transaction_number() {
-        return Ok(Arc::new(HistoricalGraph { view: current.clone(), _charge: None }));
+        return Ok(Arc::new(HistoricalGraph { view: current.clone(), age, _charge: None }));
     }
     let _building = loop {
-        if let Some(found) = cache.find(number) {
+        if let Some(found) = cache.find(age.generation, number) {
             return Ok(found);
         }
         if !limits.may_wait {
             return Err(ExecError::budget_exceeded());
         }
         limits.check()?;
-        if let Some(guard) =
-            cache.building.try_lock_for(POLL_INTERVAL).filter(|_| cache.find(number).is_none())
+        if let Some(guard) = cache
+            .building
+            .try_lock_for(POLL_INTERVAL)
+            .filter(|_| cache.find(age.generation, number).is_none())
         {
             break guard;
         }
@@ -172,11 +175,11 @@ pub fn graph_at(
     let nearest = cache
         .in_use
         .lock()
-        .range(number..current.transaction_number())
+        .range((age.generation, number)..(age.generation, current.transaction_number()))
         .find_map(|(_, graph)| graph.upgrade());
-    let later = nearest.as_ref().map_or(current, |nearest| &nearest.view);
-    let built = Arc::new(untracked(|| build(session, number, later, limits))?);
-    cache.in_use.lock().insert(number, Arc::downgrade(&built));
+    let (later, age) = nearest.as_ref().map_or((current, age), |nearest| (&nearest.view, nearest.age));
+    let built = Arc::new(untracked(|| build(session, number, later, age, limits))?);
+    cache.in_use.lock().insert((age.generation, number), Arc::downgrade(&built));
     cache.insert(&built);
     Ok(built)
 }
@@ -185,6 +188,7 @@ fn build(
     session: &SessionState,
     number: u64,
     later: &View,
+    age: ViewAge,
     limits: &WaitLimits,
 ) -> Result<HistoricalGraph, ExecError> {
     let history = &session.database.replica.history;
@@ -216,7 +220,7 @@ fn build(
         TimeTravelError::Stopped(error) => error,
     })?;
     meter.check(0, limits)?;
-    Ok(HistoricalGraph { view, _charge: meter.charge })
+    Ok(HistoricalGraph { view, age, _charge: meter.charge })
 }
 
 /// Charges the memory of a graph while it is built.

@@ -35,6 +35,9 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
             let databases = node_context.databases();
             let generations = databases.iter().map(|open| (&*open.name, open.replica.generation()));
             evict_before(&node_context.registry, &generations.collect());
+            for Database { historical_graphs, replica, .. } in databases.iter().map(|open| &**open) {
+                historical_graphs.forget(|age| age.is_retired(replica) || age.is_old(replica, memory));
+            }
         }
         if memory.headroom() >= memory.thresholds.old_view_tracking.cast_signed() {
             first_seen.clear();
@@ -57,13 +60,34 @@ fn is_short_of_memory(memory: &MemoryPool, headroom: i64) -> bool {
     headroom < memory.thresholds.old_view_termination.cast_signed()
 }
 
-/// Waits until a reader outside any transaction, such as a backup, must drop its view of this generation.
-pub async fn evicted(node_context: Arc<NodeContext>, replica: Arc<ReplicaState>, generation: u64) {
-    let is_retired = || replica.generation() > generation || replica.published().is_closed;
-    let (memory, allocated_bytes) = (&node_context.memory, replica.allocated_bytes());
-    let is_old = || replica.allocated_bytes() - allocated_bytes >= memory.thresholds.old_views_min;
-    while !(is_short_of_memory(memory, memory.headroom()) && is_retired()
-        || is_old() && memory.is_above_limit())
+/// When a view that no transaction holds was taken from its replica.
+#[derive(Clone, Copy)]
+pub struct ViewAge {
+    pub(crate) generation: u64,
+    allocated_bytes: u64,
+}
+
+impl ViewAge {
+    pub fn now(replica: &ReplicaState) -> Self {
+        Self { generation: replica.generation(), allocated_bytes: replica.allocated_bytes() }
+    }
+
+    /// Returns whether the view pins a whole graph.
+    fn is_retired(self, replica: &ReplicaState) -> bool {
+        replica.generation() > self.generation || replica.published().is_closed
+    }
+
+    /// Returns whether it may pin many pages.
+    fn is_old(self, replica: &ReplicaState, memory: &MemoryPool) -> bool {
+        replica.allocated_bytes() - self.allocated_bytes >= memory.thresholds.old_views_min
+    }
+}
+
+/// Waits until a reader outside any transaction, such as a backup, must drop its view.
+pub async fn evicted(node_context: Arc<NodeContext>, replica: Arc<ReplicaState>, age: ViewAge) {
+    let memory = &node_context.memory;
+    while !(is_short_of_memory(memory, memory.headroom()) && age.is_retired(&replica)
+        || age.is_old(&replica, memory) && memory.is_above_limit())
     {
         tokio::time::sleep(INTERVAL).await;
     }

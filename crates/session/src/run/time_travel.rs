@@ -59,7 +59,10 @@ impl ClientSession {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
         let session = Arc::clone(&database.session);
         let number = time_travel::resolve_transaction(&session, point_in_time, &current, Io::Forbidden);
-        if let Some(found) = number.ok().and_then(|number| database.historical_graphs.find(number)) {
+        if let Some(found) = number
+            .ok()
+            .and_then(|number| database.historical_graphs.find(database.replica.generation(), number))
+        {
             return Ok(found);
         }
         let threads = &self.client.node_context.shares.read_threads;

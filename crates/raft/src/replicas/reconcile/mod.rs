@@ -139,7 +139,11 @@ impl<T: Runtime> Reconciler<T> {
         }
         self.open_due(&desired).await;
         if self.loads.is_empty() {
-            self.node.is_loaded.send_replace(true);
+            if self.node.host.is_above_limit() && self.reclaim_indexes(&desired).await {
+                self.node.requested.send_replace(());
+            } else {
+                self.node.is_loaded.send_replace(true);
+            }
         }
         self.create_missing_replicas(&desired).await;
         self.delete_removed(&desired).await;
@@ -323,7 +327,9 @@ impl<T: Runtime> Reconciler<T> {
         self.loads.cancel_unwanted(&*self.node.host, desired);
         for (group, opened, is_cancelled) in self.loads.take_finished() {
             let span = desired.groups.get(&group).map_or_else(tracing::Span::none, span);
-            if !is_cancelled && !self.make_room_for(group, desired).await {
+            let is_retried =
+                self.node.host.memory_error(group).is_some() && self.reclaim_indexes(desired).await;
+            if !is_cancelled && !is_retried {
                 self.finish_opening(group, opened).instrument(span).await;
                 continue;
             }
@@ -334,16 +340,16 @@ impl<T: Runtime> Reconciler<T> {
         }
     }
 
-    /// At startup, closes the replicas whose indexes have left too little memory for this one. Returns whether
-    /// there were any. They are all opened again, without those indexes.
-    async fn make_room_for(&mut self, group: GroupId, desired: &DesiredState) -> bool {
-        if *self.node.is_loaded.borrow() || self.node.host.memory_error(group).is_none() {
+    /// At startup, closes the replicas with large indexes, so that they are opened again without those. Returns
+    /// whether there were any.
+    async fn reclaim_indexes(&mut self, desired: &DesiredState) -> bool {
+        if *self.node.is_loaded.borrow() {
             return false;
         }
         let holders = self.node.host.postpone_indexes();
         for holder in &holders {
             let span = desired.groups.get(holder).map_or_else(tracing::Span::none, span);
-            tracing::warn!(parent: &span, "another database does not fit, so this one is reopened without its indexes");
+            tracing::warn!(parent: &span, "memory is short, so the database is reopened without its indexes");
             self.close(*holder).instrument(span).await;
         }
         !holders.is_empty()
