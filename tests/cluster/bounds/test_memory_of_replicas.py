@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -265,10 +266,15 @@ def test_polling_an_earlier_state_does_not_keep_a_replaced_graph() -> None:
         with BoltConnection(follower.bolt) as reader:
 
             def poll() -> int:
-                past = {"samyama.as_of": 15}
-                assert reader.run("RETURN COUNT { () }", tx_metadata=past).value == 150_000
+                # The snapshot may replace that part of the history.
+                with suppress(BoltFailure):
+                    reader.run("RETURN 1", tx_metadata={"samyama.as_of": 15})
                 return sum(consumers(follower).values())
 
+            assert (
+                reader.run("RETURN COUNT { () }", tx_metadata={"samyama.as_of": 15}).value
+                == 150_000
+            )
             before_bytes = poll()
             cluster.isolate(follower.id)
             applied = follower.status().applied_index

@@ -108,7 +108,12 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
         # Everything fits within the restart allowance, but the node would reject all writes.
         set_limit(cluster, node, 0)
         node.restart()
-        set_limit(cluster, node, sum(consumers(node).values()) - 25 * MIB)
+        graphs = (
+            size_bytes
+            for names, size_bytes in consumers(node).items()
+            if names[-1] not in ("slack", "log")
+        )
+        set_limit(cluster, node, sum(graphs) - MIB)
         node.restart()
         wait_until("a write", partial(succeeds, node, "CREATE ()"), TIMEOUT_S)
 
