@@ -16,12 +16,11 @@ WORK = ROOT / "target/platforms"
 TOOLS, PYTHON = WORK / "tools", WORK / "python"
 MACOS, ARM64 = "aarch64-apple-darwin", "aarch64-unknown-linux-gnu"
 PACKAGES = ["cargo-zigbuild==0.25.1", "maturin==1.16.0", "uv==0.14.0", "ziglang==0.17.1"]
-#: The fixtures were written on x86-64.
+#: The fixtures were written on x86-64. The TCK starts too many threads: QEMU leaks 280 kB for each.
 TESTS = [
     "tests/cluster/versions/test_fixtures.py",
     "tests/cluster/basics/test_lifecycle.py",
     "tests/embedded/features",
-    "tests/embedded/tck",
 ]
 
 

@@ -263,26 +263,31 @@ def test_polling_an_earlier_state_does_not_keep_a_replaced_graph() -> None:
             run(leader, GROW)
         run(leader, "CREATE ()")
         cluster.wait_converged(TIMEOUT_S)
+        past = {"samyama.as_of": 15, "samyama.read": "stale"}
         with BoltConnection(follower.bolt) as reader:
 
             def poll() -> int:
                 # The snapshot may replace that part of the history.
                 with suppress(BoltFailure):
-                    reader.run("RETURN 1", tx_metadata={"samyama.as_of": 15})
-                return sum(consumers(follower).values())
+                    reader.run("RETURN 1", tx_metadata=past)
+                return int(follower.metrics()["samyama_memory_used_bytes"])
 
-            assert (
-                reader.run("RETURN COUNT { () }", tx_metadata={"samyama.as_of": 15}).value
-                == 150_000
-            )
+            assert reader.run("RETURN COUNT { () }", tx_metadata=past).value == 150_000
             before_bytes = poll()
             cluster.isolate(follower.id)
             applied = follower.status().applied_index
             while leader.status().purged_index <= applied + 1:
                 run(leader, "MERGE (b:Blob) SET b.texts = [i IN range(1, 1000) | $text + rand()]")
+                poll()
             cluster.heal()
-            cluster.wait_converged(TIMEOUT_S)
+            target = leader.status().applied_index
+            wait_until(
+                "the snapshot",
+                lambda: poll() and follower.status().applied_index >= target,
+                TIMEOUT_S,
+            )
             wait_until("the old graph to go", lambda: poll() < before_bytes + 80 * MIB, TIMEOUT_S)
+        assert "does not fit" not in follower.log_text()
 
 
 def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> None:
