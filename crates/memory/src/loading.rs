@@ -142,6 +142,17 @@ impl Load {
         !is_postponed && matches!(self.find_shortage(demand), Ok(None))
     }
 
+    /// Blocks briefly while the node is above its limit and memory `may_be_freed`.
+    pub fn wait_above_limit(&self, may_be_freed: impl Fn() -> bool) {
+        let deadline = Instant::now() + WAIT_MAX;
+        while may_be_freed()
+            && self.pool.stored_bytes() > self.pool.thresholds.limit
+            && Instant::now() < deadline
+        {
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
     fn find_shortage(&self, demand: Demand) -> io::Result<Option<Shortage>> {
         if self.is_cancelled.load(Ordering::Relaxed) {
             return Err(io::Error::other("the load was cancelled"));

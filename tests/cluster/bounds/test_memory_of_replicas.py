@@ -111,6 +111,25 @@ def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[s
         assert peak_bytes(follower) < (220 + 40 + 80) * MIB
 
 
+def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
+    update = "UNWIND $ids AS id MATCH (n) WHERE id(n) = id SET n.text = randomUUID()"
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        run(leader, TEXT_INDEX)
+        for _ in range(20):
+            run(leader, "UNWIND range(1, 10000) AS i CREATE (:Text {text: randomUUID()})")
+        cluster.wait_converged(TIMEOUT_S)
+        index_bytes = consumers(follower)["neo4j", "index", "texts"]
+        follower.pause()
+        before_bytes = peak_bytes(follower)
+        with BoltConnection(leader.bolt) as writer:
+            for first in range(100):
+                writer.run(update, {"ids": list(range(first, 200_000, 2_000))})
+        follower.resume()
+        cluster.wait_converged(TIMEOUT_S)
+        assert peak_bytes(follower) - before_bytes < index_bytes / 2
+
+
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         follower, absent = cluster.followers()

@@ -82,19 +82,20 @@ impl SharedMachine {
 /// Pins the state from before a batch ([`StateMachine::pin_state`]).
 type PinnedState = Option<Box<dyn Send>>;
 
-/// Applies a batch. Also returns the state before it, which is freed after the proposers have their
-/// responses.
+/// Applies a batch. With `pins`, also returns the state before it, which is freed after the proposers have
+/// their responses.
 ///
 /// After a panic the state may contain half of an entry, so it is never used again. With `panicked`, the
 /// panic is recorded there and stops only this member. Without it, the node stops.
 fn apply_batch(
     machine: &mut dyn StateMachine,
     batch: Vec<CommittedEntry>,
+    pins: bool,
     panicked: Option<&OnceLock<PanicId>>,
 ) -> io::Result<(Vec<Applied>, PinnedState)> {
     let apply = || {
         failpoints::hit(Failpoint::Apply);
-        let pinned = machine.pin_state();
+        let pinned = pins.then(|| machine.pin_state()).flatten();
         (machine.apply(batch), pinned)
     };
     let Some(panicked) = panicked else { return Ok(apply()) };
@@ -296,8 +297,10 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                 machine.is_quick(&batch)
             })?;
             let (panicked, applying) = (self.panicked.clone(), Arc::clone(&self.applying));
+            // The state before a backlog would keep every page that it replaces.
+            let pins = responders.iter().any(Option::is_some) || batch.len() == 1 && !is_missed;
             let apply = move |machine: &mut dyn StateMachine| {
-                applying.step(|| apply_batch(machine, batch, panicked.as_deref()))
+                applying.step(|| apply_batch(machine, batch, pins, panicked.as_deref()))
             };
             let (outcomes, pinned) = if is_quick {
                 self.inner.with(apply)??

@@ -262,6 +262,15 @@ impl ReplicaState {
         self.published().view.memory_usage(&old_views)
     }
 
+    pub(crate) fn has_old_views(&self) -> bool {
+        let published = self.published();
+        self.versions
+            .lock()
+            .in_use()
+            .iter()
+            .any(|view| view.transaction_number() < published.view.transaction_number())
+    }
+
     /// Identifies the graph in this process. Opening a replica or installing a snapshot begins a higher generation,
     /// which shares no memory with the earlier ones.
     pub fn generation(&self) -> u64 {

@@ -45,6 +45,8 @@ const EFFECTS_PER_PROGRESS: usize = 16;
 /// The replay cost of one [`samyama_graph::Graph::updates`]. A log that costs a quarter of its snapshot's size, the
 /// default trigger, then takes about as long to replay as that snapshot takes to load.
 const UPDATE_COST_BYTES: u64 = 24;
+/// The published view keeps the pages that a batch copies. A megabyte of scattered updates can copy all of them.
+const UNPUBLISHED_BYTES_MAX: u64 = 16 << 20;
 
 /// Applies the log of one database on one node.
 pub struct Machine {
@@ -159,6 +161,42 @@ impl Machine {
             self.replica.publish(view.clone(), applied.unwrap_or(0), outcomes);
         }
         self.is_publishing = false;
+    }
+
+    /// Applies and publishes entries, until they have allocated [`UNPUBLISHED_BYTES_MAX`].
+    fn apply_prefix(&mut self, entries: &[CommittedEntry], results: &mut Vec<Applied>) {
+        let view =
+            if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
+        let (updates, size_bytes) = (view.updates(), view.size_bytes());
+        let mut work = ApplyWork::View(view.with_ready_indexes());
+        let allocated_bytes = self.replica.allocated_bytes();
+        let mut fingerprints = Vec::with_capacity(entries.len());
+        for entry in entries {
+            assert!(
+                self.state.applied.is_none_or(|last| entry.index > last),
+                "log entry {} comes after {:?}: entries are applied in order, once",
+                entry.index,
+                self.state.applied
+            );
+            let (applied, bytes) = measured(|| self.apply_entry(&mut work, entry));
+            self.replica.record_allocation(bytes);
+            results.push(applied);
+            self.state.applied = Some(entry.index);
+            fingerprints.push((entry.index, work.fingerprint()));
+            if self.replica.allocated_bytes() - allocated_bytes >= UNPUBLISHED_BYTES_MAX {
+                break;
+            }
+        }
+        self.state.view = work.freeze();
+        self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
+            + size_bytes.saturating_sub(self.state.view.size_bytes());
+        self.replica.record_fingerprints(&fingerprints);
+        self.publish();
+    }
+
+    /// Lets a snapshot finish, or readers be terminated, before a backlog copies more of the pages that they pin.
+    fn await_old_views(&self) {
+        self.load.iter().for_each(|load| load.wait_above_limit(|| self.replica.has_old_views()));
     }
 
     fn apply_entry(&mut self, work: &mut ApplyWork, entry: &CommittedEntry) -> Applied {
@@ -304,30 +342,12 @@ fn unreadable(index: LogIndex, error: &EntryError) -> ! {
 impl StateMachine for Machine {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
         self.replica.history.throttle();
-        let view =
-            if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
-        let (updates, size_bytes) = (view.updates(), view.size_bytes());
-        let mut work = ApplyWork::View(view.with_ready_indexes());
         let mut results = Vec::with_capacity(entries.len());
-        let mut fingerprints = Vec::with_capacity(entries.len());
-        for entry in &entries {
-            assert!(
-                self.state.applied.is_none_or(|last| entry.index > last),
-                "log entry {} comes after {:?}: entries are applied in order, once",
-                entry.index,
-                self.state.applied
-            );
-            let (applied, bytes) = measured(|| self.apply_entry(&mut work, entry));
-            self.replica.record_allocation(bytes);
-            results.push(applied);
-            self.state.applied = Some(entry.index);
-            fingerprints.push((entry.index, work.fingerprint()));
+        self.apply_prefix(&entries, &mut results);
+        while results.len() < entries.len() {
+            self.await_old_views();
+            self.apply_prefix(&entries[results.len()..], &mut results);
         }
-        self.state.view = work.freeze();
-        self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
-            + size_bytes.saturating_sub(self.state.view.size_bytes());
-        self.replica.record_fingerprints(&fingerprints);
-        self.publish();
         results
     }
 
@@ -366,6 +386,10 @@ impl StateMachine for Machine {
             }
             // The last part of an entry copies all of them into the history. Doubling allows for allocator slack.
             CatchUpStage::Behind if has_grown => self.admit(Demand::Transient(2 * parts_bytes)),
+            CatchUpStage::Behind => {
+                self.await_old_views();
+                Ok(())
+            }
             CatchUpStage::CaughtUp if has_grown => self.admit(Demand::CaughtUp),
             _ => Ok(()),
         }
