@@ -108,12 +108,29 @@ fn a_snapshot_that_breaks_a_rule_of_the_graph_is_rejected() {
 }
 
 #[test]
+fn a_section_that_would_decode_to_more_than_the_largest_entity_is_rejected() {
+    let load = |value: Value| {
+        let mut builder = SnapshotBuilder::default();
+        builder.add_node(&[], &[(KeyId(0), value)]);
+        let sections = builder.take_sections();
+        let (start, _) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
+        read_snapshot(&mut &[start, sections, SnapshotBuilder::end()].concat()[..])
+            .map(drop)
+            .map_err(|error| error.to_string())
+    };
+    let booleans = |count| Value::from(vec![Value::Boolean(true); count]);
+    assert_eq!(load(booleans((4 << 20) - 1)), Ok(()));
+    assert!(load(booleans(6 << 20)).is_err_and(|error| error.ends_with("too many values")));
+    assert!(load(vec![booleans(1)].into()).is_err_and(|error| error.ends_with("cannot be a property")));
+}
+
+#[test]
 fn a_load_stops_when_it_is_not_admitted_and_never_overestimates() {
     let bytes = large_snapshot(0).0;
     let remaining = std::cell::RefCell::new(Vec::new());
     let record = |bytes| {
         remaining.borrow_mut().push(bytes);
-        Ok(())
+        Ok(u64::MAX)
     };
     let view = read_snapshot_within(&mut &bytes[..], &record).expect("everything is admitted");
     let (remaining, actual) = (remaining.into_inner(), view.memory_usage(&[]).relationships);
@@ -138,7 +155,7 @@ fn a_hub_is_loaded_with_frequent_memory_checks() {
     let (bytes, checks) = ([start, sections, SnapshotBuilder::end()].concat(), std::cell::Cell::new(0));
     let admit = |_| {
         checks.set(checks.get() + 1);
-        Ok(())
+        Ok(u64::MAX)
     };
     let view = read_snapshot_within(&mut &bytes[..], &admit).expect("the snapshot is intact");
     // `verify` is quadratic in the degree.

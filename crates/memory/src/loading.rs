@@ -142,6 +142,11 @@ impl Load {
         !is_postponed && matches!(self.find_shortage(demand), Ok(None))
     }
 
+    /// Returns the memory below the limit, without any allowance.
+    pub fn free_bytes(&self) -> u64 {
+        self.pool.thresholds.limit.saturating_sub(self.pool.stored_bytes())
+    }
+
     /// Blocks briefly while the node is above its limit and memory `may_be_freed`.
     pub fn wait_above_limit(&self, may_be_freed: impl Fn() -> bool) {
         let deadline = Instant::now() + WAIT_MAX;

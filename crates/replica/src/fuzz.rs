@@ -49,7 +49,7 @@ pub fn entry(bytes: &[u8]) {
 
 /// Reads the content of a snapshot.
 pub fn snapshot(mut bytes: &[u8]) {
-    drop(snapshot::read(&mut bytes, &|_| Ok(())));
+    drop(snapshot::read(&mut bytes, &|_| Ok(u64::MAX)));
 }
 
 fn key_record() -> KeyRecord {

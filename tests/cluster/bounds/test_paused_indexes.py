@@ -142,6 +142,25 @@ def test_a_replica_with_a_pending_catch_up_gives_up_its_index() -> None:
         assert follower.metrics()["samyama_quarantines_total"] == 0
 
 
+def test_an_index_that_fits_returns_although_its_estimate_does_not() -> None:
+    """The vocabulary is too large for the estimate to recognize repeated words."""
+    add = """UNWIND range(1, 5000) AS i
+        CREATE (:Doc {text: reduce(text = '', _ IN range(1, 40) | text + ' w' + toInteger(rand() * 700000))})"""
+    with Cluster(1, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        run(node, "CREATE DATABASE larger WAIT", "system")
+        for _ in range(14):
+            run(node, add)
+        for _ in range(25):
+            run(node, GROW, "larger")
+        run(node, "CREATE FULLTEXT INDEX words FOR (n:Doc) ON EACH [n.text]")
+        set_limit(cluster, node, 250 * MIB)
+        node.restart()
+        wait_until("the reopening", lambda: "without its indexes" in node.log_text(), TIMEOUT_S)
+        wait_until("the rejection", lambda: "is quarantined" in node.log_text(), TIMEOUT_S)
+        run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
+
+
 def test_indexes_that_do_not_all_fit_leave_room_for_writes() -> None:
     labels = "ABCDEFGHIJKLMNOP"
     with Cluster(1, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:

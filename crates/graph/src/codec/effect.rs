@@ -118,17 +118,10 @@ fn put_pairs(out: &mut Vec<u8>, count: usize, pairs: impl Iterator<Item = (KeyId
 
 fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(KeyId, Value)>, FormatError> {
     let mut properties = Vec::new();
-    append_properties(bytes, &mut properties)?;
-    Ok(properties)
-}
-
-/// Like `take_properties`, but appends to a list.
-#[inline]
-pub(super) fn append_properties(bytes: &mut &[u8], out: &mut Vec<(KeyId, Value)>) -> Result<(), FormatError> {
     for _ in 0..bytes.take_count()? {
-        out.push((take_key(bytes)?, decode_value(bytes)?));
+        properties.push((take_key(bytes)?, decode_value(bytes)?));
     }
-    Ok(())
+    Ok(properties)
 }
 
 fn take_node(bytes: &mut &[u8]) -> Result<NodeId, FormatError> {

@@ -19,7 +19,8 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn load(&mut self, section: Section) -> Result<(), ApplyError> {
+    pub(super) fn load(&mut self, section: Section, free_bytes: u64) -> Result<(), ApplyError> {
+        self.strings.yield_memory(free_bytes);
         let graph = &mut self.graph;
         match section {
             Section::Tokens(tokens) => {

@@ -9,15 +9,32 @@ use std::thread::Scope;
 
 use samyama_bytes::{FormatError, ReadBytes, malformed};
 
-use super::effect::append_properties;
 use super::id_codec::{IdGaps, NodeIds};
-use super::snapshot::{END, NODES, RELATIONSHIPS, RawSection, SCHEMA, TOKENS, corrupt};
+use super::snapshot::{END, NODES, RELATIONSHIPS, RawSection, SCHEMA, SECTION_BYTES, TOKENS, corrupt};
+use super::value::decode_property;
 use crate::fingerprint::Fact;
 use crate::graph::draft::{property_fact, relationship_fact};
 use crate::graph::scrub::node_facts;
+use crate::graph::size::VALUE_BYTES;
+use crate::limits::ENTITY_BYTES_MAX;
 use crate::parallel::map_ahead;
 use crate::store::record::Properties;
 use crate::{Effect, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, TypeId, Value};
+
+/// The records and values that one section can have: a byte for each, and then the largest entity.
+const ITEMS_MAX: usize = SECTION_BYTES + (ENTITY_BYTES_MAX / VALUE_BYTES) as usize + 1;
+
+/// Keeps a small section of an untrusted file from decoding to gigabytes.
+#[derive(Default)]
+struct ItemCount(usize);
+
+impl ItemCount {
+    #[inline]
+    fn add(&mut self, count: usize) -> Result<(), FormatError> {
+        self.0 += count;
+        if self.0 <= ITEMS_MAX { Ok(()) } else { malformed("a section has too many values") }
+    }
+}
 
 pub(super) enum Section {
     Tokens(Vec<(TokenKind, Arc<str>)>),
@@ -78,10 +95,15 @@ impl Records {
         mut take_own: impl FnMut(&mut &[u8]) -> Result<(), FormatError>,
     ) -> Result<Self, FormatError> {
         let (mut all, mut gaps, bytes) = (Self::default(), IdGaps::default(), &mut bytes);
+        let mut items = ItemCount::default();
         while !bytes.is_empty() {
+            items.add(1)?;
             all.ids.push(gaps.take(bytes)?);
             take_own(bytes)?;
-            append_properties(bytes, &mut all.properties.items)?;
+            for _ in 0..bytes.take_count()? {
+                let key = KeyId(bytes.take_uint_as()?);
+                all.properties.items.push((key, decode_property(bytes, |count| items.add(count))?));
+            }
             all.properties.end_record();
         }
         Ok(all)
@@ -145,7 +167,8 @@ fn take_all<T>(
     mut bytes: &[u8],
     take: impl Fn(&mut &[u8]) -> Result<T, FormatError>,
 ) -> Result<Vec<T>, FormatError> {
-    std::iter::from_fn(|| (!bytes.is_empty()).then(|| take(&mut bytes))).collect()
+    let mut items = ItemCount::default();
+    std::iter::from_fn(|| (!bytes.is_empty()).then(|| items.add(1).and_then(|()| take(&mut bytes)))).collect()
 }
 
 fn take_schema(bytes: &mut &[u8]) -> Result<Effect, FormatError> {

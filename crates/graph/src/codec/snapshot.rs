@@ -23,7 +23,7 @@ pub(super) const VERSION: u16 = 3;
 /// A section is closed once it has grown past this size.
 pub(super) const SECTION_BYTES: usize = 1 << 20;
 /// The largest section that is written or read. A section exceeds `SECTION_BYTES` only by its last record.
-const SECTION_BYTES_MAX: usize = 1 << 30;
+const SECTION_BYTES_MAX: usize = 1 << 28;
 // A property is encoded in at most twice its counted size.
 const _: () = assert!(2 * crate::limits::ENTITY_BYTES_MAX as usize + 2 * SECTION_BYTES <= SECTION_BYTES_MAX);
 
@@ -162,25 +162,28 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// # Errors
 /// `InvalidData` with a description if the snapshot is corrupt, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
-    read_snapshot_within(input, &|_| Ok(()))?.with_all_indexes(&|| Ok(()))
+    read_snapshot_within(input, &|_| Ok(u64::MAX))?.with_all_indexes(&|| Ok(()))
 }
 
 /// Like [`read_snapshot`], but leaves indexes populating unless they belong to a constraint. Between steps,
-/// `admit` gets a lower bound on the memory that is yet to be allocated.
+/// `admit` gets a lower bound on the memory that is yet to be allocated, and returns how much is free now.
 ///
 /// # Errors
 /// Also the error of `admit`.
-pub fn read_snapshot_within(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<View> {
+pub fn read_snapshot_within(
+    input: &mut dyn Read,
+    admit: &dyn Fn(u64) -> io::Result<u64>,
+) -> io::Result<View> {
     let (header, mut loader) = (read_header(input)?, Loader::default());
     let threads = threads_for(header.nodes.saturating_add(header.relationships));
     std::thread::scope(|scope| {
         read_sections(scope, threads.min(SECTION_THREADS_MAX), input).try_for_each(|section| {
-            admit(loader.remaining_bytes_min(header.relationships))?;
-            loader.load(section?).map_err(from_apply_error)
+            let free_bytes = admit(loader.remaining_bytes_min(header.relationships))?;
+            loader.load(section?, free_bytes).map_err(from_apply_error)
         })
     })?;
-    let view = header.finish(loader.finish(threads, admit)?)?;
-    admit(0).map(|()| view)
+    let view = header.finish(loader.finish(threads, &|bytes| admit(bytes).map(drop))?)?;
+    admit(0).map(|_| view)
 }
 
 pub(super) fn read_header(input: &mut dyn Read) -> io::Result<Header> {

@@ -147,6 +147,41 @@ pub fn decode_value(bytes: &mut &[u8]) -> Result<Value, FormatError> {
     decode_at(bytes, 0)
 }
 
+/// Like [`decode_value`], for a property in an untrusted file. One byte can decode to dozens, so `charge` gets the
+/// number of values before they are allocated.
+#[inline]
+pub(super) fn decode_property(
+    bytes: &mut &[u8],
+    charge: impl FnOnce(usize) -> Result<(), FormatError>,
+) -> Result<Value, FormatError> {
+    let decode_scalar = |bytes: &mut &[u8]| match bytes.first() {
+        Some(7..=11 | 19 | 20 | 23) => malformed("a value that cannot be a property"),
+        _ => decode_value(bytes),
+    };
+    let Some((tag @ (7 | 20), mut rest)) = bytes.split_first() else {
+        return charge(1).and_then(|()| decode_scalar(bytes));
+    };
+    charge(1 + rest.take_count()?)?;
+    if *tag == 20 {
+        return decode_value(bytes);
+    }
+    bytes.take_u8()?;
+    decode_list(bytes, decode_scalar)
+}
+
+fn decode_list(
+    bytes: &mut &[u8],
+    decode: impl Fn(&mut &[u8]) -> Result<Value, FormatError>,
+) -> Result<Value, FormatError> {
+    let count = bytes.take_count()?;
+    // Spare capacity would make the list larger on a follower than on the leader that admitted it.
+    let mut items = Vec::with_capacity(count);
+    for _ in 0..count {
+        items.push(decode(bytes)?);
+    }
+    Ok(Value::from(items))
+}
+
 fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
     if depth > VALUE_DEPTH_MAX {
         return malformed(format!("a value nested more than {VALUE_DEPTH_MAX} deep"));
@@ -159,15 +194,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         4 => Value::Float(bytes.take_f64()?),
         5 => Value::String(bytes.take_str()?.into()),
         6 => Value::Bytes(Arc::from(bytes.take_bytes()?)),
-        7 => {
-            let count = bytes.take_count()?;
-            // Spare capacity would make the list larger on a follower than on the leader that admitted it.
-            let mut items = Vec::with_capacity(count);
-            for _ in 0..count {
-                items.push(decode_at(bytes, depth + 1)?);
-            }
-            Value::from(items)
-        }
+        7 => decode_list(bytes, |bytes| decode_at(bytes, depth + 1))?,
         8 => {
             let mut map = Map::new();
             for _ in 0..bytes.take_count()? {

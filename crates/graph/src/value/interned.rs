@@ -4,6 +4,7 @@
 //! unique strings evict nothing. The second occurrence interns it. Interning affects memory usage, never
 //! content.
 
+use std::collections::hash_map::Entry;
 use std::hash::BuildHasher;
 use std::sync::{Arc, LazyLock, Mutex};
 
@@ -16,10 +17,8 @@ const LENGTH_BYTES_MAX: usize = 128;
 const SETS: usize = 4096;
 /// The set associativity of the table.
 const WAYS: usize = 4;
-/// A load remembers this many repeated strings, and one more for every [`STRINGS_PER_REPEATED`] that it reads. An
-/// entry takes up to 85 bytes while the table grows, and saves nothing if its string occurs only twice.
-const REPEATED_MIN: usize = 1 << 17;
-const STRINGS_PER_REPEATED: usize = 16;
+/// The tables of a load grow one shard at a time, because it checks its memory only between sections.
+const SHARDS: usize = 32;
 
 static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new()));
 
@@ -43,15 +42,14 @@ pub fn release_unused_strings() {
     }
 }
 
-/// Interns the strings of a snapshot. Repeats that were written together may be far apart in it, so this grows with
-/// the snapshot, but only by a few bytes for each string.
+/// Interns the strings of a snapshot. It has no fixed size: repeats that were written together may be far apart in a
+/// snapshot, and the loaded graph must not be larger than the one that was saved.
 #[derive(Default)]
 pub(crate) struct BulkInterner {
     hasher: foldhash::quality::RandomState,
-    /// Partial hashes. They are sharded, because a load checks its memory only between sections.
-    seen: [FxHashSet<u32>; 32],
-    repeated: FxHashMap<u64, Arc<str>>,
-    count: usize,
+    /// Partial hashes, so that a unique string costs few bytes.
+    seen: [FxHashSet<u32>; SHARDS],
+    repeated: [FxHashMap<u64, Arc<str>>; SHARDS],
 }
 
 impl BulkInterner {
@@ -59,16 +57,29 @@ impl BulkInterner {
     pub(crate) fn intern(&mut self, value: &Value) -> Value {
         let Value::String(text) = value else { return value.clone() };
         let hash = self.hasher.hash_one(text);
-        let is_full = self.repeated.len() >= REPEATED_MIN + self.count / STRINGS_PER_REPEATED;
-        self.count += 1;
-        if !self.seen[(hash >> 32) as usize % self.seen.len()].insert(hash as u32) {
-            match self.repeated.get(&hash) {
-                Some(known) if known == text => return Value::String(Arc::clone(known)),
-                _ if is_full => {}
-                _ => drop(self.repeated.insert(hash, Arc::clone(text))),
+        let shard = (hash >> 32) as usize % SHARDS;
+        if !self.seen[shard].insert(hash as u32) {
+            match self.repeated[shard].entry(hash) {
+                Entry::Occupied(known) if known.get() == text => {
+                    return Value::String(Arc::clone(known.get()));
+                }
+                entry => drop(entry.insert_entry(Arc::clone(text))),
             }
         }
-        if is_full { intern(value) } else { value.clone() }
+        value.clone()
+    }
+
+    /// Starts again if the tables could outgrow the free memory. They save nothing for strings that occur twice.
+    pub(crate) fn yield_memory(&mut self, free_bytes: u64) {
+        if free_bytes < self.bytes() / 8 {
+            *self = Self::default();
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        let seen = self.seen.iter().map(|shard| shard.capacity() * size_of::<u32>());
+        let repeated = self.repeated.iter().map(|shard| shard.capacity() * size_of::<(u64, Arc<str>)>());
+        seen.chain(repeated).sum::<usize>() as u64
     }
 }
 
@@ -135,11 +146,15 @@ mod tests {
     }
 
     #[test]
-    fn strings_that_occur_twice_cost_a_load_few_bytes() {
-        let (mut strings, count) = (BulkInterner::default(), 3_000_000);
-        (0..count).for_each(|at| drop(strings.intern(&Value::from((at / 2).to_string()))));
-        let seen_bytes: usize = strings.seen.iter().map(|shard| 5 * shard.capacity()).sum();
-        assert!(seen_bytes + 25 * strings.repeated.capacity() < 10 * count);
+    fn a_load_frees_its_tables_only_if_memory_is_short() {
+        let mut strings = BulkInterner::default();
+        (0..20_000).for_each(|at| drop(strings.intern(&Value::from((at / 2).to_string()))));
+        let bytes = strings.bytes();
+        assert!(bytes > 10_000 * 28);
+        for (free_bytes, kept_bytes) in [(bytes, bytes), (1_000, 0)] {
+            strings.yield_memory(free_bytes);
+            assert_eq!(strings.bytes(), kept_bytes);
+        }
     }
 
     #[test]

@@ -6,11 +6,13 @@
 use std::io;
 use std::sync::Arc;
 
-use samyama_graph::{Admission, SchemaBuild, View};
+use samyama_graph::{Admission, IndexKind, SchemaBuild, View};
 use samyama_memory::{Claim, Consumer, Demand, Load, MemoryPool, Reservation};
 
 /// An index below this size is built even if the graphs may not grow.
 const SMALL_INDEX_BYTES: usize = 256 << 10;
+/// The estimate of a full-text index with a large vocabulary may take every word for a new one.
+const FULL_TEXT_SCALE_MIN: f64 = 1.0 / 16.0;
 
 /// Returns the claim of a graph that is about to be freed and loaded again.
 pub fn claim_of(view: &View) -> Claim {
@@ -55,14 +57,21 @@ fn try_build(build: &SchemaBuild, view: &View, has_room: &dyn Fn(Demand) -> bool
 
 /// The attempts to admit a background build that no statement on this node has reserved memory for.
 pub(super) struct Attempts<'a> {
-    pub build: &'a SchemaBuild,
-    pub memory: &'a Arc<MemoryPool>,
-    pub is_wanted: &'a dyn Fn() -> bool,
-    /// Doubles whenever the index turns out to be larger than what was reserved.
-    pub estimate_factor: usize,
+    build: &'a SchemaBuild,
+    memory: &'a Arc<MemoryPool>,
+    is_wanted: &'a dyn Fn() -> bool,
+    /// Corrects the estimate of the index. It rises whenever the index turns out not to fit.
+    scale: f64,
 }
 
-impl Attempts<'_> {
+impl<'a> Attempts<'a> {
+    pub fn new(build: &'a SchemaBuild, memory: &'a Arc<MemoryPool>, is_wanted: &'a dyn Fn() -> bool) -> Self {
+        // An index that was online must not stay paused because of its estimate alone.
+        let is_uncertain = build.admission() == Admission::Postponed
+            && build.index().is_some_and(|index| matches!(index.kind, IndexKind::Fulltext { .. }));
+        Self { build, memory, is_wanted, scale: if is_uncertain { FULL_TEXT_SCALE_MIN } else { 1.0 } }
+    }
+
     /// Admits the build if its index fits, and otherwise pauses it. Returns whether it is admitted.
     pub fn admit(&mut self, view: &View) -> bool {
         let is_admitted = self.try_admit(view);
@@ -71,11 +80,11 @@ impl Attempts<'_> {
     }
 
     fn try_admit(&mut self, view: &View) -> bool {
-        let Self { build, memory, is_wanted, estimate_factor } = *self;
+        let Self { build, memory, is_wanted, scale } = *self;
         if build.rounds() > 0 || build.admission() == Admission::Admitted {
             return true;
         }
-        let bytes = build.size_bytes(view).saturating_mul(estimate_factor);
+        let bytes = (build.size_bytes(view) as f64 * scale).ceil() as usize;
         let is_optional = build.unique_index().is_none();
         // The leader admits a new index regardless of the claims.
         let claimed_bytes = if build.admission() == Admission::Pending { 0 } else { memory.claimed_bytes() };
@@ -102,7 +111,8 @@ impl Attempts<'_> {
         if !fits {
             build.reset();
             build.release_memory();
-            self.estimate_factor = estimate_factor.saturating_mul(2);
+            memory.measure_headroom();
+            self.scale *= f64::max(2.0, 1.25 * memory.idle_headroom() as f64 / bytes as f64);
         }
         fits
     }

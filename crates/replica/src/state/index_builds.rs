@@ -100,7 +100,7 @@ fn admit_round(
         }
         return;
     }
-    let mut attempts = Attempts { build, memory, is_wanted: &is_wanted, estimate_factor: 1 };
+    let mut attempts = Attempts::new(build, memory, &is_wanted);
     if attempts.admit(&view) {
         return run_round(build, view, replica);
     }

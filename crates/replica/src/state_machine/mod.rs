@@ -446,7 +446,11 @@ impl StateMachine for Machine {
         let (load, is_recovering) = (self.load.clone(), self.is_recovering);
         Box::new(move |input| {
             load.iter().for_each(|load| load.restart());
-            let admit = |bytes| load.as_ref().map_or(Ok(()), |load| load.admit(Demand::Stored(bytes)));
+            let admit = |bytes| {
+                load.as_ref().map_or(Ok(u64::MAX), |load| {
+                    load.admit(Demand::Stored(bytes)).map(|()| load.free_bytes())
+                })
+            };
             let content = snapshot::read(input, &admit)?;
             // A replay is faster without the indexes, and may drop them.
             if !is_recovering {

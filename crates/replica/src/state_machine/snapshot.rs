@@ -71,7 +71,7 @@ pub fn write(content: &Content, version: ClusterVersion, out: &mut dyn Write) ->
 }
 
 /// Reads the output of [`write`] and verifies its CRCs. See [`samyama_graph::read_snapshot_within`] for `admit`.
-pub fn read(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Result<()>) -> io::Result<Content> {
+pub fn read(input: &mut dyn Read, admit: &dyn Fn(u64) -> io::Result<u64>) -> io::Result<Content> {
     read_with(input, |graph| samyama_graph::read_snapshot_within(graph, admit))
 }
 

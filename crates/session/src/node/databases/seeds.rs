@@ -54,14 +54,15 @@ impl Seeds {
 pub fn read(mut input: impl Read, memory: &MemoryPool) -> io::Result<View> {
     let admit = |bytes| {
         memory.measure_headroom();
-        if memory.seed_headroom() > bytes {
-            return Ok(());
+        let free_bytes = memory.seed_headroom();
+        if free_bytes > bytes {
+            return Ok(free_bytes - bytes);
         }
         memory.record_growth_rejection();
         let reason = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
         Err(io::Error::new(io::ErrorKind::OutOfMemory, reason))
     };
-    samyama_graph::read_snapshot_within(&mut input, &admit)?.with_all_indexes(&|| admit(0))
+    samyama_graph::read_snapshot_within(&mut input, &admit)?.with_all_indexes(&|| admit(0).map(drop))
 }
 
 /// Reads the seed in a data directory, if there is one.
