@@ -155,6 +155,11 @@ impl Segments {
         self.metrics.set_space(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
     }
 
+    fn record_compaction_blockers(&self) {
+        self.metrics
+            .set_compaction_blockers(self.position.contents.compaction_blockers(self.options.segment_bytes));
+    }
+
     /// Returns the file name of the current segment.
     fn name(&self) -> String {
         match self.position.contents.segments.last() {
@@ -224,8 +229,7 @@ impl Segments {
         self.segment_bytes = self.spare_bytes;
         self.reserved = self.segment_bytes.max(offset);
         self.is_sealed = false;
-        self.metrics
-            .set_compaction_blockers(self.position.contents.compaction_blockers(self.options.segment_bytes));
+        self.record_compaction_blockers();
         self.remove_obsolete();
         self.spare_bytes = self.options.segment_bytes_after(self.position.contents.segments.len());
         Ok(())
@@ -338,6 +342,8 @@ impl RaftLogBackend for Segments {
         self.check_not_deleted()?;
         if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::DropGroup))
         {
+            // Otherwise a group that has purged its old entries would take a snapshot after every write.
+            self.record_compaction_blockers();
             self.remove_obsolete();
         }
         self.record_space();

@@ -94,6 +94,17 @@ fn a_large_idle_group_pins_only_its_segment_and_triggers_a_snapshot() {
 }
 
 #[test]
+fn a_group_stops_blocking_compaction_when_it_purges() {
+    let mut logs = Logs::new();
+    logs.append(OTHER, 20, 500);
+    logs.fill(12);
+    assert!(logs.other.blocks_compaction());
+    logs.other.purge(logs.other.bounds().1.unwrap()).unwrap();
+    logs.append(OTHER, 1, 10);
+    assert!(!logs.other.blocks_compaction());
+}
+
+#[test]
 fn a_sparse_group_triggers_a_snapshot() {
     let mut logs = Logs::new();
     logs.append(OTHER, 1, 2_000);

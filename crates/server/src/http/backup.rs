@@ -23,9 +23,9 @@ use samyama_graph::View;
 use samyama_raft::replicas::StoppedCopy;
 use samyama_replica::history::Io;
 use samyama_replica::state::ReplicaState;
+use samyama_session::database::view_age::ViewAge;
 use samyama_session::database::{Database, bookmark_prefix};
-use samyama_session::node::NodeContext;
-use samyama_session::node::old_views::{self, ViewAge};
+use samyama_session::node::{NodeContext, old_views};
 use samyama_session::security::CATCH_UP_TIMEOUT;
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use samyama_graph::View;
 use samyama_memory::Reservation;
 
+use crate::database::view_age::ViewAge;
 use crate::limits::HISTORICAL_GRAPH_TTL;
-use crate::node::old_views::ViewAge;
 
 pub struct HistoricalGraph {
     pub view: View,

@@ -5,6 +5,7 @@ pub mod archive_progress;
 pub(crate) mod bookmark;
 pub mod historical_graphs;
 mod memory_usage;
+pub mod view_age;
 
 use std::any::Any;
 use std::sync::{Arc, Weak};

@@ -21,7 +21,7 @@ use super::request::PointInTime;
 use super::time_value;
 use crate::database::Database;
 use crate::database::historical_graphs::HistoricalGraph;
-use crate::node::old_views::ViewAge;
+use crate::database::view_age::ViewAge;
 use crate::node::resources::SessionState;
 use crate::shares::memory::TenantMemory;
 

@@ -18,6 +18,7 @@ use samyama_replica::state::ReplicaState;
 use super::NodeContext;
 use super::sessions::{SessionRegistry, ViewHolder};
 use crate::database::Database;
+use crate::database::view_age::ViewAge;
 
 const INTERVAL: Duration = Duration::from_millis(100);
 /// Work on a closed replica may continue for this long, so that a move does not abort short transactions.
@@ -58,29 +59,6 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
 
 fn is_short_of_memory(memory: &MemoryPool, headroom: i64) -> bool {
     headroom < memory.thresholds.old_view_termination.cast_signed()
-}
-
-/// When a view that no transaction holds was taken from its replica.
-#[derive(Clone, Copy)]
-pub struct ViewAge {
-    pub(crate) generation: u64,
-    allocated_bytes: u64,
-}
-
-impl ViewAge {
-    pub fn now(replica: &ReplicaState) -> Self {
-        Self { generation: replica.generation(), allocated_bytes: replica.allocated_bytes() }
-    }
-
-    /// Returns whether the view pins a whole graph.
-    fn is_retired(self, replica: &ReplicaState) -> bool {
-        replica.generation() > self.generation || replica.published().is_closed
-    }
-
-    /// Returns whether it may pin many pages.
-    fn is_old(self, replica: &ReplicaState, memory: &MemoryPool) -> bool {
-        replica.allocated_bytes() - self.allocated_bytes >= memory.thresholds.old_views_min
-    }
 }
 
 /// Waits until a reader outside any transaction, such as a backup, must drop its view.
