@@ -18,6 +18,7 @@ from tests.cluster.bounds.ledger import (
     succeeds,
 )
 
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, Timeout, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -160,6 +161,23 @@ def test_an_index_that_fits_returns_although_its_estimate_does_not() -> None:
         wait_until("the reopening", lambda: "without its indexes" in node.log_text(), TIMEOUT_S)
         wait_until("the rejection", lambda: "is quarantined" in node.log_text(), TIMEOUT_S)
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
+
+
+def test_a_write_does_not_build_the_paused_index_of_a_constraint() -> None:
+    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
+        follower = cluster.followers()[0]
+        set_limit(cluster, follower, 200 * MIB)
+        follower.restart()
+        leader = cluster.leader()
+        for first in range(0, 800_000, 40_000):
+            ids = f"UNWIND range({first}, {first + 39_999}) AS i"
+            run(leader, f"{ids} CREATE (:Key {{a: i, b: i, c: i, d: i}})")
+        run(leader, "CREATE CONSTRAINT key FOR (n:Key) REQUIRE (n.a, n.b, n.c, n.d) IS UNIQUE")
+        wait_until("the build to pause", lambda: "is paused" in follower.log_text(), TIMEOUT_S)
+        Admin(leader.http).transfer_leadership(follower.id)
+        with pytest.raises(BoltFailure, match="OutOfMemoryError"):
+            run(follower, "CREATE (:Key {a: -1, b: 0, c: 0, d: 0})")
+        run(follower, "DROP CONSTRAINT key")
 
 
 def test_indexes_that_do_not_all_fit_leave_room_for_writes() -> None:

@@ -101,7 +101,7 @@ impl<'a> Attempts<'a> {
         {
             return false;
         }
-        if bytes == 0 || !is_optional {
+        if bytes == 0 {
             return true;
         }
         build.set_admission(Admission::Pending);

@@ -93,7 +93,7 @@ fn admit_round(
     let Some(memory) = memory else { return run_round(build, view, replica) };
     let is_wanted = || is_wanted(build, replica);
     // At startup, the data of all databases comes first.
-    if !memory.is_started() && build.admission() != Admission::Admitted && build.unique_index().is_none() {
+    if !memory.is_started() && build.admission() != Admission::Admitted {
         drop(view);
         while !memory.is_started() && is_wanted() {
             std::thread::sleep(STARTUP_POLL_INTERVAL);

@@ -135,9 +135,8 @@ impl Context<'_> {
     fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
         let mut _reservation = None;
-        // This statement may become its builder. Writes need the index of a constraint, whatever it takes.
-        if let Some(memory) = self.caller.resources.memory.as_ref().filter(|_| build.unique_index().is_none())
-        {
+        // This statement may become its builder.
+        if let Some(memory) = &self.caller.resources.memory {
             // The background build decides for the newest graph. This statement's may be far smaller.
             while build.is_scheduled() {
                 match build.admission() {
