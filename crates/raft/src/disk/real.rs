@@ -31,7 +31,7 @@ fn link_count(file: &File) -> io::Result<u64> {
 }
 
 /// See [`DiskFile::check_not_deleted`].
-pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
+fn check_not_deleted(file: &File) -> io::Result<()> {
     match link_count(file)? {
         0 => {
             Err(io::Error::new(io::ErrorKind::NotFound, "a log file was deleted while the node was running"))
@@ -58,7 +58,7 @@ impl OutOfFiles {
     }
 
     /// Converts a file descriptor exhaustion error to this type. Other errors pass through.
-    fn classify(error: io::Error) -> io::Error {
+    pub(crate) fn classify(error: io::Error) -> io::Error {
         use rustix::io::Errno;
         match Errno::from_io_error(&error) {
             Some(Errno::MFILE | Errno::NFILE) => {

@@ -42,6 +42,8 @@ pub(crate) mod rocks;
 #[cfg(all(test, feature = "rocksdb"))]
 mod rocks_corruption_tests;
 #[cfg(feature = "rocksdb")]
+mod rocks_files;
+#[cfg(feature = "rocksdb")]
 mod rocks_space;
 #[cfg(feature = "rocksdb")]
 mod rocks_sync_marker;

@@ -26,12 +26,13 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
 use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::LogRecord;
+use super::rocks_files::LiveFiles;
 use super::rocks_space::FreeSpace;
 use super::rocks_sync_marker::SyncMarker;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
-type Db = DBWithThreadMode<MultiThreaded>;
+pub(super) type Db = DBWithThreadMode<MultiThreaded>;
 
 const FORMAT: &[u8] = b"SAMYROCK\x01";
 const GROUP_KEY: &str = "group/";
@@ -45,6 +46,7 @@ pub(crate) struct RocksLog {
     metrics: Arc<LogMetrics>,
     sync: bool,
     sync_marker: SyncMarker,
+    files: LiveFiles,
     space: FreeSpace,
     /// The number of batches so far. RocksDB's own sequence number can decrease after a column family was
     /// dropped.
@@ -63,7 +65,7 @@ fn options() -> Options {
     options
 }
 
-fn rocks_error(error: impl std::fmt::Display) -> io::Error {
+pub(super) fn rocks_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(format!("RocksDB: {error}"))
 }
 
@@ -138,7 +140,8 @@ impl RocksLog {
             Some(found) if found == expected => {}
             Some(_) => return Err(rocks_error("the log belongs to another node, or has a different format")),
         }
-        let log = RocksLog { db: Arc::new(db), directory, metrics, sync, sync_marker, space, batches };
+        let files = LiveFiles::new(&directory)?;
+        let log = RocksLog { db: Arc::new(db), directory, metrics, sync, sync_marker, files, space, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(rocks_error)?;
@@ -236,7 +239,7 @@ impl RocksLog {
         options.set_sync(self.sync && needs_sync);
         self.metrics.record_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(rocks_error)?;
-        self.sync_marker.check_not_deleted()?;
+        self.files.check(&self.db, &self.directory)?;
         if self.sync && needs_sync {
             self.sync_marker.track(self.batches)?;
         }
@@ -390,6 +393,31 @@ mod tests {
         drop(log);
         let (_, log) = RocksLog::open(&new, &OWNER, true).unwrap();
         assert_eq!(log.reader().read(GroupId(1), 0..1).unwrap(), [entry(0, 10)]);
+    }
+
+    #[test]
+    fn only_a_deletion_by_another_program_fails_a_write() {
+        for pattern in [".log", ".sst", "MANIFEST", "CURRENT"] {
+            let directory = tempfile::tempdir().unwrap();
+            let (_, mut log) = RocksLog::open(directory.path(), &OWNER, true).unwrap();
+            let batch = |index| [(GroupId(1), LogRecord::Entry(entry(index, 10)))];
+            for index in 0..8 {
+                log.write(&batch(index)).unwrap();
+                // These replace the write-ahead log and the tables.
+                for family in [DEFAULT, "1"].map(|name| log.db.cf_handle(name).unwrap()) {
+                    log.db.flush_cf(&family).unwrap();
+                    log.db.compact_range_cf(&family, None::<&[u8]>, None::<&[u8]>);
+                }
+            }
+            log.files = LiveFiles::new(&log.directory).unwrap();
+            let names = log.directory.list().unwrap();
+            let name = names.iter().rfind(|name| name.to_str().unwrap().contains(pattern)).unwrap();
+            log.directory.remove(name).unwrap();
+            let Err(WriteError::Failed(reason)) = log.write(&batch(8)) else {
+                panic!("{name:?} is not missed")
+            };
+            assert!(reason.contains(&format!("{} was deleted", name.display())), "{reason}");
+        }
     }
 
     #[test]

@@ -14,8 +14,6 @@ use std::os::unix::fs::FileExt;
 use samyama_base::directory::Directory;
 use samyama_bytes::{ReadBytes, WriteBytes};
 
-use crate::disk::real::check_not_deleted;
-
 pub(super) const NAME: &str = "SYNCED";
 const FORMAT: &[u8] = b"SAMYSYNC\x01";
 
@@ -29,11 +27,6 @@ impl SyncMarker {
         file.read_to_end(&mut bytes)?;
         let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());
         Ok((SyncMarker(file), sequence.filter(|sequence| encode(*sequence) == bytes).unwrap_or(0)))
-    }
-
-    /// Fails if the file was deleted, as it is with the directory of the log.
-    pub(super) fn check_not_deleted(&self) -> io::Result<()> {
-        check_not_deleted(&self.0)
     }
 
     /// Records that everything up to this sequence number is synced.
