@@ -10,7 +10,6 @@ import pytest
 
 import samyama
 from samyama._base.exit_codes import Exit
-from samyama._engine.config.schema import Limits, Settings
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost
@@ -38,17 +37,11 @@ def test_a_data_directory_is_accessible_only_to_its_owner(tmp_path: Path, exists
 def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "data") as database:
         database.execute_query("CREATE ()")
-    # The write that hits the failure waits for this time.
-    settings = Settings(limits=Limits(commit_timeout_ms=500))
-    with samyama.open(tmp_path / "data", settings=settings) as database:
         shutil.rmtree(tmp_path / "data")
-
-        def failure() -> str:
-            with pytest.raises(samyama.SamyamaError) as raised:
-                database.execute_query("CREATE ()")
-            return str(raised.value)
-
-        wait_until("the reason", lambda: "was deleted" in failure(), 60)
+        with pytest.raises(samyama.SamyamaError, match=r"was deleted.*outcome is unknown"):
+            database.execute_query("CREATE ()")
+        with pytest.raises(samyama.SamyamaError, match="was deleted"):
+            database.execute_query("CREATE ()")
 
 
 @pytest.mark.parametrize("index", [0, 1], ids=["older", "newest"])

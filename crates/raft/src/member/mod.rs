@@ -320,6 +320,7 @@ impl<T: Runtime> Member<T> {
             None => self.inner.proposals.try_send(QueuedProposal { payload, responder }),
             Some(_) => Ok(()),
         };
+        let inner = Arc::clone(&self.inner);
         async move {
             // The proposal was not submitted.
             if let Some(reason) = disk_full_reason {
@@ -335,7 +336,9 @@ impl<T: Runtime> Member<T> {
             match done.await {
                 Ok(Ok(response)) => Ok((response.log_id.index(), response.data.0)),
                 Ok(Err(error)) => Err(propose_error(&error)),
-                Err(_) => Err(ProposeError::Unknown),
+                Err(_) => {
+                    Err(inner.probe_core().await.map_or_else(ProposeError::Fatal, |()| ProposeError::Unknown))
+                }
             }
         }
     }
@@ -528,8 +531,7 @@ async fn propose_in_order<T: Runtime>(
 ) {
     while let Some(QueuedProposal { payload, responder }) = queued.recv().await {
         inner.prepare_to_write().await;
-        // If openraft has stopped, the responder is dropped, which reports that the outcome of the proposal
-        // is unknown. The watcher detects and reports the failure.
+        // If openraft has stopped, the responder is dropped, which the proposer notices.
         drop(inner.raft.client_write_ff(Proposal(payload), Some(responder)).await);
     }
 }

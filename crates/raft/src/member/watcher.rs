@@ -73,12 +73,19 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
             () = inner.idle.woken.notified() => {}
             () = T::Rt::sleep(poll_interval) => {
                 // After a panic in openraft's core the metrics still look healthy, so probe the core.
-                if let Err(error) = inner.raft.with_raft_state(|_| ()).await {
-                    inner.fail(to_fatal(&error));
+                if inner.probe_core().await.is_err() {
                     return;
                 }
             }
         }
+    }
+}
+
+impl<T: Runtime> MemberState<T> {
+    /// Fails the member if openraft's core has stopped, and returns why it has.
+    pub(super) async fn probe_core(&self) -> Result<(), String> {
+        let probed = self.raft.with_raft_state(|_| ()).await;
+        probed.inspect_err(|error| self.fail(to_fatal(error))).map_err(|error| error.to_string())
     }
 }
 

@@ -91,7 +91,10 @@ impl Writer {
                 tracing::warn!(?epoch, %error, "the outcome of a proposal is not known here");
                 self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
                 self.close(epoch);
-                self.await_outcomes(epoch, entry.waiters, RESOLVE_TIMEOUT);
+                // A member that has stopped learns nothing more.
+                let timeout =
+                    if matches!(error, ProposeError::Fatal(_)) { Duration::ZERO } else { RESOLVE_TIMEOUT };
+                self.await_outcomes(epoch, entry.waiters, timeout);
             }
         }
     }

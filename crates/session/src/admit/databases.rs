@@ -69,16 +69,23 @@ pub fn is_closed(node_context: &NodeContext, database: &Database) -> bool {
     !matches!(node_context.database(&database.name), DatabaseLookup::Open(current) if std::ptr::eq(&*current, database))
 }
 
-/// Corrects the message of a failure that blames the cluster, although the database was closed.
+/// Corrects the message of a failure that blames the cluster, although the database was closed or has failed.
 pub fn explain_if_closed(node_context: &NodeContext, database: &Database, failure: Failure) -> Failure {
     // Other failures with that code say more about what was committed.
     let is_unknown = failure.message == failures::unknown().message;
-    if !(is_unknown || failure.is_transient()) || !is_closed(node_context, database) {
+    if !is_unknown && !failure.is_transient() {
         return failure;
     }
+    let cause = if is_closed(node_context, database) {
+        closed(&database.name).message
+    } else if is_unknown && let Some(reason) = database.raft.status().fatal {
+        format!("The database has failed: {reason}.")
+    } else {
+        return failure;
+    };
     let outcome =
         if is_unknown { " The outcome is unknown: the transaction may have been committed." } else { "" };
-    Failure { message: closed(&database.name).message + outcome, ..failure }
+    Failure { message: cause + outcome, ..failure }
 }
 
 /// A session's handle to a database.
