@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from pathlib import Path
 
 import pytest
@@ -57,18 +58,29 @@ def test_the_graph_is_saved_and_a_corrupt_file_is_replaced(tmp_path: Path) -> No
             assert database.execute(SEARCH).value() == [100, 101, 99]
             # The number of points, 6,000, follows the header.
             wait_until(
-                "the file", lambda: any(file.read_bytes()[18:20] == b"\xf0\x2e" for file in saved())
+                "the file", lambda: any(file.read_bytes()[10:12] == b"\xf0\x2e" for file in saved())
             )
         return saved()[0].stat().st_mtime_ns, saved()[0].read_bytes()
 
     first = start(*STATEMENTS[:2])
     assert saved()[0].stat().st_mode & 0o777 == 0o600
     assert start() == first, "a build would have written the file again"
-    saved()[0].write_bytes(first[1][:18] + b"damage" + first[1][24:])
-    assert start()[1][18:-4] == first[1][18:-4]
+    saved()[0].write_bytes(first[1][:10] + b"damage" + first[1][16:])
+    assert start()[1] == first[1]
+    [file] = saved()
     with samyama.open(tmp_path) as database:
         database.execute("DROP INDEX near").consume()
         assert saved() == []
+    # A file that is ahead of the log, as after a power failure.
+    shutil.rmtree(tmp_path)
+    with samyama.open(tmp_path) as database:
+        database.execute(STATEMENTS[0]).consume()
+        database.execute(STATEMENTS[1].replace("0, 5999", "101, 5999")).consume()
+    file.parent.mkdir(exist_ok=True)
+    file.write_bytes(first[1])
+    with samyama.open(tmp_path) as database:
+        database.execute("CALL db.awaitIndexes()").consume()
+        assert database.execute(SEARCH).value() == [101, 102, 103]
 
 
 def test_waiting_for_an_index_times_out(tmp_path: Path) -> None:

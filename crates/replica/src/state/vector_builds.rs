@@ -37,7 +37,7 @@ pub(super) fn start(
 }
 
 fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&MemoryPool>) {
-    while memory.is_some_and(|memory| !memory.is_started()) && builder.unbuilt_at().is_some() {
+    while memory.is_some_and(|memory| !memory.is_started()) && builder.is_unbuilt() {
         std::thread::sleep(BATCH_DELAY);
     }
     wait_for_memory(&mut builder);

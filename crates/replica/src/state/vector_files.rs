@@ -6,22 +6,18 @@
 use std::io::{self, Read, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_base::directory::Directory;
 use samyama_base::os_usage::file_system;
-use samyama_bytes::{ReadBytes, envelope, open_envelope};
+use samyama_bytes::{envelope, open_envelope};
 use samyama_graph::vector::HnswBuilder;
 use samyama_graph::{IndexId, View};
 
 const MAGIC: &[u8; 8] = b"SAMYHNSW";
-const VERSION: u16 = 1;
+const VERSION: u16 = 2;
 /// A cache leaves this much of the disk free, because a node stops if its log cannot grow.
 const RESERVED_BYTES: u64 = 1 << 30;
-/// A file that is newer than the graph is loaded when the log is replayed up to it, or has made no progress for this long.
-const REPLAY_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct VectorFiles {
     data: Arc<Directory>,
@@ -43,7 +39,7 @@ impl VectorFiles {
 
     /// Loads the saved graph into an empty builder.
     pub(super) fn load(&self, builder: &mut HnswBuilder) {
-        if builder.unbuilt_at().is_some()
+        if builder.is_unbuilt()
             && let Err(error) = self.read(builder)
             && error.kind() != io::ErrorKind::NotFound
         {
@@ -54,24 +50,15 @@ impl VectorFiles {
     fn read(&self, builder: &mut HnswBuilder) -> io::Result<()> {
         let mut bytes = Vec::new();
         self.data.open(self.path(builder))?.read_to_end(&mut bytes)?;
-        let mut content = open_envelope(MAGIC, VERSION, &bytes)
+        let content = open_envelope(MAGIC, VERSION, &bytes)
             .map_err(|error| io::Error::other(format!("wrong {error:?}")))?;
-        let (saved_at, mut progress) = (content.take_u64()?, (0, Instant::now()));
-        while let Some(reached) = builder.unbuilt_at().filter(|reached| *reached < saved_at)
-            && progress.1.elapsed() < REPLAY_TIMEOUT
-        {
-            if reached > progress.0 {
-                progress = (reached, Instant::now());
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
         Ok(builder.load(content)?)
     }
 
     /// Saves the graph of a builder if enough of it has changed.
     pub(super) fn save(&self, builder: &mut HnswBuilder) {
-        let Some((transaction, links)) = builder.save() else { return };
-        let bytes = envelope(MAGIC, VERSION, &[&transaction.to_le_bytes()[..], &links].concat());
+        let Some(links) = builder.save() else { return };
+        let bytes = envelope(MAGIC, VERSION, &links);
         let (path, unfinished) = (self.path(builder), self.path(builder).with_extension("tmp"));
         let write = || {
             // Do not recreate the directory of a dropped database.

@@ -201,14 +201,12 @@ impl HnswBuilder {
         fits
     }
 
-    /// Returns the number of the newest committed transaction, if nothing has been built or loaded yet.
-    pub fn unbuilt_at(&self) -> Option<u64> {
-        let cache = self.cache.upgrade()?;
-        let state = cache.lock();
-        state.built.is_none().then_some(state.target_at)
+    /// Returns whether nothing has been built or loaded yet.
+    pub fn is_unbuilt(&self) -> bool {
+        self.cache.upgrade().is_some_and(|cache| cache.lock().built.is_none())
     }
 
-    /// Resumes from any earlier output of [`HnswBuilder::save`].
+    /// Resumes from any output of [`HnswBuilder::save`], whether it is older or newer than the graph.
     ///
     /// # Errors
     /// The data is corrupt, or most vectors have since changed.
@@ -221,9 +219,8 @@ impl HnswBuilder {
         Ok(())
     }
 
-    /// Encodes the HNSW graph if enough has changed since the last save. Also returns an upper bound on its
-    /// vectors' transaction numbers.
-    pub fn save(&mut self) -> Option<(u64, Vec<u8>)> {
+    /// Encodes the HNSW graph if enough has changed since the last save.
+    pub fn save(&mut self) -> Option<Vec<u8>> {
         let cache = self.cache.upgrade()?;
         let mut state = cache.lock();
         let divisor = if state.behind_since.is_none() { UNSAVED_DIVISORS.0 } else { UNSAVED_DIVISORS.1 };
@@ -232,10 +229,10 @@ impl HnswBuilder {
             .clone()
             .filter(|built| built.changes.abs_diff(state.saved_changes) > state.target.len() / divisor)?;
         state.saved_changes = built.changes;
-        let (transaction, mut bytes) = (state.target_at, Vec::new());
         drop(state);
+        let mut bytes = Vec::new();
         built.hnsw.encode(&mut bytes);
-        Some((transaction, bytes))
+        Some(bytes)
     }
 
     /// Processes one batch and publishes the result to searches.

@@ -191,7 +191,7 @@ fn a_stale_saved_graph_is_usable_immediately() {
     let mut draft = indexed(Similarity::Cosine, |id| point(id, -0.5));
     let mut builder = draft.request_vector_builds().pop().unwrap();
     while builder.step() == BuildProgress::Behind {}
-    let (_, saved) = builder.save().unwrap();
+    let saved = builder.save().unwrap();
     assert!(builder.save().is_none());
     apply(
         &mut draft,
@@ -226,7 +226,7 @@ fn tuning_survives_a_snapshot_and_shapes_the_graph() {
         assert_eq!(view.vectors.get(INDEX).unwrap().options, options);
         let mut builder = view.request_vector_builds().pop().unwrap();
         while builder.step() == BuildProgress::Behind {}
-        builder.save().unwrap().1.len()
+        builder.save().unwrap().len()
     };
     let exact = Tuning { is_quantized: false, ..Tuning::default() };
     let default_bytes = saved_bytes(exact);
