@@ -235,6 +235,18 @@ def test_constituents_on_different_nodes_are_queried_from_every_node() -> None:
             driver.execute_query(f"CREATE ALIAS spread.{name} FOR DATABASE {name}")
         hosts = driver.execute_query("SHOW DATABASES YIELD name, address").records
         assert len({row["address"] for row in hosts if row["name"] in shards}) > 1
+        driver.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
+        driver.execute_query("CREATE ALIAS whole.replicated FOR DATABASE neo4j")
+        for node in cluster:
+            # On a follower, the unread rows are on the leader.
+            with BoltConnection(node.bolt) as connection:
+                limited = "CALL { USE whole.replicated UNWIND range(1, 5000) AS v RETURN v } RETURN v LIMIT 1"
+                connection.begin(db="whole")
+                for _ in range(2):
+                    assert connection.run(limited).value == 1
+                    connection.run("CALL { USE whole.replicated CREATE () }")
+                connection.commit()
+        assert driver.execute_query("RETURN COUNT { () }").records[0][0] == 6
         for number, node in enumerate(cluster):
             with cluster.driver(node) as direct, direct.session(database="spread") as session:
                 for name in shards:

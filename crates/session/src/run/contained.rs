@@ -22,6 +22,8 @@ use samyama_base::panics::{PanicId, contained_future};
 use samyama_graph::{Map, Value};
 
 use super::ClientSession;
+use super::remote::DiscardRecords;
+use super::statement::ResultState;
 use crate::admit::Admitted;
 use crate::failures::{panicked, panicked_in_commit};
 
@@ -45,6 +47,17 @@ impl ContainedSession {
     /// Drops a partially consumed result. None selects the last result.
     pub fn abandon(&mut self, qid: Option<i64>) {
         self.0.abandon(qid);
+    }
+
+    /// Like [`Self::abandon`], but also ends the result on another member, which would otherwise reject COMMIT.
+    pub(super) async fn abandon_everywhere(&mut self, qid: Option<i64>) -> Result<(), Failure> {
+        match qid.and_then(|qid| self.0.results.get(&qid)) {
+            Some(ResultState::Remote { .. } | ResultState::Proxied { .. }) => {
+                self.pull(qid, None, true, &mut DiscardRecords).await?;
+            }
+            _ => self.abandon(qid),
+        }
+        Ok(())
     }
 
     /// Like [`ContainedSession::handle_panic`], but also audits rejections. Only the client-facing session does

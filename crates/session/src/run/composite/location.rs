@@ -76,12 +76,13 @@ impl SubtxLocation {
     }
 
     /// Drops a result that has more rows. Bolt allows no commit while one is open.
-    pub async fn abandon<R: RecordSink>(&mut self, qid: Option<i64>, records: &mut R) -> Result<(), Failure> {
+    pub async fn abandon(&mut self, qid: Option<i64>) -> Result<(), Failure> {
         match self {
-            SubtxLocation::Local(session) => session.abandon(qid),
-            SubtxLocation::Remote(remote) => drop(remote.pull(qid.unwrap_or(0), None, true, records).await?),
+            SubtxLocation::Local(session) => session.abandon_everywhere(qid).await,
+            SubtxLocation::Remote(remote) => {
+                remote.pull(qid.unwrap_or(0), None, true, &mut DiscardRecords).await.map(drop)
+            }
         }
-        Ok(())
     }
 
     /// Commits, and returns the bookmark.

@@ -376,7 +376,7 @@ impl SubtxServer {
                 return Err(failures::changed_since_read());
             }
             if !is_done {
-                self.location.abandon(qid, &mut received).await?;
+                self.location.abandon(qid).await?;
             }
         }
         Ok(())
@@ -384,8 +384,7 @@ impl SubtxServer {
 
     async fn abandon(&mut self, qid: Option<i64>) {
         if self.failure.is_none() {
-            let mut empty = RowCollector::new(RecordDigest::default(), &self.memory);
-            self.failure = self.location.abandon(qid, &mut empty).await.err();
+            self.failure = self.location.abandon(qid).await.err();
         }
     }
 
