@@ -220,18 +220,12 @@ def test_a_database_on_one_node_is_reachable_from_all() -> None:
             Admin(cluster.leader().http).transfer_leadership(other.id)
         dumped = samyama_command("dump", other.neo4j_uri, "--database", "small")
         assert "Sale" in dumped.stdout, dumped.stderr
-        driver.execute_query("ALTER DATABASE small SET TOPOLOGY 1 PRIMARY 1 SECONDARY")
-        wait_until(
-            "a second replica",
-            lambda: (
-                sum(
-                    replica.name == "small"
-                    for s in cluster.statuses().values()
-                    for replica in s.databases
-                )
-                == 2
-            ),
-        )
+        for topology, count in (("1 PRIMARY 1 SECONDARY", 2), ("3 PRIMARIES", 3), ("1 PRIMARY", 1)):
+            driver.execute_query(f"ALTER DATABASE small SET TOPOLOGY {topology} WAIT")
+            statuses = cluster.statuses().values()
+            assert [db.name for status in statuses for db in status.databases].count(
+                "small"
+            ) == count
         cluster.wait_converged()
 
 

@@ -64,7 +64,7 @@ fn voters(node_context: &NodeContext, name: &str) -> Option<(GroupId, Vec<Member
 
 enum WaitState {
     Done,
-    /// Other nodes still have a stopped or dropped database open, or are loading it.
+    /// Other nodes still have a stopped or dropped database open, or a replica that was moved away.
     Closing,
     /// The leadership is about to be transferred, which would abort the client's next transactions.
     Transferring,
@@ -82,20 +82,18 @@ pub async fn wait_for_completion(node_context: &NodeContext, target: &WaitTarget
     let (started, timeout, mut interval) = (Instant::now(), target.timeout, POLL_INTERVAL_MIN);
     // The statement may have run on another member, so catch up first.
     drop(node_context.system().read_index_within(timeout).await);
-    let mut placed_at = None;
+    let (mut closing_since, mut transferring_since) = (None, None);
+    let has_waited = |since: &mut Option<Instant>, limit| {
+        since.get_or_insert_with(Instant::now).elapsed() >= limit || started.elapsed() >= timeout
+    };
     loop {
         match progress(node_context, target).await {
             WaitState::Done => return Ok(()),
-            WaitState::Transferring => {
-                let waited = placed_at.get_or_insert_with(Instant::now).elapsed();
-                if waited >= TRANSFER_TIMEOUT || started.elapsed() >= timeout {
-                    return Ok(());
-                }
-            }
-            WaitState::Closing if started.elapsed() >= timeout.min(CLOSE_TIMEOUT) => return Ok(()),
+            WaitState::Closing if has_waited(&mut closing_since, CLOSE_TIMEOUT) => return Ok(()),
+            WaitState::Transferring if has_waited(&mut transferring_since, TRANSFER_TIMEOUT) => return Ok(()),
             WaitState::Pending(pending) if started.elapsed() >= timeout => return Err(pending),
             WaitState::Failed(reason) => return Err(reason),
-            WaitState::Closing | WaitState::Pending(_) => {}
+            WaitState::Closing | WaitState::Transferring | WaitState::Pending(_) => {}
         }
         tokio::time::sleep(interval).await;
         interval = POLL_INTERVAL_MAX.min(2 * interval);
@@ -189,6 +187,13 @@ fn running_state(record: &DatabaseRecord, reports: &Reports, sets_topology: bool
     let Some(pending) = placement::pending_reason(record, reports, sets_topology) else {
         if let Some(node) = reports.writing_leader(record.group).filter(|_| record.is_read_only) {
             return WaitState::Pending(format!("node {node} may still commit a write"));
+        }
+        let serves_removed_replica = |node: &MemberId| {
+            !record.desired.includes(*node)
+                && reports.state(*node, record.group) == Some(&ReplicaStatus::Online)
+        };
+        if reports.0.keys().any(serves_removed_replica) {
+            return WaitState::Closing;
         }
         let is_due = reports.is_transfer_due(record.group, record.desired.leader);
         return if is_due { WaitState::Transferring } else { WaitState::Done };
