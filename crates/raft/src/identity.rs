@@ -127,7 +127,7 @@ impl Identity {
         if has_log || had_log {
             return Err(reject(format!(
                 "{} is missing, but a log or snapshots exist: the directory was partially copied or \
-                 removed. Restore the file, or use an empty directory and a new id",
+                 removed. Restore the file, use an empty directory and a new id, or run `samyama log salvage`",
                 disk.describe("IDENTITY")
             )));
         }
@@ -153,20 +153,19 @@ impl Identity {
     }
 
     fn decode(bytes: &[u8]) -> Result<Identity, String> {
-        const INVALID: &str =
-            "invalid or corrupt identity file: restore it from a copy, or use an empty directory";
+        const ADVICE: &str =
+            "restore it from a copy, use an empty directory and a new id, or run `samyama log salvage`";
+        let invalid = || format!("invalid or corrupt identity file: {ADVICE}");
         let content = open_envelope(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
-            EnvelopeError::Magic => INVALID.into(),
-            EnvelopeError::Checksum => {
-                "checksum mismatch: restore it from a copy, or use an empty directory and a new id".into()
-            }
+            EnvelopeError::Magic => invalid(),
+            EnvelopeError::Checksum => format!("checksum mismatch: {ADVICE}"),
             EnvelopeError::Version(version) => format!(
                 "the directory has format version {version}, but this program reads {VERSION}: start the \
                  version of Samyama that wrote it, take a backup (samyama backup), and restore that into a \
                  new directory"
             ),
         })?;
-        borsh::from_slice(content).map_err(|_| INVALID.into())
+        borsh::from_slice(content).map_err(|_| invalid())
     }
 
     /// Returns the cluster id and the node id, which every segment of the log contains.

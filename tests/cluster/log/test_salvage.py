@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -226,6 +227,26 @@ def test_a_corrupt_log_that_ends_with_a_seal_may_have_lost_more(
 def test_a_corrupt_list_of_replicas_loses_nothing(source: Path) -> None:
     flip(source / "REPLICAS", 12)
     assert run_salvage(source)[1] == WRITES
+
+
+@pytest.mark.parametrize(
+    "lose", [Path.unlink, partial(flip, offset=20)], ids=["missing", "corrupt"]
+)
+def test_a_lost_identity_loses_nothing(source: Path, lose: Callable[[Path], None]) -> None:
+    cluster = read_identity(source).cluster
+    lose(source / "IDENTITY")
+    with pytest.raises(OSError, match=r"IDENTITY.*salvage"):
+        samyama.open(source)
+    assert run_salvage(source)[1] == WRITES
+    assert read_identity(source.with_name("salvaged")).cluster == cluster
+
+
+def test_snapshots_are_saved_without_a_log(source: Path) -> None:
+    shutil.rmtree(source / "log")
+    report, actual = run_salvage(source)
+    [busy] = [name for name, database in report.items() if database["group"] == 3]
+    assert 0 < actual[busy] <= WRITES["busy"]
+    assert report[busy]["may_lose_more"]
 
 
 @pytest.mark.parametrize("name", ["IDENTITY", "PEERS", "REPLICAS"])

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from samyama.errors import CheckFailed
 
-__all__ = ["Corruption"]
+__all__ = ["Corruption", "UnsupportedVersion"]
 
 
 class Corruption(CheckFailed):
@@ -21,3 +21,7 @@ class Corruption(CheckFailed):
 
     def __reduce__(self) -> tuple[type[Corruption], tuple[Path, int, str]]:
         return type(self), (self.file, self.offset, self.what)
+
+
+class UnsupportedVersion(Corruption):
+    """A file is intact, but another release wrote it."""

@@ -11,7 +11,7 @@ from uuid import UUID
 import msgspec
 
 from samyama._ops.inspect.checksum import crc32c
-from samyama._ops.inspect.corruption import Corruption
+from samyama._ops.inspect.corruption import Corruption, UnsupportedVersion
 from samyama._ops.inspect.cursor import Cursor
 
 __all__ = [
@@ -64,7 +64,7 @@ def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
             f"format version {found}; this program reads {version}: take a backup with the version"
             " of Samyama that wrote it, and restore that into a new directory"
         )
-        raise Corruption(file, 8, message)
+        raise UnsupportedVersion(file, 8, message)
     yield cursor
     cursor.expect_end("its content")
 
@@ -74,7 +74,9 @@ def read_identity(directory: Path) -> Identity:
     if (file := directory / "VERSION").exists():
         with _open_checked(file, b"SAMYVERS", 1) as cursor:
             if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
-                raise Corruption(file, 10, f"cluster version {version} needs a newer release")
+                raise UnsupportedVersion(
+                    file, 10, f"cluster version {version} needs a newer release"
+                )
     with _open_checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
         return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 

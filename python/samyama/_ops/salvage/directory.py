@@ -32,7 +32,6 @@ from samyama._ops.inspect import (
     Replay,
     SnapshotHeader,
     open_snapshot,
-    read_identity,
     read_log,
     snapshot_files,
 )
@@ -41,6 +40,7 @@ from samyama._ops.inspect.entry import Member, read_membership
 from samyama._ops.inspect.identity import read_replicas
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
+from samyama._ops.salvage.identity import recover_identity
 from samyama._ops.salvage.scan import GroupRecords, scan_log, scan_quarantined
 from samyama.errors import Rejected
 
@@ -122,7 +122,7 @@ def salvage(
 
     Raises:
         Rejected: see its message.
-        Corruption: the identity is corrupt, or the entries that were saved do not fit the snapshot.
+        Corruption: the directory has another format version, or the entries that were saved do not fit the snapshot.
         OSError: a file cannot be read or written.
     """
     source, discarded = _locate(source)
@@ -131,16 +131,13 @@ def salvage(
     with shared_lock(
         source, Rejected(f"{source}: directory is in use by another process; stop it first")
     ):
-        identity = read_identity(source)
-        corruption = read_log(source / "log", owner=identity.owner).corruption
-        corruptions = [] if corruption is None else [str(corruption)]
-        scanned = scan_log(
-            source / "log", identity.owner, corruption is not None, partial(report_progress, "log")
-        )
+        corruptions: list[str] = []
+        identity = recover_identity(source, corruptions)
+        scanned, is_log_intact = _read_log(source / "log", identity, corruptions, report_progress)
         groups = {SYSTEM, *scanned, *(int(path.name) for path in source.glob("groups/[0-9]*"))}
         by_group = {}
         for group in sorted(groups):
-            records = scanned.get(group, GroupRecords(is_last_certain=corruption is None))
+            records = scanned.get(group, GroupRecords(is_last_certain=is_log_intact))
             by_group[group] = _recover_group(
                 snapshots_of(source, group), records, identity, corruptions, report_progress
             )
@@ -193,10 +190,27 @@ def _locate(source: Path) -> tuple[Path, dict[int, Path]]:
 
 
 def _check(source: Path, target: Path) -> None:
-    if not (source / "log").is_dir() or not segment_files(source / "log"):
-        raise Rejected(f"{source}: this is not a data directory with a log in segment files")
+    if (source / "log/CURRENT").exists():
+        raise Rejected(
+            f"{source}: its log is in RocksDB. Move `log` away to salvage the snapshots alone"
+        )
+    if not any((source / name).exists() for name in ("IDENTITY", "log", "groups")):
+        raise Rejected(f"{source}: this is not a data directory")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
         raise Rejected(f"{target}: specify a new directory outside {source}")
+
+
+def _read_log(
+    log: Path, identity: Identity, corruptions: list[str], report_progress: Progress
+) -> tuple[dict[int, GroupRecords], bool]:
+    """Return the records of each group and whether the log is intact, appending any error to ``corruptions``."""
+    if not log.is_dir() or not segment_files(log):
+        corruptions.append(f"{log}: no segment is left")
+        return {}, False
+    if corruption := read_log(log, owner=identity.owner).corruption:
+        corruptions.append(str(corruption))
+    progress = partial(report_progress, "log")
+    return scan_log(log, identity.owner, corruption is not None, progress), corruption is None
 
 
 def _recover_group(
