@@ -125,6 +125,8 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     databases: list[DatabaseStatus] = []
     #: All databases except ``system`` and composite ones, whether or not this node hosts them.
     placements: list[DatabasePlacement] = []
+    #: False until all initial members of the cluster have connected to each other.
+    is_initialized: bool = True
     #: True until ``placements`` reflects the current membership.
     is_placement_pending: bool = False
     #: ``member``, ``waiting`` (to be added) or ``removed``.

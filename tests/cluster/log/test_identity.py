@@ -13,6 +13,7 @@ from tests.support.command import samyama_command
 
 import samyama
 from samyama._base.exit_codes import Exit
+from samyama._client.admin import Admin
 from samyama._ops.inspect import Corruption, read_identity, verify
 from samyama._ops.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
@@ -171,6 +172,7 @@ def test_a_password_is_not_reported_as_wrong_before_the_cluster_has_users() -> N
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
         with pytest.raises(BoltFailure, match="not initialized yet"):
             BoltConnection(node.bolt, auth=auth)
+        assert not Admin(node.http).status().is_initialized
 
 
 def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:

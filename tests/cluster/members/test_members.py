@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 
 import pytest
 from tests.support.command import cluster_command, samyama_command
@@ -266,3 +267,13 @@ def test_a_leader_without_a_quorum_does_not_blame_the_new_node() -> None:
             node.kill()
         with pytest.raises(Unavailable):
             Admin(leader.http).change_membership("add", {"id": 9, **address})
+
+
+def test_an_initial_member_that_never_started_is_reported_and_replaced() -> None:
+    with closing(Cluster(3, spares=1)) as cluster:
+        first, second, absent = cluster.nodes
+        first.start()
+        second.start()
+        cluster.leader(database="system")
+        assert "no databases until" in samyama_command("cluster", "status", first.http).stdout
+        write(cluster.join(replaces=absent.id), 0, 1)

@@ -108,9 +108,10 @@ impl RequestOrigin {
         };
         self.check_trust(handlers).map_err(|reason| text(StatusCode::FORBIDDEN, format!("{reason}\n")))?;
         let requires_login = security.requires_login();
-        // A node waiting to join a cluster has no users and no data, and the operator adding it must read its
+        // A node that waits to join or to form a cluster has no users and no data, and the operator must read its
         // status.
-        let is_waiting = system.raft.status().membership_state == MembershipState::Waiting;
+        let is_waiting = system.raft.status().membership_state == MembershipState::Waiting
+            || !handlers.node_context.catalog().is_initialized();
         let Some(action) = self.action.filter(|_| requires_login && (self.is_mutating || !is_waiting)) else {
             return Ok(Permission(None));
         };

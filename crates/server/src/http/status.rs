@@ -50,6 +50,7 @@ pub fn page(handlers: &Handlers) -> String {
         "draining": lifecycle.is_draining(),
         "quarantined": handlers.node_context.quarantined(GroupId::SYSTEM).as_deref(),
         "databases": others.iter().map(|other| replica(other, &other.raft.status())).collect::<Vec<_>>(),
+        "is_initialized": handlers.node_context.catalog().is_initialized(),
         "is_placement_pending": !handlers.node_context.catalog().is_placed_on(&status.members),
         "placements": placements(handlers),
         "membership_state": membership_state_name(&status.membership_state),

@@ -235,6 +235,8 @@ def _lagging_replicas(state: ClusterState) -> Iterator[Progress]:
 
 
 def _check_caught_up(state: ClusterState, leader: NodeStatus, nodes: Container[int]) -> None:
+    if not leader.is_initialized:
+        raise Unavailable("not all initial members have connected to each other")
     if leader.is_placement_pending:
         raise Unavailable("database placement is pending")
     for replica in _lagging_replicas(state):
@@ -248,7 +250,9 @@ def _wait_until_caught_up(members: Members, id: int) -> None:
     def check(state: ClusterState, leader: NodeStatus) -> None:
         if all(member.id != id for member in leader.members):
             raise Rejected(f"node {id} was removed concurrently")
-        _check_caught_up(state, leader, [id])
+        # A new cluster has no placement until this node has replaced the member that it waits for.
+        if leader.is_initialized:
+            _check_caught_up(state, leader, [id])
 
     members.wait_for(
         check,

@@ -221,7 +221,13 @@ def _membership(state: ClusterState) -> Iterator[Finding]:
 
 def _databases(state: ClusterState) -> Iterator[Finding]:
     responding = {status.id for status in state.statuses if status.fatal is None}
-    if state.leader is not None and state.leader.is_placement_pending:
+    if state.leader is not None and not state.leader.is_initialized:
+        yield Finding(
+            severity="critical",
+            text="the cluster has no databases until all its initial members have connected to each other",
+            advice="start the missing members, or replace them with `samyama cluster replace`",
+        )
+    elif state.leader is not None and state.leader.is_placement_pending:
         yield Finding(
             severity="warning",
             text="database placement is pending",

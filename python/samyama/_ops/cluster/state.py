@@ -105,8 +105,8 @@ def fetch_state(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) 
             for response in list(threads.map(query, pending if logged_in else pending[:1])):
                 responses[response.http] = response
                 if status := response.status:
-                    # A node that is waiting to be added does not check logins.
-                    logged_in |= status.membership_state != "waiting"
+                    # A node that waits to join or to form a cluster does not check logins.
+                    logged_in |= status.membership_state != "waiting" and status.is_initialized
                     known |= {
                         scheme + member.http: member.id for member in status.members if member.http
                     }
