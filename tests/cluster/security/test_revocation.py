@@ -115,6 +115,9 @@ def test_revocation_stops_batched_writes(cluster: Cluster, removal: str) -> None
                 )
             ),
         )
+        # A driver would repeat the committed batches after a transient error.
+        with pytest.raises(BoltFailure, match=r"(Client|Database)Error.*are committed"):
+            running[cluster.leader().id].summary()
 
 
 @pytest.mark.parametrize("path", ["/members/remove", "/seed"])

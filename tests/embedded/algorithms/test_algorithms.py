@@ -386,6 +386,19 @@ def test_a_retry_replays_virtual_entities() -> None:
         assert (retry, db.execute("RETURN COUNT { () }").value()) == (first, [3])
 
 
+def test_a_deleted_node_of_a_path_is_not_matched() -> None:
+    path = """MATCH (a {k: 0}), (b {k: 2})
+        CALL gds.shortestPath.dijkstra.stream('g', {sourceNode: a, targetNode: b}) YIELD path
+        WITH nodes(path)[1] AS deleted """
+    with samyama.open() as db:
+        load_planted(query_function(db), 3, [[0, 1], [1, 2]])
+        db.execute(PROJECT).consume()
+        db.execute("MATCH (n {k: 1}) DETACH DELETE n").consume()
+        assert db.execute(path + "RETURN apoc.coll.shuffle([deleted])[0].k").value() == [None]
+        with pytest.raises(samyama.SamyamaError, match="deleted after being projected"):
+            db.execute(path + "MATCH (deleted) RETURN 1").consume()
+
+
 def test_a_write_skips_deleted_nodes() -> None:
     with samyama.open() as db:
         load_planted(query_function(db), 3, [[0, 1], [1, 2]])
