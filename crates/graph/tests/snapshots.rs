@@ -167,3 +167,20 @@ fn a_hub_is_loaded_with_frequent_memory_checks() {
     }
     assert!(checks.get() > 70, "{} checks", checks.get());
 }
+
+#[test]
+fn an_estimate_counts_a_repeated_string_once() {
+    for distinct in [100, 50_000] {
+        let mut builder = SnapshotBuilder::default();
+        for id in 0..50_000 {
+            builder.add_node(&[LabelId(0)], &[(KeyId(0), Value::from(format!("{:0500}", id % distinct)))]);
+        }
+        let sections = builder.take_sections();
+        let (start, _) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
+        let bytes = [start, sections, SnapshotBuilder::end()].concat();
+        let usage = read_snapshot(&mut &bytes[..]).expect("the snapshot is intact").memory_usage(&[]);
+        let (actual, estimate) =
+            (usage.nodes + usage.properties, estimate_memory(&mut &bytes[..]).expect("the same"));
+        assert!((actual..4 * actual).contains(&estimate), "{estimate} for {actual} with {distinct} strings");
+    }
+}

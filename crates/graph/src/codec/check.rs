@@ -1,8 +1,11 @@
 //! Verifies and measures a snapshot without building its graph.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher;
 use std::io::{self, Read};
 use std::num::Wrapping;
+
+use rustc_hash::FxHashMap;
 
 use super::section::{Records, Section, read_sections};
 use super::snapshot::{Header, read_header};
@@ -20,6 +23,8 @@ const COLUMN_BYTES: u64 = 2_048;
 const LABEL_BYTES: u64 = 10;
 /// Size classes and partly filled pages waste about this fraction.
 const WASTE_DIVISOR: u64 = 5;
+/// Bounds the table of an estimate to 9 MB. A string that it has forgotten counts in full.
+const STRINGS_MAX: usize = 450_000;
 
 /// Verifies all checksums, and recomputes the fingerprint from the records.
 ///
@@ -105,11 +110,17 @@ pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
 struct Estimate {
     bytes: u64,
     columns: BTreeMap<(EntityKind, KeyId), ColumnSize>,
+    /// How often each recent string has occurred, by its hash.
+    strings: FxHashMap<u64, u8>,
+    hasher: foldhash::quality::RandomState,
 }
 
 impl Estimate {
     fn add_entity(&mut self, kinds: impl IntoIterator<Item = EntityKind>, properties: &Properties) {
-        self.bytes += ENTITY_BYTES + properties.iter().map(|(_, value)| stored_bytes(value)).sum::<u64>();
+        self.bytes += ENTITY_BYTES;
+        for (_, value) in properties {
+            self.bytes += if self.is_shared(value) { VALUE_BYTES } else { stored_bytes(value) };
+        }
         for kind in kinds {
             for (key, value) in properties {
                 let new = || ColumnSize { count: 0, bytes: 0, first: value.clone() };
@@ -118,6 +129,17 @@ impl Estimate {
                 column.bytes += stored_bytes(value);
             }
         }
+    }
+
+    /// The loader shares a string from its third occurrence.
+    fn is_shared(&mut self, value: &Value) -> bool {
+        let Value::String(text) = value else { return false };
+        if self.strings.len() >= STRINGS_MAX {
+            self.strings.clear();
+        }
+        let count = self.strings.entry(self.hasher.hash_one(text)).or_default();
+        *count = count.saturating_add(1);
+        *count > 2
     }
 
     fn add_index(&mut self, index: &IndexDefinition) {
