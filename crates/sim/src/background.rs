@@ -9,8 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::{
     Applied, CommittedEntry, GroupId, LogIndex, Member, MemberEnvironment, NodeConfig, SnapshotSource,
@@ -18,7 +16,8 @@ use samyama_raft::{
 };
 
 use crate::platform::process::SimProcess;
-use crate::platform::runtime::{Simulated, sleep};
+use crate::platform::runtime::Simulated;
+use crate::platform::time::{self, sleep};
 use crate::replicas::checksum::{ChecksumSnapshot, decode};
 use crate::replicas::host::directory;
 
@@ -97,7 +96,7 @@ pub async fn write_periodically(member: Member<Simulated>, process: Arc<SimProce
             let payload =
                 Bytes::from(vec![member.group().0 as u8; process.world.random_range(1, 300) as usize]);
             // The outcome is ignored.
-            drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
+            drop(time::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
             process.world.count("writes to other groups");
         }
     }

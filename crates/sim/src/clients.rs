@@ -9,8 +9,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_exec::{CancelFlag, Plan};
 use samyama_graph::Value;
@@ -23,7 +21,8 @@ use crate::forwarding::{Write, forward_transaction, forward_write};
 use crate::history::{ClientOutcome, FinalState, History, bulk_rows};
 use crate::linearizability::RegisterCall;
 use crate::plans::{Plans, statement};
-use crate::platform::runtime::{Simulated, sleep};
+use crate::platform::runtime::Simulated;
+use crate::platform::time::{self, sleep};
 use crate::sessions::{
     Attempt, ClientReply, Done, READ_TIMEOUT, Rows, linearizable_read, read_rows, run_transaction, run_write,
 };
@@ -201,7 +200,7 @@ impl Workload {
         };
         let loss = self.cluster.setup.client_loss;
         let request = self.cluster.client_call(node, loss, send);
-        let outcomes = match SimRuntime::timeout(self.cluster.setup.timeout, request).await {
+        let outcomes = match time::timeout(self.cluster.setup.timeout, request).await {
             Ok(Ok(outcomes)) => outcomes,
             Ok(Err(NoResponse::Refused)) => vec![ClientOutcome::Aborted; serials.len()],
             Ok(Err(NoResponse::Broken)) | Err(_) => vec![ClientOutcome::Unknown; serials.len()],
@@ -417,7 +416,7 @@ impl Workload {
     {
         let Some(node) = self.node() else { return Err(SubmitError::NoEffect) };
         let request = self.cluster.client_call(node, self.cluster.setup.client_loss, work);
-        match SimRuntime::timeout(self.cluster.setup.timeout, request).await {
+        match time::timeout(self.cluster.setup.timeout, request).await {
             Ok(Ok(result)) => result,
             Ok(Err(error)) => Err(from_no_response(error)),
             Err(_) => Err(SubmitError::Unknown),
@@ -451,7 +450,7 @@ impl Workload {
                 sleep(self.cluster.world.delay(Duration::from_millis(10))).await;
             }
         };
-        match SimRuntime::timeout(self.cluster.setup.timeout, attempts).await {
+        match time::timeout(self.cluster.setup.timeout, attempts).await {
             Ok(reply) => reply,
             Err(_) => {
                 cancel.raise();
@@ -472,7 +471,7 @@ impl Workload {
         let request = self
             .cluster
             .client_call(node, 0.0, move |running| linearizable_read(running, statement, may_lease));
-        SimRuntime::timeout(self.cluster.setup.timeout.max(READ_TIMEOUT), request).await.ok()?.ok()?
+        time::timeout(self.cluster.setup.timeout.max(READ_TIMEOUT), request).await.ok()?.ok()?
     }
 
     /// Returns the content of a node's graph.

@@ -7,8 +7,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{Either, select, select_all};
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::log::{LogOptions, NodeLog};
 use samyama_raft::replicas::Replicas;
@@ -34,7 +32,8 @@ use crate::oracle::Oracle;
 use crate::platform::disk::Drive;
 use crate::platform::host::SimHost;
 use crate::platform::process::SimProcess;
-use crate::platform::runtime::{Simulated, sleep};
+use crate::platform::runtime::Simulated;
+use crate::platform::time::{self, sleep};
 use crate::replicas::{self, Moves};
 use crate::setup::{Defect, Setup};
 use crate::world::World;
@@ -503,7 +502,7 @@ impl Cluster {
             self.world.count("forwarded requests delayed in a buffer");
             return Err(NoResponse::Broken);
         }
-        let result = SimRuntime::timeout(FORWARD_TIMEOUT, receiver).await;
+        let result = time::timeout(FORWARD_TIMEOUT, receiver).await;
         let Ok(Ok(result)) = result else { return Err(NoResponse::Broken) };
         if disconnects || process.is_terminating() || self.network.is_blocked(to, from) {
             self.world.count("responses to members lost");
@@ -601,9 +600,7 @@ impl samyama_replica::writer::ProposalLog for SimLog {
         }
         let outcome = self.member.propose(payload);
         let Some(Defect::TimeoutAsRejection(limit)) = self.defect else { return Box::pin(outcome) };
-        Box::pin(
-            async move { SimRuntime::timeout(limit, outcome).await.unwrap_or(Err(ProposeError::NoQuorum)) },
-        )
+        Box::pin(async move { time::timeout(limit, outcome).await.unwrap_or(Err(ProposeError::NoQuorum)) })
     }
 
     fn ready(&self) -> ReadyReceiver {
@@ -627,7 +624,7 @@ pub async fn wait_until(limit: Duration, mut condition: impl FnMut() -> bool + S
             sleep(Duration::from_millis(10)).await;
         }
     };
-    SimRuntime::timeout(limit, waiting).await.is_ok()
+    time::timeout(limit, waiting).await.is_ok()
 }
 
 /// Returns the leadership of a node, or None if it is not ready to accept writes as the leader.

@@ -4,14 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use samyama_raft::MemberId;
 use samyama_raft::replicas::Replicas;
 
 use crate::cluster::{Cluster, CrashKind, Running, ready_leadership};
 use crate::platform::disk::Call;
-use crate::platform::runtime::sleep;
+use crate::platform::time::{self, sleep};
 use crate::setup::{Fault, LinkQuality};
 
 /// Injects faults until the task is dropped.
@@ -203,7 +201,7 @@ async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
         }
     };
     let request = cluster.client_call(victim, 0.0, shutdown);
-    let _ = SimRuntime::timeout(Duration::from_secs(3), request).await;
+    let _ = time::timeout(Duration::from_secs(3), request).await;
     crash_and_restart(cluster, &[victim], CrashKind::Killed);
 }
 

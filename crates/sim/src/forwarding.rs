@@ -17,7 +17,7 @@ use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission
 use crate::cluster::{Cluster, NoResponse, Running};
 use crate::history::ClientOutcome;
 use crate::plans::keyed_statement;
-use crate::platform::runtime::sleep;
+use crate::platform::time::sleep;
 use crate::sessions::{Attempt, ClientReply, Done, run_transaction, run_write};
 use crate::setup::Defect;
 

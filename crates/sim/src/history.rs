@@ -11,11 +11,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use openraft_rt_sim::SimInstant;
 use parking_lot::Mutex;
 use samyama_raft::LogIndex;
 
 use crate::linearizability::{self, Operation, RegisterCall};
+use crate::platform::executor;
 use crate::world::World;
 
 /// The outcome of a write, as seen by its client.
@@ -78,7 +78,7 @@ pub struct History {
 }
 
 fn now() -> u64 {
-    SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default().as_nanos() as u64
+    executor::elapsed().as_nanos() as u64
 }
 
 impl History {

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use samyama_sim::report::{Report, Summary};
 use samyama_sim::run::{Options, run_seed};
+use samyama_sim::world::Timestamp;
+use tracing_subscriber::fmt::format::Writer;
 
 const USAGE: &str = "samyama-sim: seeded simulation of whole clusters
 
@@ -17,6 +19,7 @@ const USAGE: &str = "samyama-sim: seeded simulation of whole clusters
   --hours H      run for H hours of wall-clock time instead
   --seed S       run one seed, and print its statistics
   --trace FILE   with --seed: write everything that happened to FILE
+  --log          with --seed: write the log output of the nodes to stderr
   --threads T    number of parallel runs (one per core)
   --replay K     run every Kth seed twice and compare the traces (20); 0: none
 
@@ -45,6 +48,7 @@ fn parse() -> Result<Arguments, String> {
             "--first" => arguments.first = number(value()?)?,
             "--seed" => arguments.seed = Some(number(value()?)?),
             "--trace" => arguments.trace = Some(value()?),
+            "--log" => log_in_virtual_time(),
             "--threads" => arguments.threads = number(value()?)?.max(1) as usize,
             "--replay" => arguments.replay = number(value()?)?,
             "--hours" => {
@@ -56,6 +60,11 @@ fn parse() -> Result<Arguments, String> {
         }
     }
     Ok(arguments)
+}
+
+fn log_in_virtual_time() {
+    let timer: fn(&mut Writer<'_>) -> std::fmt::Result = |out| write!(out, "{Timestamp}");
+    _ = tracing_subscriber::fmt().with_timer(timer).with_ansi(false).with_writer(io::stderr).try_init();
 }
 
 fn main() -> ExitCode {

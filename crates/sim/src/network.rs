@@ -11,8 +11,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::log::Vote;
 use samyama_raft::messages::{Request, Response};
@@ -23,7 +21,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::invariants::Event;
 use crate::oracle::Oracle;
 use crate::platform::process::SimProcess;
-use crate::platform::runtime::{now, sleep, sleep_until};
+use crate::platform::time::{self, now, sleep, sleep_until};
 use crate::setup::{Defect, LinkQuality, Setup};
 use crate::world::World;
 
@@ -331,9 +329,7 @@ fn requested_vote(request: &Bytes) -> Option<Vote> {
 fn accepts_vote(response: &Bytes) -> bool {
     matches!(
         Response::decode(response.clone()),
-        Ok(Response::Vote { granted: true, .. }
-            | Response::AppendSuccess { .. }
-            | Response::AppendPartial(_))
+        Ok(Response::Vote { granted: true, .. } | Response::AppendSuccess { .. })
     )
 }
 
@@ -381,7 +377,7 @@ impl Transport for SimTransport {
         let (reply, response) = oneshot::channel();
         self.network.send(&self.process, to, channel, request, reply);
         Box::pin(async move {
-            match SimRuntime::timeout(ttl, response).await {
+            match time::timeout(ttl, response).await {
                 Ok(Ok(response)) => response,
                 Ok(Err(_)) => Err(CallError::Broken("the connection ended".into())),
                 Err(_) => Err(CallError::Timeout),

@@ -14,7 +14,7 @@ use samyama_replica::writer::{HeldTransaction, JobKind};
 
 use crate::cluster::Running;
 use crate::history::ClientOutcome;
-use crate::platform::runtime::sleep;
+use crate::platform::time::sleep;
 
 pub const READ_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -9,13 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::{SimInstant, SimJoinHandle, SimRuntime};
 use parking_lot::Mutex;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
 
+use tokio::sync::oneshot;
+
 use crate::panics;
+use crate::platform::executor;
 
 /// Makes the random numbers of the world differ from those of the runtime, which has the same seed.
 const SEED_SALT: u64 = 0x5EED_0F5A_3A9A_0001;
@@ -82,13 +83,15 @@ impl World {
     }
 
     /// Spawns a task that belongs to no node. A panic in it is a violation.
-    pub fn spawn(self: &Arc<Self>, work: impl Future<Output = ()> + Send + 'static) -> SimJoinHandle<()> {
-        let world = Arc::clone(self);
-        SimRuntime::spawn(async move {
+    pub fn spawn(self: &Arc<Self>, work: impl Future<Output = ()> + Send + 'static) -> oneshot::Receiver<()> {
+        let (world, (done, finished)) = (Arc::clone(self), oneshot::channel());
+        executor::spawn(Box::pin(async move {
             if let Err(payload) = AssertUnwindSafe(work).catch_unwind().await {
                 world.report_violation(format!("the simulator panicked: {}", panics::describe(&*payload)));
             }
-        })
+            _ = done.send(());
+        }));
+        finished
     }
 
     /// Adds a line to the trace. `line` is called only if the run is traced.
@@ -136,7 +139,7 @@ pub struct Timestamp;
 
 impl std::fmt::Display for Timestamp {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let elapsed = SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default();
+        let elapsed = executor::elapsed();
         write!(f, "{:>4}.{:06}", elapsed.as_secs(), elapsed.subsec_micros())
     }
 }

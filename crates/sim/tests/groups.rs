@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{join, join_all};
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use samyama_raft::{Change, GroupId, Member, MemberId};
 use samyama_sim::cluster::{Cluster, CrashKind, Running, wait_until};
 use samyama_sim::faults::inject;
-use samyama_sim::platform::runtime::{Simulated, now, sleep};
+use samyama_sim::platform::runtime::Simulated;
+use samyama_sim::platform::time::{self, now, sleep};
 use samyama_sim::run::{begin, heal_and_verify, run_scenario};
 use samyama_sim::setup::{Fault, Setup};
 
@@ -88,7 +87,7 @@ where
     loop {
         let (id, work) = (leader(cluster, group).await, work.clone());
         let request = cluster.client_call(id, 0.0, move |running| work(member(&running, group)));
-        let error = match SimRuntime::timeout(Duration::from_secs(3), request).await {
+        let error = match time::timeout(Duration::from_secs(3), request).await {
             Ok(Ok(Ok(done))) => return done,
             Ok(Ok(Err(error))) => Some(error),
             _ => None,

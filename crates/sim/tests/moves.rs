@@ -7,7 +7,7 @@ use std::time::Duration;
 use samyama_raft::replicas::ReplicaStatus;
 use samyama_raft::{Change, GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, CrashKind, wait_until};
-use samyama_sim::platform::runtime::{now, sleep};
+use samyama_sim::platform::time::{now, sleep};
 use samyama_sim::run::moves::{
     LARGE_BYTES, begin, heal_and_verify, operator, serving_member, wait_converged, write, write_bytes,
 };

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use samyama_raft::MemberId;
 use samyama_sim::clients::Workload;
-use samyama_sim::cluster::{Cluster, CrashKind, wait_until};
-use samyama_sim::platform::runtime::{now, sleep};
+use samyama_sim::cluster::{Cluster, CrashKind, ready_leadership, wait_until};
+use samyama_sim::platform::time::{self, now, sleep};
 use samyama_sim::run::{begin, heal_and_verify, run_scenario};
 use samyama_sim::setup::Setup;
 use samyama_sim::world::World;
@@ -63,9 +63,8 @@ fn except(ids: &[MemberId], excluded: &[MemberId]) -> Vec<MemberId> {
 
 /// Lets a minority try to write. It cannot commit the write, which is left in its logs.
 async fn write_on_minority(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Duration) {
-    use openraft_rt::AsyncRuntime;
     let writing = workload.write_to_any(nodes);
-    if openraft_rt_sim::SimRuntime::timeout(timeout, writing).await.is_ok() {
+    if time::timeout(timeout, writing).await.is_ok() {
         workload.cluster.world.report_violation(format!("{nodes:?}, a minority, acknowledged a write"));
     }
 }
@@ -85,8 +84,7 @@ fn a_leader_that_sees_only_the_bridge_steps_down() {
         // Four nodes are up, and three of them can reach each other. They are a majority of five.
         let reachable = [bridge, rest[1], rest[2]];
         let served = || workload.write_to_any(&reachable);
-        use openraft_rt::AsyncRuntime;
-        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, served()).await.is_err() {
+        if time::timeout(TIMEOUT, served()).await.is_err() {
             cluster.world.report_violation(format!("{reachable:?} accepted no write in {TIMEOUT:?}"));
         }
     });
@@ -217,9 +215,8 @@ fn the_cluster_recovers_from_a_failed_leadership_transfer() {
             })
         });
         let _ = transfer.await;
-        use openraft_rt::AsyncRuntime;
         let reachable = except(&ids, &[lost]);
-        if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_to_any(&reachable)).await.is_err() {
+        if time::timeout(TIMEOUT, workload.write_to_any(&reachable)).await.is_err() {
             cluster
                 .world
                 .report_violation(format!("no write in {TIMEOUT:?} after a transfer to an unreachable node"));
@@ -273,4 +270,25 @@ fn an_isolated_leader_responds_in_bounded_time() {
             workload.write_to_any(&ids).await;
         }
     });
+}
+
+/// An initial member campaigns when it first starts, without a pre-vote.
+#[test]
+fn a_late_initial_member_does_not_depose_the_leader() {
+    for (seed, late) in SEEDS.zip([1, 2, 3].into_iter().cycle()) {
+        let report = run_scenario(seed, false, move |world: Arc<World>| async move {
+            let cluster = Cluster::new(world, Setup::fixed(3));
+            let early = except(&cluster.ids(), &[late]);
+            early.iter().for_each(|id| cluster.start(*id));
+            let Some(first) = leader(&cluster, &early).await else { return };
+            let leadership = || cluster.running(first).and_then(|running| ready_leadership(&running));
+            let before = leadership();
+            cluster.start(late);
+            sleep(Duration::from_secs(2)).await;
+            if leadership() != before {
+                cluster.world.report_violation(format!("node {late} ended the leadership {before:?}"));
+            }
+        });
+        assert!(report.violations.is_empty(), "seed {seed}: {:#?}", report.violations);
+    }
 }

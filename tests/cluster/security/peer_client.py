@@ -37,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 16
+PROTOCOL_WITH_PROOF = 17
 CHALLENGE = 3
 #: The minimum number of connections that send random bytes to each node.
 NOISY_CONNECTIONS_MIN = 50
@@ -68,12 +68,11 @@ def log_id(term: int, node: int, index: int) -> bytes:
     return struct.pack("<BQQQ", 1, term, node, index)
 
 
-def vote(term: int, node: int, *, is_pre_vote: bool = False, is_transfer: bool = True) -> bytes:
+def vote(term: int, node: int, *, is_pre_vote: bool = False) -> bytes:
     """A vote request that claims the longest log."""
     last = log_id(min(term, 2**62), node, 2**62)
-    return (
-        struct.pack("<BQQB", 3 if is_pre_vote else 2, term, node, 0) + last + bytes([is_transfer])
-    )
+    transfer = b"\x01" if is_pre_vote else struct.pack("<BQQ", 1, 1, 1)
+    return struct.pack("<BQQB", 3 if is_pre_vote else 2, term, node, 0) + last + transfer
 
 
 def append(term: int, node: int) -> bytes:

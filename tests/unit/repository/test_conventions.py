@@ -161,16 +161,6 @@ def test_packages_of_the_console_come_from_the_public_registry() -> None:
     assert not unchecked, f"packages without a checksum: {unchecked}"
 
 
-#: Crates that are declared although no source names them.
-VERSION_PINS = {
-    (
-        "raft",
-        "openraft-macros",
-    ): "openraft would accept a later pre-release, which may be incompatible",
-    ("raft", "openraft-rt"): "as openraft-macros",
-}
-
-
 def test_every_dependency_is_used() -> None:
     import tomllib
 
@@ -190,9 +180,7 @@ def test_every_dependency_is_used() -> None:
                 word = re.compile(rf"\b{name.replace('-', '_?')}\b")
                 if not any(word.search(text) for text in contents):
                     unused.add((manifest.parent.name, name))
-    assert unused == VERSION_PINS.keys(), (
-        f"declared but not used, or the reverse: {unused ^ VERSION_PINS.keys()}"
-    )
+    assert not unused, "declared but not used"
     workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
     assert not workspace.keys() - declared, "dependencies of the workspace that no crate declares"
 

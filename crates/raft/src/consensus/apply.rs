@@ -32,7 +32,6 @@ use crate::log::LogId;
 use crate::membership::ClusterMembership;
 use crate::runtime::{offloaded, pooled};
 use crate::startup::StartupProgress;
-use crate::types::MemberRecord;
 use crate::{Applied, CatchUpStage, CommittedEntry, Decode, LogIndex, SnapshotSource, StateMachine};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
@@ -136,7 +135,7 @@ pub(crate) struct Machine<T: Runtime> {
     runtime: PhantomData<T>,
 }
 
-type Meta = SnapshotMeta<LeaderId, u64, MemberRecord>;
+type Meta = SnapshotMeta<LeaderId, Membership>;
 
 impl<T: Runtime> Machine<T> {
     /// Creates the state machine. `inner` has the state of the newest snapshot on disk, if there is one
@@ -390,7 +389,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
 
     async fn get_current_snapshot(
         &mut self,
-    ) -> Result<Option<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>>, io::Error> {
+    ) -> Result<Option<Snapshot<LeaderId, Membership, SnapshotData>>, io::Error> {
         Ok(self.current.0.lock().clone().map(|(meta, snapshot)| Snapshot { meta, snapshot }))
     }
 }
@@ -426,9 +425,7 @@ pub(crate) struct SnapshotBuilder<T: Runtime> {
 impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for SnapshotBuilder<T> {
     type SnapshotData = SnapshotData;
 
-    async fn build_snapshot(
-        &mut self,
-    ) -> Result<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>, io::Error> {
+    async fn build_snapshot(&mut self) -> Result<Snapshot<LeaderId, Membership, SnapshotData>, io::Error> {
         let source = self.source.take().ok_or_else(|| io::Error::other("the database was closed"))?;
         let built = self.write(&source).await;
         // This frees everything that concurrent writes have replaced.
@@ -441,7 +438,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
     async fn write(
         &self,
         source: &Arc<dyn SnapshotSource>,
-    ) -> io::Result<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>> {
+    ) -> io::Result<Snapshot<LeaderId, Membership, SnapshotData>> {
         let meta = self.meta.clone();
         let Some(store) = self.snapshots.clone() else {
             // Without a disk there is no file to write. An empty snapshot still allows openraft to purge the

@@ -6,7 +6,7 @@ use crate::NodeConfig;
 
 pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
     let interval_ms = config.heartbeat_interval_ms;
-    // The pause, an interval and a tick of openraft must together be shorter than the election timeout.
+    // The pause and an interval must together be well below the election timeout.
     let pause_ms_max = config.election_timeout_ms_min.saturating_sub(interval_ms + interval_ms / 2);
     Config {
         cluster_name: "samyama".into(),
@@ -27,12 +27,11 @@ pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
         install_snapshot_timeout: 60_000,
         // A node that was partitioned must not depose the leader when it returns.
         enable_pre_vote: Some(true),
-        // A restarted leader would continue in its old term with an older applied state. The fence would
-        // accept writes from a writer that opens in that state.
+        // A restarted leader would campaign without a pre-vote, and depose its successor.
         enable_leader_restore: Some(false),
         quorum_loss_probe_interval: None,
         // Retry delays for an unresponsive follower.
-        backoff: "20ms 40ms 80ms ...300ms".into(),
+        backoff: Some("20ms 40ms 80ms ...300ms".into()),
         ..Config::default()
     }
     .validate()

@@ -15,8 +15,8 @@ use futures_util::{Stream, StreamExt};
 use openraft::error::{NetworkError, RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use openraft::storage::Snapshot;
 use openraft::{AnyError, AsyncRuntime, OptionalSend, RPCTypes};
@@ -55,6 +55,8 @@ impl Drop for ProgressGuard<'_> {
 pub(crate) struct Network<T> {
     pub(crate) me: MemberId,
     pub(crate) group: GroupId,
+    /// Whether no initial member has a higher id.
+    pub(crate) may_win_first_term: bool,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) snapshot_chunk_bytes: usize,
     pub(crate) history: Option<Arc<dyn HistoryFiles>>,
@@ -78,9 +80,8 @@ pub(crate) struct Peer<T> {
     channel: Channel,
 }
 
-/// A vote that is lower than any other, so that openraft learns nothing from it.
-const NO_VOTE: crate::log::Vote =
-    crate::log::Vote { leader: crate::Leadership { term: 0, node: 0 }, committed: false };
+/// How often the first candidate of a group asks a member that has not opened it yet.
+const FIRST_VOTE_INTERVAL: Duration = Duration::from_millis(3);
 
 /// The timeout for appending entries, in heartbeat intervals.
 const APPEND_HEARTBEATS: u32 = 4;
@@ -165,7 +166,7 @@ impl<T: Runtime> Peer<T> {
         ttl: Duration,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         if !self.network.health.may_vote_with(self.to) {
-            return Ok(VoteResponse::new(to_openraft_vote::<T>(NO_VOTE), None, false));
+            return Ok(no_vote::<T>());
         }
         match self.rpc(Channel::Heartbeat, request, RPCTypes::Vote, ttl).await? {
             Response::Vote { vote, granted, last } => Ok(VoteResponse {
@@ -177,10 +178,29 @@ impl<T: Runtime> Peer<T> {
         }
     }
 
+    /// Every initial member campaigns in term 1 when it opens the group, without a pre-vote. Only the highest id
+    /// may win that term, because its vote would depose any other leader of it.
+    async fn request_first_vote(
+        &self,
+        request: Request,
+        ttl: Duration,
+    ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
+        if !self.network.may_win_first_term {
+            return Ok(no_vote::<T>());
+        }
+        let deadline = T::now() + ttl;
+        loop {
+            match self.request_vote(request.clone(), ttl).await {
+                Err(_) if T::now() < deadline => T::Rt::sleep(FIRST_VOTE_INTERVAL).await,
+                response => return response,
+            }
+        }
+    }
+
     async fn send_snapshot(
         &self,
         sender: crate::log::Vote,
-        snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
+        snapshot: Snapshot<LeaderId, Membership, SnapshotData>,
         ttl: Duration,
     ) -> Result<crate::log::Vote, CallError> {
         let _progress = ProgressGuard(&self.network.sending, self.to);
@@ -216,7 +236,7 @@ impl<T: Runtime> Peer<T> {
     async fn send_chunks(
         &self,
         sender: crate::log::Vote,
-        snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
+        snapshot: Snapshot<LeaderId, Membership, SnapshotData>,
         ttl: Duration,
     ) -> Result<crate::log::Vote, CallError> {
         let Some(file) = snapshot.snapshot.file else {
@@ -262,15 +282,16 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         &mut self,
         rpc: AppendEntriesRequest<Cfg<T>>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Cfg<T>>, RPCError<Cfg<T>>> {
+    ) -> AppendOutcome<T> {
         // openraft allows one heartbeat interval. A follower that is a little slower than that would get
-        // every request repeatedly, which makes it slower still.
-        let ttl = option.hard_ttl() * APPEND_HEARTBEATS;
+        // every request repeatedly, which makes it slower still. A lost heartbeat must not delay the next one.
+        let ttl = option.hard_ttl() * if self.channel == Channel::Heartbeat { 1 } else { APPEND_HEARTBEATS };
         // Requests without entries are heartbeats. They must never wait behind entries, even if openraft
         // sends them with the client for entries.
         let channel = if rpc.entries.is_empty() { Channel::Heartbeat } else { self.channel };
+        let (previous, accepted) = (rpc.prev_log_id, rpc.last_log_id());
         let last = rpc.entries.last().map(|entry| entry.log_id.index());
-        let next = rpc.prev_log_id.map_or(0, |id| id.index() + 1);
+        let next = previous.map_or(0, |id| id.index() + 1);
         if last.is_some() {
             failpoints::hit(Failpoint::Replication);
         } else if self.channel != Channel::Heartbeat
@@ -289,7 +310,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         let sent_at = lease.begin_request(vote.leader);
         let request = Request::Append {
             vote,
-            previous: rpc.prev_log_id.as_ref().map(log_id::<T>),
+            previous: previous.as_ref().map(log_id::<T>),
             committed,
             entries: rpc.entries.into_iter().map(log_entry::<T>).collect(),
             requests_promise: sent_at.is_some(),
@@ -303,15 +324,12 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
                 if let Some(last) = last {
                     self.network.traces.record_follower(self.to, last);
                 }
-                Ok(AppendEntriesResponse::Success)
+                Ok(Ok(accepted))
             }
-            Response::AppendPartial(last) => {
-                Ok(AppendEntriesResponse::PartialSuccess(last.map(to_openraft_log_id::<T>)))
+            Response::AppendConflict if let Some(log_id) = previous => {
+                Ok(Err(AppendError::Conflict { log_id, hint: None }))
             }
-            Response::AppendConflict => Ok(AppendEntriesResponse::Conflict),
-            Response::AppendHigherVote(vote) => {
-                Ok(AppendEntriesResponse::HigherVote(to_openraft_vote::<T>(vote)))
-            }
+            Response::AppendHigherVote(vote) => Ok(Err(AppendError::HigherVote(to_openraft_vote::<T>(vote)))),
             _ => Err(self.unexpected(RPCTypes::AppendEntries, ttl)),
         }
     }
@@ -333,8 +351,12 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         option: RPCOption,
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         let last = rpc.last_log_id.as_ref().map(log_id::<T>);
-        let request = Request::Vote { vote: vote::<T>(&rpc.vote), last, transfer: rpc.leadership_transfer };
-        self.request_vote(request, option.hard_ttl()).await
+        let transfer = rpc.leadership_transfer_from.map(|from| leadership(&from.leader_id));
+        let request = Request::Vote { vote: vote::<T>(&rpc.vote), last, transfer };
+        match rpc.vote.leader_id.term {
+            1 => self.request_first_vote(request, option.hard_ttl()).await,
+            _ => self.request_vote(request, option.hard_ttl()).await,
+        }
     }
 
     async fn pre_vote(
@@ -344,18 +366,17 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
     ) -> Result<VoteResponse<Cfg<T>>, RPCError<Cfg<T>>> {
         if !self.network.timer.has_expired(T::now()) {
             // openraft asks again after an election timeout, unless it hears from a leader.
-            return Ok(VoteResponse::new(to_openraft_vote::<T>(NO_VOTE), None, false));
+            return Ok(no_vote::<T>());
         }
         let last = rpc.last_log_id.as_ref().map(log_id::<T>);
-        let request =
-            Request::PreVote { vote: vote::<T>(&rpc.vote), last, transfer: rpc.leadership_transfer };
+        let request = Request::PreVote { vote: vote::<T>(&rpc.vote), last, transfer: false };
         self.request_vote(request, option.hard_ttl()).await
     }
 
     async fn full_snapshot(
         &mut self,
         sender: OVote<T>,
-        snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
+        snapshot: Snapshot<LeaderId, Membership, SnapshotData>,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<Cfg<T>>, StreamingError<Cfg<T>>> {
@@ -405,6 +426,11 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
             _ => Err(self.unexpected(RPCTypes::TransferLeader, ttl)),
         }
     }
+}
+
+/// A rejection with a vote that is lower than any other, so that openraft learns nothing from it.
+fn no_vote<T: Runtime>() -> VoteResponse<Cfg<T>> {
+    VoteResponse::new(openraft::Vote::new(0, 0), None, false)
 }
 
 /// Wraps an error for which openraft has no type.

@@ -17,10 +17,10 @@ use futures_util::{Stream, StreamExt};
 use openraft::AsyncRuntime;
 use openraft::error::RPCError;
 use openraft::network::{RPCOption, RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 
 use super::network::Peer;
-use super::types::{Cfg, OLogId, Runtime};
+use super::types::{Cfg, Runtime};
 
 /// A commit notice is delayed for two append round trips, clamped between this value and the heartbeat
 /// interval, in case a request replaces it. Busy nodes reply slowly, and so get few notices. Followers apply
@@ -28,9 +28,9 @@ use super::types::{Cfg, OLogId, Runtime};
 const NOTICE_DELAY_MIN: Duration = Duration::from_millis(2);
 
 type Append<T> = AppendEntriesRequest<Cfg<T>>;
-pub(super) type AppendOutcome<T> = Result<StreamAppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
+pub(super) type AppendOutcome<T> = Result<AppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
 
-/// Sends the requests and yields their outcomes. Ends after the first request that the follower has not fully
+/// Sends the requests and yields their outcomes. Ends after the first request that the follower has not
 /// accepted.
 pub(super) fn replicate<T: Runtime>(
     peer: &mut Peer<T>,
@@ -41,35 +41,24 @@ pub(super) fn replicate<T: Runtime>(
         let (peer, mut requests, option, mut delay) = state?;
         let mut request = requests.next().await?;
         loop {
-            let last = last_log_id(&request);
             let sent = match request.entries.is_empty() {
                 true => send_notice(peer, request, &mut requests, &option, delay).await,
                 false => {
                     let started = T::now();
-                    let outcome = send(peer, request, &option).await;
+                    let outcome = peer.append_entries(request, option.clone()).await;
                     delay = (2 * (T::now() - started)).min(option.hard_ttl()).max(NOTICE_DELAY_MIN);
                     Either::Left(outcome)
                 }
             };
             match sent {
                 Either::Left(outcome) => {
-                    let should_continue = matches!(&outcome, Ok(Ok(matched)) if *matched == last);
+                    let should_continue = matches!(outcome, Ok(Ok(_)));
                     return Some((outcome, should_continue.then_some((peer, requests, option, delay))));
                 }
                 Either::Right(next) => request = next,
             }
         }
     })
-}
-
-/// Returns the id of the last entry that a follower has after it has accepted the request.
-fn last_log_id<T: Runtime>(request: &Append<T>) -> Option<OLogId<T>> {
-    request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
-}
-
-async fn send<T: Runtime>(peer: &mut Peer<T>, request: Append<T>, option: &RPCOption) -> AppendOutcome<T> {
-    let (previous, last) = (request.prev_log_id, last_log_id(&request));
-    Ok(peer.append_entries(request, option.clone()).await?.into_stream_result(previous, last))
 }
 
 /// Returns the outcome of a request without entries, or the request that has replaced it. A heartbeat is the
@@ -84,7 +73,7 @@ async fn send_notice<T: Runtime>(
     if let Ok(Some(next)) = T::Rt::timeout(delay, requests.next()).await {
         return Either::Right(next);
     }
-    match select(pin!(send(peer, notice, option)), requests.next()).await {
+    match select(pin!(peer.append_entries(notice, option.clone())), requests.next()).await {
         Either::Left((outcome, _)) => Either::Left(outcome),
         Either::Right((Some(next), _)) => Either::Right(next),
         Either::Right((None, sending)) => Either::Left(sending.await),

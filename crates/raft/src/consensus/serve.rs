@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest,
+    AppendEntriesRequest, AppendError, TransferLeaderError, TransferLeaderRequest, VoteRequest,
 };
 use openraft::storage::Snapshot;
 use openraft::{AsyncRuntime, ReadPolicy};
@@ -25,7 +25,7 @@ use crate::lease::Leases;
 use crate::log::{EntryKind, Log, LogEntry, Vote};
 use crate::messages::{Request, Response, SnapshotChunk};
 use crate::runtime::offloaded;
-use crate::{Decode, FreesSpace, HistoryFiles};
+use crate::{Decode, FreesSpace, HistoryFiles, Leadership};
 
 /// How long the leader waits between polls of a snapshot installation. It is far below the time limit of a
 /// request, because a large snapshot takes minutes to install.
@@ -117,22 +117,19 @@ impl<T: Runtime> Server<T> {
                 let before = promises.begin_request();
                 let response = self.raft.append_entries(request).await.map_err(|error| error.to_string())?;
                 Ok(match response {
-                    AppendEntriesResponse::Success if requests_promise => {
+                    Ok(_) if requests_promise => {
                         let promised = promises.grant::<T>(vote.leader, before);
                         Response::AppendSuccess { promise_ms: promised.as_millis() as u32 }
                     }
-                    AppendEntriesResponse::Success => Response::AppendSuccess { promise_ms: 0 },
-                    AppendEntriesResponse::PartialSuccess(last) => {
-                        Response::AppendPartial(last.as_ref().map(log_id::<T>))
-                    }
-                    AppendEntriesResponse::Conflict => Response::AppendConflict,
-                    AppendEntriesResponse::HigherVote(higher) => {
+                    Ok(_) => Response::AppendSuccess { promise_ms: 0 },
+                    Err(AppendError::Conflict { .. }) => Response::AppendConflict,
+                    Err(AppendError::HigherVote(higher)) => {
                         Response::AppendHigherVote(from_openraft_vote::<T>(&higher))
                     }
                 })
             }
             Request::Vote { vote, last, transfer } => self.handle_vote(vote, last, transfer, false).await,
-            Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
+            Request::PreVote { vote, last, .. } => self.handle_vote(vote, last, None, true).await,
             Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(transfer_rejection),
             Request::HistoryChunk(chunk) => {
@@ -180,12 +177,13 @@ impl<T: Runtime> Server<T> {
         &self,
         candidate: Vote,
         last: Option<crate::log::LogId>,
-        transfer: bool,
+        transfer: Option<Leadership>,
         is_pre_vote: bool,
     ) -> Result<Response, String> {
         let mut request =
             VoteRequest::new(to_openraft_vote::<T>(candidate), last.map(to_openraft_log_id::<T>));
-        request.leadership_transfer = transfer;
+        request.leadership_transfer_from =
+            transfer.map(|leader| to_openraft_vote::<T>(Vote { leader, committed: true }));
         let response =
             if is_pre_vote { self.raft.pre_vote(request).await } else { self.raft.vote(request).await };
         let response = response.map_err(|error| error.to_string())?;

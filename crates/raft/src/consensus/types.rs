@@ -40,7 +40,9 @@ impl<T: Runtime> RaftTypeConfig for Cfg<T> {
     type Term = u64;
     type LeaderId = openraft::impls::leader_id_adv::LeaderId<u64, u64>;
     type Vote = openraft::Vote<Self::LeaderId>;
-    type Payload = EntryPayload<Proposal, u64, MemberRecord>;
+    type Membership = Membership;
+    type MembershipEdit = openraft::ChangeMembers<MemberId, MemberRecord>;
+    type Payload = EntryPayload<Proposal, Membership>;
     type Entry = openraft::Entry<Self::LeaderId, Self::Payload>;
     type AsyncRuntime = T::Rt;
     type Responder<X>
@@ -54,6 +56,7 @@ impl<T: Runtime> RaftTypeConfig for Cfg<T> {
     type ErrorSource = openraft::impls::BoxedErrorSource;
 }
 
+pub(crate) type Membership = openraft::Membership<MemberId, MemberRecord>;
 pub(crate) type Raft<T> = openraft::Raft<Cfg<T>, super::apply::Machine<T>>;
 pub(crate) type OLogId<T> = openraft::alias::LogIdOf<Cfg<T>>;
 pub(crate) type OVote<T> = openraft::alias::VoteOf<Cfg<T>>;

@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn only_members_and_possible_members_are_admitted() {
-        let vote_request = |last| Request::Vote { vote: vote(3, 4), last, transfer: false };
+        let vote_request = |last| Request::Vote { vote: vote(3, 4), last, transfer: None };
         let chunk =
             SnapshotChunk { vote: vote(3, 4), name: String::new(), offset: 0, total: 0, data: Bytes::new() };
         let requests = [
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn a_vote_must_belong_to_the_sender_and_have_a_plausible_term() {
-        let vote_request = |vote, last| Request::Vote { vote, last, transfer: true };
+        let vote_request = |vote, last| Request::Vote { vote, last, transfer: None };
         let far = 7 + TERMS_AHEAD_MAX;
         for (request, reason) in [
             (vote_request(vote(far, 2), Some(id(9, 1))), ""),

@@ -1,8 +1,8 @@
 //! Leadership transfer.
 //!
-//! Once openraft starts a transfer, the leader stops accepting writes and sending heartbeats, and this cannot
-//! be undone. If the target cannot take over, the cluster must wait for an election. So a transfer starts
-//! only when the target has responded recently and is nearly caught up. Until then, this node remains leader.
+//! Once openraft starts a transfer, the leader stops accepting writes and sending heartbeats. If the target
+//! cannot take over, the group is unavailable for an election timeout. So a transfer starts only when the
+//! target has responded recently and is nearly caught up. Until then, this node remains leader.
 //!
 //! This node may lose its leadership in the meantime and win the next election. It then transfers again,
 //! because the caller wants another node to lead.

@@ -132,7 +132,7 @@ impl<T: Runtime> Member<T> {
             false => BTreeMap::new(),
         };
         let (fingerprints, is_intact) = (machine.fingerprints(), machine.is_intact());
-        let watched = Watched::default();
+        let watched = Watched { may_campaign: settings.enable_elect.into(), ..Watched::default() };
         let traces = Arc::new(EntryTraces::new(T::now));
         let mut machine = Machine::<T>::open(
             machine,
@@ -160,6 +160,7 @@ impl<T: Runtime> Member<T> {
         let network = Network::<T> {
             me: config.node_id,
             group,
+            may_win_first_term: initial_members.keys().all(|id| *id <= config.node_id),
             transport: Arc::clone(&environment.transport),
             snapshot_chunk_bytes: environment.snapshot_chunk_bytes,
             history: history.clone(),

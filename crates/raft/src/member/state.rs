@@ -201,6 +201,8 @@ pub(crate) struct Watched {
     pub(crate) pins: Mutex<Arc<()>>,
     /// Held while history files are sent to a member that has lost them.
     pub(crate) resending: Arc<tokio::sync::Mutex<()>>,
+    /// False for a replica that was removed, has diverged, or has not passed its tombstone.
+    pub(crate) may_campaign: AtomicBool,
     /// Whether shutdown was requested.
     pub(crate) is_stopping: AtomicBool,
     /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready`
@@ -236,6 +238,7 @@ impl Default for Watched {
             replay_cost: Arc::default(),
             pins: Mutex::default(),
             resending: Arc::default(),
+            may_campaign: AtomicBool::new(true),
             is_stopping: AtomicBool::new(false),
             can_read_locally: AtomicBool::new(false),
             elections_started: AtomicU64::new(0),

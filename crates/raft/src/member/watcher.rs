@@ -164,7 +164,10 @@ fn pause_heartbeats<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) {
     let overdue = time_since_quorum(inner, current).and_then(|elapsed| elapsed.checked_sub(timeout));
     let is_paused =
         overdue.is_some_and(|overdue| (overdue.as_millis() / pause.as_millis()).is_multiple_of(2));
-    inner.raft.runtime_config().heartbeat(!is_paused);
+    // Setting the switch wakes openraft's core.
+    if inner.raft.runtime_config().is_heartbeat_enabled() == is_paused {
+        inner.raft.runtime_config().heartbeat(!is_paused);
+    }
 }
 
 /// If this node leads and a quorum has acknowledged it, returns its leadership, the applied index, and
@@ -253,13 +256,13 @@ impl Watcher {
         }
         if inner.removed_by.is_some() && !self.has_passed_tombstone && !inner.is_behind_tombstone() {
             self.has_passed_tombstone = true;
-            inner.raft.runtime_config().elect(true);
+            inner.set_may_campaign(true);
         }
         if !self.is_removed
             && matches!(inner.cluster_membership.membership_state(), MembershipState::Removed(_))
         {
             self.is_removed = true;
-            inner.raft.runtime_config().elect(false);
+            inner.set_may_campaign(false);
         }
     }
 

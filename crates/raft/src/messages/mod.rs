@@ -50,12 +50,12 @@ pub enum Request {
         /// Whether the leader requests a promise not to vote, for its lease.
         requests_promise: bool,
     } = 1,
-    /// A candidate asks for a vote. `transfer` means that the leader has transferred leadership to the
-    /// candidate, so the voters do not wait until the leader's lease ends.
+    /// A candidate asks for a vote. `transfer` is the leadership that was transferred to the candidate. Its
+    /// followers do not wait until its lease ends.
     Vote {
         vote: Vote,
         last: Option<LogId>,
-        transfer: bool,
+        transfer: Option<Leadership>,
     } = 2,
     /// Like `Vote`, but only asks whether the vote would be granted. It changes nothing.
     PreVote {
@@ -128,8 +128,6 @@ pub enum Response {
     AppendSuccess {
         promise_ms: u32,
     } = 1,
-    /// The follower has stored the entries only up to this one.
-    AppendPartial(Option<LogId>) = 2,
     /// The follower's log does not contain the entry before the first one sent.
     AppendConflict = 3,
     AppendHigherVote(Vote) = 4,

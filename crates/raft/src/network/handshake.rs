@@ -32,7 +32,7 @@ use crate::version::{ClusterVersion, NodeVersion};
 use crate::{ClusterId, MemberId};
 
 /// The layout of the handshake. Everything after it depends on the cluster version ([`crate::version`]).
-pub const PEER_PROTOCOL_VERSION: u16 = 16;
+pub const PEER_PROTOCOL_VERSION: u16 = 17;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const ACCEPTED: u8 = 0;
 pub(super) const REJECTED: u8 = 1;

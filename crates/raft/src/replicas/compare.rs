@@ -117,7 +117,7 @@ impl<T: Runtime> ReplicaManager<T> {
         tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {reason}");
         if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its catalog and membership.
-            self.system.inner.raft.runtime_config().elect(false);
+            self.system.inner.set_may_campaign(false);
             self.system_divergence.get_or_init(|| reason.as_str().into());
         }
         self.quarantines.fetch_add(1, Ordering::Relaxed);

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use openraft_rt_sim::SimInstant;
 use samyama_replica::host::{Boxed, Host};
 
 use super::process::{self, SimProcess};
-use super::runtime::{now, sleep, sleep_until};
+use super::time::{now, sleep, sleep_until};
+use crate::platform::executor;
 
 /// 1 January 2026.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;
@@ -39,7 +39,7 @@ impl Host for SimHost {
     }
 
     fn now_ns(&self) -> i128 {
-        let elapsed = SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default();
+        let elapsed = executor::elapsed();
         EPOCH_NS + elapsed.as_nanos() as i128 - i128::from(self.process.node) * CLOCK_SKEW_NS
     }
 

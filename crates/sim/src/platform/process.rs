@@ -15,17 +15,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use futures_util::FutureExt;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::{SimJoinError, SimRuntime};
 use parking_lot::Mutex;
 use samyama_base::panics::Fatal;
 use samyama_raft::MemberId;
 
 use super::disk::Drive;
+use super::executor::{self, Work};
 use crate::panics;
 use crate::world::World;
-
-pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 thread_local! {
     static CURRENT: RefCell<Option<Arc<SimProcess>>> = const { RefCell::new(None) };
@@ -160,7 +157,7 @@ impl SimProcess {
             state.tasks.insert(id, Arc::clone(&slot));
             id
         };
-        drop(SimRuntime::spawn(ProcessTask { process: Arc::clone(self), slot, id, has_yielded: false }));
+        executor::spawn(Box::pin(ProcessTask { process: Arc::clone(self), slot, id, has_yielded: false }));
     }
 
     /// Terminates the process and drops all its tasks.
@@ -273,24 +270,33 @@ where
             if let Some(process) = &owner {
                 process.world.report_violation(format!("node {} panicked: {message}", process.node));
             }
-            SimJoinError::Panic(message)
+            JoinError::Panic(message)
         });
         drop(sender.send(outcome));
     };
     match process {
         Some(process) => process.spawn(Box::pin(work)),
-        None => drop(SimRuntime::spawn(work)),
+        None => executor::spawn(Box::pin(work)),
     }
     Join(receiver)
 }
 
+/// Why a task has no result.
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    #[error("the task panicked: {0}")]
+    Panic(String),
+    #[error("the process of the task has ended")]
+    Cancelled,
+}
+
 /// A future that returns the result of a task. If it is dropped, the task continues.
-pub struct Join<T>(tokio::sync::oneshot::Receiver<Result<T, SimJoinError>>);
+pub struct Join<T>(tokio::sync::oneshot::Receiver<Result<T, JoinError>>);
 
 impl<T> Future for Join<T> {
-    type Output = Result<T, SimJoinError>;
+    type Output = Result<T, JoinError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.0).poll(context).map(|received| received.unwrap_or(Err(SimJoinError::Cancelled)))
+        Pin::new(&mut self.0).poll(context).map(|received| received.unwrap_or(Err(JoinError::Cancelled)))
     }
 }

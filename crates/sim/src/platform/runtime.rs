@@ -1,50 +1,37 @@
-//! The runtime of simulated nodes. It is the simulated runtime of openraft, except that each task belongs to
-//! a process ([`crate::platform::process`]).
+//! The runtime of simulated nodes. Each task belongs to a process ([`crate::platform::process`]).
 
-use std::future::Future;
 use std::io;
-use std::sync::LazyLock;
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use openraft_rt::{AsyncRuntime, Instant as _, OptionalSend};
-use openraft_rt_sim::{Elapsed, SimInstant, SimJoinError, SimRuntime, SimSleep, SimTimeout};
+use openraft_rt::{AsyncRuntime, OptionalSend};
+use openraft_rt_tokio::{TokioMpsc, TokioMutex, TokioOneshot};
+use rand::rngs::SmallRng;
 use samyama_raft::Runtime;
 use samyama_raft::log::WriterLoop;
 
-use super::process::{self, Join};
-
-/// The `Instant` at which virtual time begins. Only differences between instants are used, so the value is
-/// arbitrary.
-static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
-
-pub fn now() -> Instant {
-    *BASE + SimInstant::now().elapsed_since_start()
-}
-
-pub async fn sleep(duration: Duration) {
-    SimRuntime::sleep(duration).await;
-}
-
-pub fn sleep_until(at: Instant) -> SimSleep {
-    SimRuntime::sleep(at.saturating_duration_since(now()))
-}
+use super::executor::{self, Executor};
+use super::process::{self, Join, JoinError};
+use super::time::{Elapsed, Sleep, Timeout, VirtualInstant, now, sleep, sleep_until, timeout};
+use super::watch::FifoWatch;
 
 /// The runtime for openraft.
 #[derive(Debug)]
-pub struct ProcessRuntime(SimRuntime);
+pub struct ProcessRuntime(Executor);
 
 impl AsyncRuntime for ProcessRuntime {
-    type JoinError = SimJoinError;
+    type JoinError = JoinError;
     type JoinHandle<T: OptionalSend + 'static> = Join<T>;
-    type Sleep = SimSleep;
-    type Instant = SimInstant;
+    type Sleep = Sleep;
+    type Instant = VirtualInstant;
     type TimeoutError = Elapsed;
-    type Timeout<R, T: Future<Output = R> + OptionalSend> = SimTimeout<T>;
-    type ThreadLocalRng = <SimRuntime as AsyncRuntime>::ThreadLocalRng;
-    type Mpsc = <SimRuntime as AsyncRuntime>::Mpsc;
-    type Watch = <SimRuntime as AsyncRuntime>::Watch;
-    type Oneshot = <SimRuntime as AsyncRuntime>::Oneshot;
-    type Mutex<T: OptionalSend + 'static> = <SimRuntime as AsyncRuntime>::Mutex<T>;
+    type Timeout<R, T: Future<Output = R> + OptionalSend> = Timeout<T>;
+    type ThreadLocalRng = SmallRng;
+    type Mpsc = TokioMpsc;
+    type Watch = FifoWatch;
+    type Oneshot = TokioOneshot;
+    type Mutex<T: OptionalSend + 'static> = TokioMutex<T>;
 
     fn spawn<T>(future: T) -> Join<T::Output>
     where
@@ -54,44 +41,55 @@ impl AsyncRuntime for ProcessRuntime {
         process::spawn(future)
     }
 
-    fn sleep(duration: Duration) -> SimSleep {
-        SimRuntime::sleep(duration)
+    fn sleep(duration: Duration) -> Sleep {
+        sleep(duration)
     }
 
-    fn sleep_until(deadline: SimInstant) -> SimSleep {
-        SimRuntime::sleep_until(deadline)
+    fn sleep_until(deadline: VirtualInstant) -> Sleep {
+        sleep_until(deadline.0)
     }
 
-    fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> SimTimeout<F> {
-        SimRuntime::timeout(duration, future)
+    fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
+        timeout(duration, future)
     }
 
-    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(deadline: SimInstant, future: F) -> SimTimeout<F> {
-        SimRuntime::timeout_at(deadline, future)
+    fn timeout_at<R, F: Future<Output = R> + OptionalSend>(
+        deadline: VirtualInstant,
+        future: F,
+    ) -> Timeout<F> {
+        timeout(deadline.0 - now(), future)
     }
 
-    fn is_panic(error: &SimJoinError) -> bool {
-        SimRuntime::is_panic(error)
+    fn is_panic(error: &JoinError) -> bool {
+        matches!(error, JoinError::Panic(_))
     }
 
-    fn thread_rng() -> Self::ThreadLocalRng {
-        SimRuntime::thread_rng()
+    fn thread_rng() -> SmallRng {
+        executor::fork_random()
     }
 
-    fn new(threads: usize) -> Self {
-        ProcessRuntime(SimRuntime::new(threads))
+    fn new(_threads: usize) -> Self {
+        ProcessRuntime(Executor::new(0, false))
     }
 
     fn block_on<F: Future<Output = T>, T>(&mut self, future: F) -> T {
-        self.0.block_on(future)
+        let mut future = pin!(future);
+        loop {
+            if let Poll::Ready(output) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+                return output;
+            }
+            assert!(self.0.step(Duration::MAX), "deadlock: no task is runnable, and no timer is set");
+        }
     }
 
+    /// Runs on the executor, because a thread would finish at a different time in each run.
     fn spawn_blocking<F, T>(work: F) -> impl Future<Output = Result<T, io::Error>> + Send
     where
         F: FnOnce() -> T + Send + 'static,
         T: Send + 'static,
     {
-        SimRuntime::spawn_blocking(work)
+        let task = process::spawn(async move { work() });
+        async { task.await.map_err(io::Error::other) }
     }
 }
 
@@ -109,11 +107,11 @@ impl Runtime for Simulated {
     fn lease_clock() -> Duration {
         let rate = process::current().map_or(1.0, |process| process.clock_rate);
         // No clock begins at zero.
-        Duration::from_secs(1_000) + (now() - *BASE).mul_f64(rate)
+        Duration::from_secs(1_000) + executor::elapsed().mul_f64(rate)
     }
 
     fn system_time() -> Duration {
-        now() - *BASE
+        executor::elapsed()
     }
 
     fn set_epochs(_: samyama_base::clock::Epochs) {}

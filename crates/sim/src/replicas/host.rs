@@ -16,7 +16,8 @@ use super::Moves;
 use super::checksum::Checksum;
 use crate::platform::disk::Drive;
 use crate::platform::process::SimProcess;
-use crate::platform::runtime::{Simulated, sleep};
+use crate::platform::runtime::Simulated;
+use crate::platform::time::sleep;
 
 /// How often the host polls for a new catalog version.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);

@@ -13,9 +13,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::select;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::{SimInstant, SimRuntime};
-use parking_lot::Mutex;
 use samyama_raft::MemberId;
 
 use crate::clients::{ACCOUNTS, BALANCE, Workload};
@@ -24,7 +21,8 @@ use crate::faults::inject_faults;
 use crate::history::History;
 use crate::panics;
 use crate::plans::Plans;
-use crate::platform::runtime::sleep;
+use crate::platform::executor::{Executor, elapsed};
+use crate::platform::time::{self, sleep};
 use crate::report::Report;
 use crate::setup::{Defect, Setup};
 use crate::world::World;
@@ -38,7 +36,7 @@ const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// After this many of these checks, the disks are checked too.
 const SAMPLE_DISKS_EVERY: u32 = 25;
-/// The interval of virtual time at which the runtime's trace is collected.
+/// The interval of virtual time at which the executor's trace is collected.
 const SLICE: Duration = Duration::from_millis(250);
 /// A run that takes more virtual time than this is reported as hanging.
 const RUN_TIMEOUT: Duration = Duration::from_secs(600);
@@ -77,26 +75,13 @@ where
 {
     let _capture = panics::PanicCapture::begin();
     let world = World::new(seed, is_traced);
-    let mut runtime = SimRuntime::with_seed(seed);
-    runtime.record_trace(is_traced);
-    let (mut trace, mut elapsed) = (Vec::new(), Duration::ZERO);
-    let is_finished = Arc::new(Mutex::new(false));
-    let (scenario, finished, spawner) =
-        (scenario(Arc::clone(&world)), Arc::clone(&is_finished), Arc::clone(&world));
+    let executor = Executor::new(seed, is_traced);
+    let (mut trace, mut finished) = (Vec::new(), world.spawn(scenario(Arc::clone(&world))));
     let outcome = std::panic::catch_unwind(AssertUnwindSafe(|| {
-        runtime.block_on(async move {
-            drop(spawner.spawn(async move {
-                scenario.await;
-                *finished.lock() = true;
-            }));
-        });
-        while !*is_finished.lock() && !world.has_violations() {
-            elapsed = runtime.block_on(async {
-                sleep(SLICE).await;
-                SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default()
-            });
-            collect_trace(&mut trace, &world, &runtime);
-            if elapsed > RUN_TIMEOUT {
+        while finished.try_recv().is_err() && !world.has_violations() {
+            executor.run_for(SLICE);
+            collect_trace(&mut trace, &world, &executor);
+            if elapsed() > RUN_TIMEOUT {
                 world.report_violation(format!("the run did not finish within {RUN_TIMEOUT:?}"));
             }
         }
@@ -106,21 +91,22 @@ where
     } else if let Some(message) = panics::unreported() {
         world.report_violation(format!("a node panicked and continued: {message}"));
     }
-    collect_trace(&mut trace, &world, &runtime);
-    let report = Report { seed, elapsed, counts: world.counts(), violations: world.violations(), trace };
+    collect_trace(&mut trace, &world, &executor);
+    let report =
+        Report { seed, elapsed: elapsed(), counts: world.counts(), violations: world.violations(), trace };
     // Panics during teardown are ignored.
-    drop(std::panic::catch_unwind(AssertUnwindSafe(|| runtime.block_on(async { world.tear_down() }))));
-    drop(std::panic::catch_unwind(AssertUnwindSafe(|| drop(runtime))));
+    drop(std::panic::catch_unwind(AssertUnwindSafe(|| world.tear_down())));
+    drop(std::panic::catch_unwind(AssertUnwindSafe(|| drop(executor))));
     report
 }
 
-/// Adds the new lines of the world and of the runtime to the trace.
-fn collect_trace(trace: &mut Vec<u8>, world: &World, runtime: &SimRuntime) {
+/// Adds the new lines of the world and of the executor to the trace.
+fn collect_trace(trace: &mut Vec<u8>, world: &World, executor: &Executor) {
     for line in world.take_trace() {
         trace.extend_from_slice(line.as_bytes());
         trace.push(b'\n');
     }
-    for line in runtime.take_trace() {
+    for line in executor.take_trace() {
         trace.extend_from_slice(b"rt ");
         trace.extend_from_slice(line.as_bytes());
         trace.push(b'\n');
@@ -135,7 +121,7 @@ async fn random_scenario(world: Arc<World>, setup: Setup) {
         .map(|client| world.spawn(Arc::clone(&workload).run_client(client)))
         .collect();
     let faults = inject_faults(Arc::clone(&cluster));
-    let _ = SimRuntime::timeout(cluster.setup.fault_duration, faults).await;
+    let _ = time::timeout(cluster.setup.fault_duration, faults).await;
     // The clients continue while the majority is healed.
     if !heal_majority(&cluster, &workload).await {
         return;
@@ -236,7 +222,7 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
         let (starting, writing) = (std::pin::pin!(starting), std::pin::pin!(workload.write_to_any(ids)));
         let _ = select(starting, writing).await;
     };
-    if SimRuntime::timeout(CONVERGENCE_TIMEOUT, serving).await.is_err() {
+    if time::timeout(CONVERGENCE_TIMEOUT, serving).await.is_err() {
         world.report_violation(format!("{label}, {ids:?}, accepts no write after {CONVERGENCE_TIMEOUT:?}"));
         return false;
     }

@@ -97,7 +97,7 @@ impl<T: Runtime> QuiescentMember for MemberState<T> {
             self.idle.is_idle.store(false, Ordering::SeqCst);
             *self.idle.woken_at.lock() = Some(T::now());
             self.timer.restart(T::now());
-            self.raft.runtime_config().tick(true);
+            self.update_timers();
             self.idle.woken.notify_one();
         }
     }
@@ -149,7 +149,7 @@ impl<T: Runtime> MemberState<T> {
     pub(crate) fn wake_for(&self, from: MemberId, request: &Request) -> Result<(), String> {
         let Some(idle_leadership) = self.idle_leadership() else { return Ok(()) };
         match request {
-            Request::Vote { transfer: false, .. } | Request::PreVote { transfer: false, .. } => {
+            Request::Vote { transfer: None, .. } | Request::PreVote { transfer: false, .. } => {
                 let leads = idle_leadership.node == self.id;
                 let is_alive = leads
                     || (idle_leadership.node != from
@@ -297,7 +297,21 @@ impl<T: Runtime> MemberState<T> {
     fn stop_timers(&self, idle_leadership: Leadership) {
         *self.idle.idle_leadership.lock() = Some(idle_leadership);
         self.idle.is_idle.store(true, Ordering::SeqCst);
-        self.raft.runtime_config().tick(false);
+        self.update_timers();
+    }
+
+    /// Allows or forbids automatic elections. They are also off while the member is idle.
+    pub(crate) fn set_may_campaign(&self, may_campaign: bool) {
+        self.watched.may_campaign.store(may_campaign, Ordering::SeqCst);
+        self.update_timers();
+    }
+
+    fn update_timers(&self) {
+        // The lock keeps a concurrent call from storing older values.
+        let idle_leadership = self.idle.idle_leadership.lock();
+        let (switches, is_awake) = (self.raft.runtime_config(), idle_leadership.is_none());
+        switches.tick(is_awake);
+        switches.elect(is_awake && self.watched.may_campaign.load(Ordering::SeqCst));
     }
 
     /// Stops this leader's timers, unless the write count has moved past `writes`.

@@ -28,7 +28,7 @@ use self::directory::{Directory, File, Inode};
 use self::image::BLOCK;
 use self::view::{CallOutcome, View};
 use super::process::SimProcess;
-use super::runtime::{now, sleep, sleep_until};
+use super::time::{now, sleep, sleep_until};
 use crate::world::World;
 
 /// The kinds of calls that can be made to fail.

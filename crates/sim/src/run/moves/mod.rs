@@ -17,14 +17,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{join_all, select};
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use samyama_raft::replicas::{DesiredGroup, ReplicaStatus};
 use samyama_raft::{GroupId, LogIndex, Member, MemberId};
 
 use crate::cluster::{Cluster, Running, wait_until};
 use crate::faults::inject_faults;
-use crate::platform::runtime::{Simulated, now, sleep};
+use crate::platform::runtime::Simulated;
+use crate::platform::time::{self, now, sleep};
 use crate::setup::Setup;
 use crate::world::World;
 
@@ -42,7 +41,7 @@ pub async fn random_scenario(world: Arc<World>, setup: Setup) {
     let clients = join_all((0..CLIENTS).map(|_| client(&cluster)));
     let (operating, faults) = (operator::operate(&cluster), inject_faults(Arc::clone(&cluster)));
     let all = futures_util::future::join3(clients, operating, faults);
-    drop(SimRuntime::timeout(3 * cluster.setup.fault_duration, all).await);
+    drop(time::timeout(3 * cluster.setup.fault_duration, all).await);
     heal_and_verify(&cluster).await;
 }
 
@@ -140,7 +139,7 @@ pub async fn write_bytes(cluster: &Cluster, group: GroupId, size_bytes: usize) -
     let writing = cluster.client_call(node, 0.0, move |running| async move {
         serving_member(&running, group)?.propose(payload).await.ok()
     });
-    let (index, _) = SimRuntime::timeout(CLIENT_TIMEOUT, writing).await.ok()?.ok()??;
+    let (index, _) = time::timeout(CLIENT_TIMEOUT, writing).await.ok()?.ok()??;
     world.count("writes acknowledged");
     let mut acknowledged = cluster.moves.acknowledged.lock();
     let highest = acknowledged.entry(group).or_default();
@@ -158,7 +157,7 @@ async fn read(cluster: &Cluster, group: GroupId) {
             false => member.read_index(CLIENT_TIMEOUT).await.ok(),
         }
     });
-    let Ok(Ok(Some(index))) = SimRuntime::timeout(2 * CLIENT_TIMEOUT, reading).await else { return };
+    let Ok(Ok(Some(index))) = time::timeout(2 * CLIENT_TIMEOUT, reading).await else { return };
     cluster.world.count("reads during rebalancing");
     if index < before {
         cluster.world.report_violation(format!(

@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimRuntime;
 use samyama_raft::{Change, GroupId, MemberId, RaftStatus};
 
 use crate::cluster::Cluster;
-use crate::platform::runtime::sleep;
+use crate::platform::time::{self, sleep};
 use crate::replicas::catalog::{Catalog, Database};
 
 const DATABASES_MAX: usize = 4;
@@ -89,7 +87,7 @@ async fn commit(cluster: &Cluster, edit: impl FnOnce(&mut Catalog, &RaftStatus))
                 let (index, _) = running.member.propose(Bytes::new()).await.ok()?;
                 Some((index, running.member.status()))
             });
-            if let Ok(Ok(Some(committed))) = SimRuntime::timeout(STEP_TIMEOUT, proposing).await {
+            if let Ok(Ok(Some(committed))) = time::timeout(STEP_TIMEOUT, proposing).await {
                 break committed;
             }
         }
@@ -137,7 +135,7 @@ async fn step(cluster: &Cluster, change: Change) -> bool {
             let request = cluster.client_call(leader, 0.0, |running| async move {
                 running.replicas?.change_cluster(change).await.ok()
             });
-            if let Ok(Ok(Some(()))) = SimRuntime::timeout(STEP_TIMEOUT, request).await {
+            if let Ok(Ok(Some(()))) = time::timeout(STEP_TIMEOUT, request).await {
                 return true;
             }
         }
