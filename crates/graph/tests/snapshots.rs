@@ -1,5 +1,6 @@
 //! Loads snapshots that are large enough for several sections and threads, or that break a rule.
 
+use samyama_base::allocator::balance_bytes;
 use samyama_graph::*;
 
 /// Returns a snapshot of several sections, which is loaded on several threads. The first relationship ends at `first_end`.
@@ -150,9 +151,7 @@ fn a_hub_is_loaded_with_frequent_memory_checks() {
     for id in 0..300_000 {
         builder.add_relationship(NodeId(id * 7 % NODES), NodeId(5_000 + id % 2), TypeId(0), &[]);
     }
-    let sections = builder.take_sections();
-    let (start, _) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
-    let (bytes, checks) = ([start, sections, SnapshotBuilder::end()].concat(), std::cell::Cell::new(0));
+    let (bytes, checks) = (finish(builder, 1), std::cell::Cell::new(0));
     let admit = |_| {
         checks.set(checks.get() + 1);
         Ok(u64::MAX)
@@ -168,19 +167,60 @@ fn a_hub_is_loaded_with_frequent_memory_checks() {
     assert!(checks.get() > 70, "{} checks", checks.get());
 }
 
+fn finish(mut builder: SnapshotBuilder, names: usize) -> Vec<u8> {
+    let sections = builder.take_sections();
+    let (start, _) = builder.start(&[(); 3].map(|()| (0..names).map(|name| name.to_string()).collect()));
+    [start, sections, SnapshotBuilder::end()].concat()
+}
+
 #[test]
-fn an_estimate_counts_a_repeated_string_once() {
-    for distinct in [100, 50_000] {
+fn an_estimate_is_close_to_the_memory_of_the_graph() {
+    const NODES: u64 = 50_000;
+    type Properties = fn(u64) -> Vec<(KeyId, Value)>;
+    let shapes: [(&str, Properties, u64); 5] = [
+        ("numbers", |id| (0..3).map(|key| (KeyId(key), Value::Integer(id as i64))).collect(), 0),
+        ("rare keys", |id| vec![(KeyId((id % 100) as _), Value::Integer(1))], 0),
+        ("unique strings", |id| vec![(KeyId(0), Value::from(format!("{id:0100}")))], 0),
+        ("repeated strings", |id| vec![(KeyId(0), Value::from(format!("{:0500}", id % 100)))], 0),
+        ("relationships", |_| Vec::new(), 5 * NODES),
+    ];
+    for (shape, properties, relationships) in shapes {
         let mut builder = SnapshotBuilder::default();
-        for id in 0..50_000 {
-            builder.add_node(&[LabelId(0)], &[(KeyId(0), Value::from(format!("{:0500}", id % distinct)))]);
+        (0..NODES).for_each(|id| builder.add_node(&[LabelId(0)], &properties(id)));
+        for id in 0..relationships {
+            builder.add_relationship(NodeId(id % NODES), NodeId(id * 7 % NODES), TypeId(0), &[]);
         }
-        let sections = builder.take_sections();
-        let (start, _) = builder.start(&["L", "T", "k"].map(|name| vec![name.to_owned()]));
-        let bytes = [start, sections, SnapshotBuilder::end()].concat();
+        let bytes = finish(builder, 100);
         let usage = read_snapshot(&mut &bytes[..]).expect("the snapshot is intact").memory_usage(&[]);
-        let (actual, estimate) =
-            (usage.nodes + usage.properties, estimate_memory(&mut &bytes[..]).expect("the same"));
-        assert!((actual..4 * actual).contains(&estimate), "{estimate} for {actual} with {distinct} strings");
+        let actual = usage.nodes + usage.relationships + usage.properties;
+        let estimate = estimate_memory(&mut &bytes[..]).expect("the same");
+        assert!((actual..5 * actual / 2).contains(&estimate), "{shape}: {estimate} for {actual}");
+    }
+}
+
+#[test]
+fn a_small_file_allocates_little_between_two_checks() {
+    let mut pairs = SnapshotBuilder::default();
+    pairs.add_node(&(0..1_500).map(LabelId).collect::<Vec<_>>(), &[]);
+    (0..1_500).for_each(|id| pairs.add_relationship(NodeId(0), NodeId(0), TypeId(id), &[]));
+    let mut sparse = Draft::default();
+    for id in 0..20_000 {
+        let node = Effect::CreateNode { id: NodeId(id << 24), labels: Vec::new(), properties: Vec::new() };
+        sparse.apply(&node).expect("the id is new");
+    }
+    let mut sparse_bytes = Vec::new();
+    write_snapshot(&sparse.freeze(), &mut sparse_bytes).expect("a vector accepts everything");
+    for bytes in [finish(pairs, 1_500), sparse_bytes] {
+        let balances = std::cell::RefCell::new(vec![balance_bytes()]);
+        let record = |_| {
+            balances.borrow_mut().push(balance_bytes());
+            Ok(u64::MAX)
+        };
+        read_snapshot_within(&mut &bytes[..], &record).expect("everything is admitted");
+        let steps: Vec<_> = balances.into_inner().windows(2).map(|pair| pair[1] - pair[0]).collect();
+        assert!(
+            steps.iter().sum::<isize>() > 8 << 20 && steps.iter().all(|step| *step < 6 << 20),
+            "{steps:?}"
+        );
     }
 }

@@ -142,9 +142,20 @@ impl Load {
         !is_postponed && matches!(self.find_shortage(demand), Ok(None))
     }
 
+    /// Returns the usage of the node.
+    pub fn stored_bytes(&self) -> u64 {
+        self.pool.stored_bytes()
+    }
+
     /// Returns the memory below the limit, without any allowance.
     pub fn free_bytes(&self) -> u64 {
-        self.pool.thresholds.limit.saturating_sub(self.pool.stored_bytes())
+        self.pool.thresholds.limit.saturating_sub(self.stored_bytes())
+    }
+
+    /// Returns how much freed bytes count toward a snapshot. Its trigger is a fraction of the file, which repeats
+    /// shared strings and so can exceed the limit, of which the allowance is a fraction.
+    pub fn shrink_weight(&self, graph_bytes: u64) -> u64 {
+        graph_bytes.div_ceil(self.pool.thresholds.limit.max(1))
     }
 
     /// Blocks briefly while the node is above its limit and memory `may_be_freed`.

@@ -93,6 +93,7 @@ pub struct MemoryPool {
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
+    is_growth_paused: AtomicBool,
     pub waiters: MemoryWaiters,
     is_started: AtomicBool,
     pub(crate) are_indexes_postponed: AtomicBool,
@@ -127,6 +128,7 @@ impl MemoryPool {
             idle_headroom: AtomicU64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
+            is_growth_paused: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
             is_started: AtomicBool::new(false),
             are_indexes_postponed: AtomicBool::new(false),
@@ -163,7 +165,16 @@ impl MemoryPool {
 
     /// Returns the usage above which graphs may not grow.
     fn growth_bytes_max(&self) -> u64 {
+        if self.is_growth_paused.load(Ordering::Relaxed) {
+            return 0;
+        }
         if self.may_refill.load(Ordering::Relaxed) { self.thresholds.refill } else { self.thresholds.growth }
+    }
+
+    /// While this is set, the node counts as full.
+    pub fn set_growth_paused(&self, is_paused: bool) {
+        self.is_growth_paused.store(is_paused, Ordering::Relaxed);
+        self.measure_headroom();
     }
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.

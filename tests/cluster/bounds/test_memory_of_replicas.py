@@ -111,6 +111,26 @@ def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[s
         assert peak_bytes(follower) < (220 + 40 + 80) * MIB
 
 
+def test_a_catch_up_that_replaces_shared_strings_is_limited() -> None:
+    """The content keeps its size, but takes eight times the memory."""
+    properties = "{a: text, b: text, c: text, d: text}"
+    settings = {"raft": {"snapshot_log_bytes": 1_024 * MIB}, "history": {"bytes_max": 4 * MIB}}
+    with Cluster(3, settings=settings) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        for _ in range(8):
+            run(
+                leader,
+                f"UNWIND range(1, 25000) AS i WITH left($text, 128) AS text CREATE ({properties})",
+            )
+        cluster.wait_converged(TIMEOUT_S)
+        set_limit(cluster, follower, 150 * MIB)
+        follower.stop()
+        unique = properties.replace("text", "left(randomUUID() + $text, 128)")
+        run(leader, f"MATCH (n) CALL (n) {{ SET n = {unique} }} IN TRANSACTIONS")
+        follower.start()
+        wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
+
+
 def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
     update = "UNWIND $ids AS id MATCH (n) WHERE id(n) = id SET n.text = randomUUID()"
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
@@ -128,6 +148,34 @@ def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
         follower.resume()
         cluster.wait_converged(TIMEOUT_S)
         assert peak_bytes(follower) - before_bytes < index_bytes / 2
+
+
+def test_full_and_fragmented_replicas_are_compacted_one_at_a_time() -> None:
+    settings = {
+        "limits": {"memory_bytes_max": 320 * MIB},
+        "history": {"bytes_max": 4 * MIB},
+        "raft": {"snapshot_log_bytes": 8 * MIB},
+    }
+    # Lists cannot reuse the blocks of the deleted strings.
+    add_lists = "UNWIND range(1, 1000) AS i CREATE (:List {items: range(1, 20)})"
+    with Cluster(3, settings=settings) as cluster:
+        node = cluster.nodes[0]
+        for _ in range(75):
+            run(node, GROW.replace("10000", "2000"))
+        for remainder in range(1, 8):
+            run(node, f"MATCH (n:Filler) WHERE n.i % 8 = {remainder} DELETE n")
+
+        def have_all_compacted() -> bool:
+            if not any("compacting" in node.log_text() for node in cluster.nodes):
+                succeeds(node, add_lists)
+            return all("the compaction has ended" in node.log_text() for node in cluster.nodes)
+
+        wait_until("the compactions", have_all_compacted, 3 * TIMEOUT_S)
+        assert run(node, "MATCH (n:Filler) RETURN count(n)") == [[75 * 250]]
+        wait_until("a write", partial(succeeds, node, add_lists), TIMEOUT_S)
+        lines = (line for node in cluster.nodes for line in node.log_text().splitlines())
+        events = sorted(line for line in lines if "compacti" in line)
+        assert ["has ended" in line for line in events] == [False, True] * 3
 
 
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:

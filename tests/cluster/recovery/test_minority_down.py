@@ -303,7 +303,11 @@ def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) ->
         small.environment["SAMYAMA_LIMITS__MEMORY_BYTES_MAX"] = str(256 << 20)
         cluster.start()
         while small.status().seed_bytes_max > small.metrics()["samyama_graph_bytes"] / 2:
-            query(cluster, "UNWIND range(1, 500) AS i CREATE ({text: $text + i})", text="x" * 8_000)
+            query(
+                cluster,
+                "UNWIND range(1, 500) AS i CREATE ({text: $text + rand()})",
+                text="x" * 8_000,
+            )
         cli("backup", cluster.uri, "--to", tmp_path / "backup")
         output = cli(
             "restore",

@@ -13,8 +13,15 @@ use crate::graph::draft::{constraint_fact, index_fact, token_fact};
 use crate::graph::index_size::value_bytes;
 use crate::graph::size::{ENTITY_BYTES, VALUE_BYTES, property_bytes};
 use crate::store::record::Properties;
+use crate::store::slots::locate;
 use crate::{Effect, EntityKind, FloatList, IndexDefinition, IndexKind, KeyId, Value};
 
+/// A node's share of the label records and bitmaps.
+const NODE_BYTES: u64 = 10;
+/// Its record, and its entries in two adjacency lists.
+const RELATIONSHIP_BYTES: u64 = 52;
+/// A page of ids, or one property of that page, without the values.
+const PAGE_BYTES: u64 = 96;
 /// The header and rounding of a heap-allocated value.
 const ALLOCATION_BYTES: u64 = 24;
 /// The fixed cost of a property of a label or type, which matters if there are thousands.
@@ -89,14 +96,18 @@ pub fn estimate_memory(input: &mut dyn Read) -> io::Result<u64> {
         Section::Nodes(records, labels) => {
             for record in 0..records.ids.len() {
                 let labels = labels.get(record);
-                estimate.bytes += LABEL_BYTES * labels.len().saturating_sub(1) as u64;
-                estimate.add_entity(labels.iter().copied().map(EntityKind::Node), records.properties(record));
+                estimate.bytes += NODE_BYTES + LABEL_BYTES * labels.len().saturating_sub(1) as u64;
+                estimate
+                    .add_properties(labels.iter().copied().map(EntityKind::Node), records.properties(record));
             }
+            estimate.add_pages(&records);
         }
         Section::Relationships(records, ends) => {
             for (record, ends) in ends.iter().enumerate() {
-                estimate.add_entity([EntityKind::Relationship(ends.type_id)], records.properties(record));
+                estimate.bytes += RELATIONSHIP_BYTES;
+                estimate.add_properties([EntityKind::Relationship(ends.type_id)], records.properties(record));
             }
+            estimate.add_pages(&records);
         }
         Section::Schema(effects) => {
             effects.iter().filter_map(index_of).for_each(|index| estimate.add_index(index))
@@ -116,10 +127,24 @@ struct Estimate {
 }
 
 impl Estimate {
-    fn add_entity(&mut self, kinds: impl IntoIterator<Item = EntityKind>, properties: &Properties) {
-        self.bytes += ENTITY_BYTES;
+    fn add_pages(&mut self, records: &Records) {
+        let mut last_pages = FxHashMap::default();
+        for (record, id) in records.ids.iter().enumerate() {
+            let page = locate(*id).0;
+            for key in records.properties(record).iter().map(|(key, _)| Some(*key)).chain([None]) {
+                self.bytes += if last_pages.insert(key, page) == Some(page) { 0 } else { PAGE_BYTES };
+            }
+        }
+    }
+
+    fn add_properties(&mut self, kinds: impl IntoIterator<Item = EntityKind>, properties: &Properties) {
         for (_, value) in properties {
-            self.bytes += if self.is_shared(value) { VALUE_BYTES } else { stored_bytes(value) };
+            self.bytes += match value {
+                Value::Boolean(_) => 0,
+                Value::Integer(_) | Value::Float(_) => size_of::<i64>() as u64,
+                _ if self.is_shared(value) => VALUE_BYTES,
+                _ => stored_bytes(value),
+            };
         }
         for kind in kinds {
             for (key, value) in properties {

@@ -3,7 +3,9 @@
 use std::io;
 use std::ops::Range;
 
-use super::section::{Records, Section};
+use samyama_base::allocator::{HeapScope, as_memory_grows};
+
+use super::section::Section;
 use super::snapshot::from_apply_error;
 use crate::store::slots::locate;
 use crate::value::interned::BulkInterner;
@@ -19,38 +21,49 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn load(&mut self, section: Section, free_bytes: u64) -> Result<(), ApplyError> {
-        self.strings.yield_memory(free_bytes);
-        let graph = &mut self.graph;
-        match section {
+    pub(super) fn enter_heap(&mut self) -> HeapScope {
+        self.graph.enter_heap()
+    }
+
+    /// Adds a section. `admit` returns the free memory, or stops the load.
+    pub(super) fn load(&mut self, section: Section, admit: &dyn Fn() -> io::Result<u64>) -> io::Result<()> {
+        self.strings.yield_memory(admit()?);
+        // With sparse ids, the pages are a hundred times as large as the section.
+        let (graph, mut check) = (&mut self.graph, as_memory_grows(|| admit().map(drop)));
+        let mut checked =
+            |result: Result<(), ApplyError>| result.map_err(from_apply_error).and_then(|()| check());
+        let (is_node, records) = match section {
             Section::Tokens(tokens) => {
-                for (kind, name) in tokens {
-                    graph.change(&Effect::CreateToken { kind, id: graph.tokens.names(kind).len(), name })?;
-                }
+                return tokens.into_iter().try_for_each(|(kind, name)| {
+                    checked(graph.change(&Effect::CreateToken {
+                        kind,
+                        id: graph.tokens.names(kind).len(),
+                        name,
+                    }))
+                });
+            }
+            Section::Schema(effects) => {
+                self.schema.extend(effects);
+                return Ok(());
             }
             Section::Nodes(records, labels) => {
                 for run in runs(&records.ids, |a, b| labels.get(a) == labels.get(b)) {
-                    graph.append_nodes(&records.ids[run.clone()], labels.get(run.start))?;
+                    checked(graph.append_nodes(&records.ids[run.clone()], labels.get(run.start)))?;
                 }
-                self.load_properties(true, &records)?;
+                (true, records)
             }
             Section::Relationships(records, ends) => {
                 for run in runs(&records.ids, |_, _| true) {
-                    graph.append_relationships(&records.ids[run.clone()], &ends[run])?;
+                    checked(graph.append_relationships(&records.ids[run.clone()], &ends[run]))?;
                 }
-                self.load_properties(false, &records)?;
+                (false, records)
             }
-            Section::Schema(effects) => self.schema.extend(effects),
-        }
-        Ok(())
-    }
-
-    fn load_properties(&mut self, is_node: bool, records: &Records) -> Result<(), ApplyError> {
-        self.graph.track_fact(records.fingerprint, true);
+        };
+        graph.track_fact(records.fingerprint, true);
         if records.has_properties() {
             for run in runs(&records.ids, |_, _| true) {
                 let entities = run.map(|record| (records.ids[record], records.properties(record)));
-                self.graph.append_properties(is_node, entities, &mut self.strings)?;
+                checked(graph.append_properties(is_node, entities, &mut self.strings))?;
             }
         }
         Ok(())

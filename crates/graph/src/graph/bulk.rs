@@ -1,6 +1,8 @@
 //! Fills a graph from a snapshot, a page of ids at a time. It checks the same rules as `entities.rs`, but leaves
 //! the fingerprint to the caller, and the indexes too. [`Graph::build_adjacency`] comes last.
 
+use samyama_base::allocator::as_memory_grows;
+
 use super::entities::{DIRECTIONS, check_id};
 use super::size::VALUE_BYTES;
 use crate::store::adjacency::Adjacency;
@@ -73,27 +75,30 @@ impl Graph {
         threads: usize,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<(), E> {
+        let _heap = self.enter_heap();
         for direction in DIRECTIONS {
             self.adjacency[direction as usize] =
                 Adjacency::build(&self.relationships, direction, threads, check)?;
         }
-        self.pattern_counts = self.count_patterns();
+        self.pattern_counts = self.count_patterns(check)?;
         Ok(())
     }
 
-    fn count_patterns(&self) -> PatternCounts {
-        let mut counts = PatternCounts::default();
+    /// One node can have millions of pairs of a label and a type.
+    fn count_patterns<E>(&self, check: &dyn Fn() -> Result<(), E>) -> Result<PatternCounts, E> {
+        let (mut counts, mut check) = (PatternCounts::default(), as_memory_grows(check));
         for direction in DIRECTIONS {
-            self.adjacency[direction as usize].for_each_block(|type_id, degrees| {
+            self.adjacency[direction as usize].try_for_each_block(|type_id, degrees| {
                 let labels =
                     |node: NodeId| self.nodes.get(node.0).map_or(&[][..], |node| node.labels.as_slice());
                 for run in degrees.chunk_by(|a, b| labels(a.0) == labels(b.0)) {
                     let total = run.iter().map(|(_, degree)| degree.cast_signed()).sum();
                     labels(run[0].0).iter().for_each(|label| counts.add(*label, direction, type_id, total));
                 }
-            });
+                check()
+            })?;
         }
-        counts
+        Ok(counts)
     }
 }
 

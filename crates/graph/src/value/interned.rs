@@ -19,6 +19,8 @@ const SETS: usize = 4096;
 const WAYS: usize = 4;
 /// The tables of a load grow one shard at a time, because it checks its memory only between sections.
 const SHARDS: usize = 32;
+/// A load keeps tables of this size in any case, because strings repeat only after a few sections.
+const SMALL_TABLES_BYTES: u64 = 4 << 20;
 
 static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new()));
 
@@ -50,6 +52,7 @@ pub(crate) struct BulkInterner {
     /// Partial hashes, so that a unique string costs few bytes.
     seen: [FxHashSet<u32>; SHARDS],
     repeated: [FxHashMap<u64, Arc<str>>; SHARDS],
+    saved_bytes: u64,
 }
 
 impl BulkInterner {
@@ -61,6 +64,7 @@ impl BulkInterner {
         if !self.seen[shard].insert(hash as u32) {
             match self.repeated[shard].entry(hash) {
                 Entry::Occupied(known) if known.get() == text => {
+                    self.saved_bytes += text.len() as u64;
                     return Value::String(Arc::clone(known.get()));
                 }
                 entry => drop(entry.insert_entry(Arc::clone(text))),
@@ -69,9 +73,10 @@ impl BulkInterner {
         value.clone()
     }
 
-    /// Starts again if the tables could outgrow the free memory. They save nothing for strings that occur twice.
+    /// Starts again if the tables could outgrow the free memory, unless they are small or have saved more than they take.
     pub(crate) fn yield_memory(&mut self, free_bytes: u64) {
-        if free_bytes < self.bytes() / 8 {
+        let bytes = self.bytes();
+        if free_bytes < bytes / 8 && bytes > self.saved_bytes.max(SMALL_TABLES_BYTES) {
             *self = Self::default();
         }
     }
@@ -146,14 +151,16 @@ mod tests {
     }
 
     #[test]
-    fn a_load_frees_its_tables_only_if_memory_is_short() {
-        let mut strings = BulkInterner::default();
-        (0..20_000).for_each(|at| drop(strings.intern(&Value::from((at / 2).to_string()))));
-        let bytes = strings.bytes();
-        assert!(bytes > 10_000 * 28);
-        for (free_bytes, kept_bytes) in [(bytes, bytes), (1_000, 0)] {
+    fn a_load_frees_its_tables_only_if_memory_is_short_and_they_do_not_pay_off() {
+        for (distinct, uses, free_bytes, is_kept) in
+            [(200_000, 2, 1 << 30, true), (200_000, 2, 0, false), (200_000, 4, 0, true), (5_000, 2, 0, true)]
+        {
+            let mut strings = BulkInterner::default();
+            for at in 0..distinct * uses {
+                drop(strings.intern(&Value::from(format!("{:040}", at % distinct))));
+            }
             strings.yield_memory(free_bytes);
-            assert_eq!(strings.bytes(), kept_bytes);
+            assert_eq!(strings.bytes() > 0, is_kept, "{distinct} strings, {uses} uses");
         }
     }
 

@@ -33,7 +33,8 @@ mod loads;
 mod rebalance;
 mod rebuild;
 mod reconcile;
-pub(crate) mod reports;
+pub(crate) mod reload;
+mod reports;
 mod stopped;
 pub(crate) mod tombstone;
 
@@ -234,6 +235,8 @@ struct Requests {
     quarantine: BTreeMap<GroupId, String>,
     /// Quarantined replicas that the operator has asked to rebuild.
     rebuild: BTreeSet<GroupId>,
+    /// Replicas to close and open again.
+    reload: BTreeSet<GroupId>,
     copies: Vec<stopped::CopyRequest>,
 }
 

@@ -9,6 +9,7 @@
 //! first transaction number is not the next one.
 
 pub(crate) mod entry_kinds;
+mod footprint;
 mod parts;
 pub(crate) mod snapshot;
 #[cfg(test)]
@@ -30,6 +31,7 @@ use samyama_raft::{
     HistoryFiles, LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
+use self::footprint::Footprint;
 use self::parts::PartialApply;
 use self::snapshot::{Content, SnapshotState};
 use self::work::ApplyWork;
@@ -70,8 +72,8 @@ pub struct Machine {
     catalog: Option<Arc<SharedCatalog>>,
     /// Limits what is loaded. None for `system`, which must always open.
     load: Option<Arc<Load>>,
-    /// While catching up, the estimated size of the graph and its indexes when that began.
-    bytes_before_catch_up: Option<u64>,
+    /// Set while catching up.
+    before_catch_up: Option<Footprint>,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
 }
@@ -94,7 +96,7 @@ impl Machine {
             is_recovering: false,
             catalog: None,
             load: None,
-            bytes_before_catch_up: None,
+            before_catch_up: None,
             replay_cost: 0,
         }
     }
@@ -189,7 +191,8 @@ impl Machine {
         }
         self.state.view = work.freeze();
         self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
-            + size_bytes.saturating_sub(self.state.view.size_bytes());
+            + size_bytes.saturating_sub(self.state.view.size_bytes())
+                * self.load.as_ref().map_or(1, |load| load.shrink_weight(size_bytes));
         self.replica.record_fingerprints(&fingerprints);
         self.publish();
     }
@@ -295,6 +298,14 @@ impl Machine {
         self.state.outcomes.record_applied(header, index, commit_us);
     }
 
+    fn footprint(&self, parts_bytes: u64) -> Footprint {
+        Footprint {
+            content_bytes: self.state.view.total_bytes() + parts_bytes,
+            allocated_bytes: self.replica.allocated_bytes(),
+            node_bytes: self.load.as_ref().map_or(0, |load| load.stored_bytes()),
+        }
+    }
+
     fn admit(&self, demand: Demand) -> io::Result<()> {
         self.load.as_ref().map_or(Ok(()), |load| load.admit(demand))
     }
@@ -315,6 +326,7 @@ fn feed(
     key_records: &mut Vec<(KeyRecord, u64)>,
 ) -> Result<(), EntryError> {
     let mut effects = 0_usize;
+    let _heap = draft.as_ref().map(|draft| draft.heap().enter());
     reader.feed(body, &mut |item| match item {
         EntryItem::Effect(number, effect) => {
             effects += 1;
@@ -368,17 +380,17 @@ impl StateMachine for Machine {
     }
 
     fn set_catching_up(&mut self, is_catching_up: bool) {
-        let before = || self.bytes_before_catch_up.unwrap_or_else(|| self.state.view.total_bytes());
-        self.bytes_before_catch_up = is_catching_up.then(before);
+        self.before_catch_up =
+            is_catching_up.then(|| self.before_catch_up.unwrap_or_else(|| self.footprint(0)));
     }
 
     fn check_memory(&mut self, stage: CatchUpStage) -> io::Result<()> {
         let parts = self.state.parts.iter().flat_map(|parts| &parts.bodies);
         let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
         // A replica that has not grown is not to blame, and may be about to free memory.
-        let has_grown = (self.bytes_before_catch_up)
-            .is_none_or(|before| self.state.view.total_bytes() + parts_bytes > before + SMALL_DATABASE_BYTES);
-        self.bytes_before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
+        let has_grown = (self.before_catch_up)
+            .is_none_or(|before| self.footprint(parts_bytes).growth_since(before) > SMALL_DATABASE_BYTES);
+        self.before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
         match stage {
             CatchUpStage::Joined if self.load.is_some() => {
                 build_required_indexes(&self.state.view, self.load.as_deref())?;

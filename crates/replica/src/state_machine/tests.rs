@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_graph::{Draft, Effect, KeyId, LabelId, NodeId, TokenKind, Value};
+use samyama_memory::{Load, MemoryPool};
 use samyama_raft::version::FIRST_VERSION;
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, StateMachine};
 
@@ -349,4 +350,20 @@ fn a_large_transaction_reports_progress() {
     let payload = entry(EPOCH, 1, &[label(), (0..1_000).flat_map(transaction).collect()]);
     Machine::new(Arc::clone(&replica), false).apply(vec![committed(1, LEADER, payload)]);
     assert!(replica.apply_progress.load(std::sync::atomic::Ordering::Relaxed) > 10);
+}
+
+#[test]
+fn freed_memory_counts_more_in_a_graph_that_exceeds_the_limit_only_in_its_snapshot() {
+    let cost_of_deletion = |limit_bytes| {
+        let load = Load::begin(&MemoryPool::new(limit_bytes), 0, false);
+        let mut machine = Machine::new(ReplicaState::new(), false).with_load(Arc::new(load));
+        let nodes = (0..1_000).flat_map(transaction).collect();
+        machine.apply(vec![committed(1, LEADER, entry(EPOCH, 1, &[label(), nodes]))]);
+        machine.take_replay_cost();
+        let deletion = vec![Effect::DeleteNode { id: NodeId(0) }];
+        machine.apply(vec![committed(2, LEADER, entry(EPOCH, 3, &[deletion]))]);
+        machine.take_replay_cost() - super::UPDATE_COST_BYTES
+    };
+    // Each node counts 80 bytes.
+    assert_eq!([1 << 40, 30_000].map(cost_of_deletion), [80, 3 * 80]);
 }

@@ -8,6 +8,8 @@ use samyama_graph::MemoryUsage;
 use super::NodeContext;
 use crate::database::Database;
 
+const SLACK: &str = "slack";
+
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MemoryUser {
     /// None for the node itself.
@@ -15,6 +17,12 @@ pub struct MemoryUser {
     pub consumer: &'static str,
     /// The name of the index, if the consumer is one.
     pub index: Option<Arc<str>>,
+}
+
+impl MemoryUser {
+    fn node(consumer: &'static str) -> Self {
+        Self { database: None, consumer, index: None }
+    }
 }
 
 fn database_usage(database: &Database) -> impl Iterator<Item = (MemoryUser, u64)> {
@@ -47,10 +55,13 @@ impl NodeContext {
         for (user, bytes) in stored.into_iter().chain(held).filter(|(_, bytes)| *bytes > 0) {
             *report.entry(user).or_default() += bytes;
         }
-        let node = |consumer| MemoryUser { database: None, consumer, index: None };
-        report.insert(node("program"), self.memory.program_bytes());
+        report.insert(MemoryUser::node("program"), self.memory.program_bytes());
         let slack_bytes = self.memory.stats().used_bytes.saturating_sub(report.values().sum());
-        report.insert(node("slack"), slack_bytes);
+        report.insert(MemoryUser::node(SLACK), slack_bytes);
         report
+    }
+
+    pub(super) fn slack_bytes(&self) -> u64 {
+        self.memory_report()[&MemoryUser::node(SLACK)]
     }
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod advertised_address;
 pub mod archive_sources;
+pub mod compaction;
 pub mod databases;
 pub(crate) mod interrupt;
 pub mod lifecycle;

@@ -182,16 +182,20 @@ impl Adjacency {
     }
 
     /// Visits the degrees of all nodes, grouped by page and type. No degree is 0.
-    pub(crate) fn for_each_block(&self, mut visit: impl FnMut(TypeId, &[(NodeId, u64)])) {
+    pub(crate) fn try_for_each_block<E>(
+        &self,
+        mut visit: impl FnMut(TypeId, &[(NodeId, u64)]) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut degrees = Vec::with_capacity(SLOTS);
-        self.pages.for_each(|number, page| {
-            for block in page.blocks() {
+        let error = self.pages.find_from(0, &mut |number, page| {
+            page.blocks().iter().find_map(|block| {
                 let nodes = (0..SLOTS as u64).map(|slot| NodeId(number * SLOTS as u64 + slot));
                 degrees.clear();
                 degrees.extend(nodes.map(|node| (node, block.degree(slot(node)))).filter(|node| node.1 > 0));
-                visit(block.type_id, &degrees);
-            }
+                visit(block.type_id, &degrees).err()
+            })
         });
+        error.map_or(Ok(()), Err)
     }
 
     /// Yields a node's relationships of one type, or of all types if `type_id` is None, as slices.

@@ -7,7 +7,12 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
+use libmimalloc_sys::{mi_heap_malloc_aligned, mi_heap_realloc_aligned, mi_heap_zalloc_aligned};
 use mimalloc::MiMalloc;
+
+pub use self::heap::{Heap, HeapScope};
+
+mod heap;
 
 thread_local! {
     static BALANCE_BYTES: Cell<isize> = const { Cell::new(0) };
@@ -19,19 +24,26 @@ struct CountingAllocator;
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 // SAFETY: Each method passes its arguments to mimalloc unchanged and returns its result, so `MiMalloc`'s
-// contract applies. The counter has a constant initializer and no destructor. Using it neither allocates nor
-// panics, even while its thread ends.
+// contract applies. Heaps are never deleted, and any thread may allocate from one, or free and reallocate a block
+// of any other. The thread-locals have constant initializers and no destructors. Using them neither allocates nor
+// panics, even while their thread ends.
 unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         add_to_balance(layout.size().cast_signed());
-        unsafe { MiMalloc.alloc(layout) }
+        match heap::dedicated_for(layout.size()) {
+            None => unsafe { MiMalloc.alloc(layout) },
+            Some(heap) => unsafe { mi_heap_malloc_aligned(heap, layout.size(), layout.align()).cast() },
+        }
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         add_to_balance(layout.size().cast_signed());
-        unsafe { MiMalloc.alloc_zeroed(layout) }
+        match heap::dedicated_for(layout.size()) {
+            None => unsafe { MiMalloc.alloc_zeroed(layout) },
+            Some(heap) => unsafe { mi_heap_zalloc_aligned(heap, layout.size(), layout.align()).cast() },
+        }
     }
 
     #[inline]
@@ -43,7 +55,12 @@ unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         add_to_balance(new_size.cast_signed() - layout.size().cast_signed());
-        unsafe { MiMalloc.realloc(block, layout, new_size) }
+        match heap::dedicated_for(new_size) {
+            None => unsafe { MiMalloc.realloc(block, layout, new_size) },
+            Some(heap) => unsafe {
+                mi_heap_realloc_aligned(heap, block.cast(), new_size, layout.align()).cast()
+            },
+        }
     }
 }
 
@@ -71,6 +88,19 @@ pub fn measured<T>(work: impl FnOnce() -> T) -> (T, isize) {
     let before = balance_bytes();
     let result = work();
     (result, BALANCE_BYTES.replace(before).wrapping_sub(before))
+}
+
+/// Returns a function that calls `check` only after this thread has allocated another few megabytes.
+pub fn as_memory_grows<E>(check: impl Fn() -> Result<(), E>) -> impl FnMut() -> Result<(), E> {
+    const INTERVAL_BYTES: isize = 4 << 20;
+    let mut checked_at = balance_bytes();
+    move || {
+        if balance_bytes().wrapping_sub(checked_at) < INTERVAL_BYTES {
+            return Ok(());
+        }
+        checked_at = balance_bytes();
+        check()
+    }
 }
 
 /// Returns freed memory to the operating system.

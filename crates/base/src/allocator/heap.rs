@@ -1,0 +1,105 @@
+//! Keeps large structures with different lifetimes in different pages (decision 0918).
+//!
+//! A page is returned only when all its blocks are free. If two databases grow at the same time in one heap, dropping
+//! one of them returns nothing.
+
+use std::cell::Cell;
+use std::marker::PhantomData;
+use std::ptr::NonNull;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use libmimalloc_sys::{mi_heap_new, mi_heap_t};
+
+/// Larger blocks come from the shared heap. Their pages are large too, and each thread keeps some in every heap.
+const BLOCK_BYTES_MAX: usize = 8 << 10;
+
+/// Heaps are reused in turn and never deleted, which would race with the threads that still use them.
+static HEAPS: [OnceLock<Heap>; 32] = [const { OnceLock::new() }; _];
+static DEDICATED_COUNT: AtomicUsize = AtomicUsize::new(0);
+
+thread_local! {
+    static CURRENT: Cell<Heap> = const { Cell::new(Heap(None)) };
+}
+
+/// Where new blocks are placed. The default is the heap that the whole process shares.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Heap(Option<NonNull<mi_heap_t>>);
+
+// SAFETY: The pointer is only passed to mimalloc, whose heaps may be used by any thread since version 3.
+unsafe impl Send for Heap {}
+// SAFETY: As for `Send`.
+unsafe impl Sync for Heap {}
+
+impl Heap {
+    /// Returns the heap from which this thread allocates.
+    #[inline]
+    pub fn current() -> Self {
+        CURRENT.get()
+    }
+
+    /// Replaces the shared heap with a dedicated one. Each costs some partly filled pages per thread.
+    #[inline]
+    pub fn dedicate(&mut self) {
+        if self.0.is_none() {
+            let slot = &HEAPS[DEDICATED_COUNT.fetch_add(1, Ordering::Relaxed) % HEAPS.len()];
+            // SAFETY: The function has no preconditions. If it fails, it returns null, which selects the shared heap.
+            *self = *slot.get_or_init(|| Self(NonNull::new(unsafe { mi_heap_new() })));
+        }
+    }
+
+    /// Makes this thread allocate from the heap until the result is dropped.
+    #[inline]
+    pub fn enter(self) -> HeapScope {
+        HeapScope { previous: CURRENT.replace(self), thread: PhantomData }
+    }
+}
+
+/// Returns the heap for a new block of this thread, unless that is the shared one.
+#[inline]
+pub(super) fn dedicated_for(size_bytes: usize) -> Option<*mut mi_heap_t> {
+    CURRENT.get().0.filter(|_| size_bytes <= BLOCK_BYTES_MAX).map(NonNull::as_ptr)
+}
+
+/// See [`Heap::enter`].
+#[must_use]
+pub struct HeapScope {
+    previous: Heap,
+    thread: PhantomData<*const ()>,
+}
+
+impl Drop for HeapScope {
+    #[inline]
+    fn drop(&mut self) {
+        CURRENT.set(self.previous);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn two_heaps_share_no_page_and_any_thread_may_use_them() {
+        const PAGE_BYTES: usize = 64 << 10;
+        let mut heaps = [Heap::default(); 2];
+        heaps.iter_mut().for_each(Heap::dedicate);
+        let allocate = |at: usize| {
+            let _heap = heaps[at % 2].enter();
+            let mut block = vec![0_u8; 16];
+            block.resize(100, at as u8);
+            block
+        };
+        let blocks: Vec<_> = std::thread::scope(|scope| {
+            let threads = [(); 4].map(|()| scope.spawn(|| (0..10_000).map(allocate).collect::<Vec<_>>()));
+            threads.into_iter().flat_map(|thread| thread.join().expect("no panic")).collect()
+        });
+        let [first, second] = [0, 1].map(|heap| {
+            let pages = blocks.iter().skip(heap).step_by(2).map(|block| block.as_ptr().addr() / PAGE_BYTES);
+            pages.collect::<BTreeSet<_>>()
+        });
+        assert!(first.is_disjoint(&second) && Heap::current() == Heap::default());
+    }
+}

@@ -1,0 +1,66 @@
+//! Reloads a replica when fragmentation keeps a node from accepting writes (decision 0918).
+//!
+//! Scattered deletions and copy-on-write leave pages partly filled. Loading the graph again packs them.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use samyama_raft::GroupId;
+use tokio::time::sleep;
+
+use super::NodeContext;
+
+const INTERVAL: Duration = Duration::from_millis(200);
+/// The node must be full for this long, which gives snapshots and the allocator time to free memory.
+const FULL_DURATION_MIN: Duration = Duration::from_secs(10);
+/// The next compaction waits this many times as long as the last one took.
+const PAUSE_PER_RELOAD: u32 = 20;
+const PAUSE_MAX: Duration = Duration::from_secs(24 * 3_600);
+
+/// Compacts replicas until the node stops.
+pub async fn compact_when_full(node_context: Arc<NodeContext>) {
+    let (memory, mut pause, mut due) = (&node_context.memory, Duration::ZERO, Instant::now());
+    let is_full = || memory.idle_headroom() < memory.thresholds.overwrite_allowance;
+    // A replica without files cannot be loaded again.
+    while node_context.settings.data_directory.is_some() {
+        sleep(INTERVAL).await;
+        let mut delay = FULL_DURATION_MIN;
+        if is_full() && Instant::now() < due {
+            continue;
+        }
+        if is_full()
+            && let Some(duration) = compact(&node_context).await
+        {
+            let backoff = if is_full() { 2 * pause } else { Duration::ZERO };
+            pause = backoff.max(PAUSE_PER_RELOAD * duration).min(PAUSE_MAX);
+            delay = pause;
+        }
+        due = due.max(Instant::now() + delay);
+    }
+}
+
+/// Reloads the replica that has changed most, if that is worthwhile and safe. Returns how long it took.
+async fn compact(node_context: &Arc<NodeContext>) -> Option<Duration> {
+    let (replicas, memory, measured) =
+        (node_context.replicas()?, &node_context.memory, Arc::clone(node_context));
+    let slack_bytes = tokio::task::spawn_blocking(move || measured.slack_bytes()).await.ok()?;
+    // An uploaded graph would pass for slack.
+    if slack_bytes < memory.thresholds.compaction_slack || !node_context.seeds.ids().is_empty() {
+        return None;
+    }
+    let databases = node_context.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM);
+    let (name, group) = databases
+        .max_by_key(|open| open.replica.allocated_bytes())
+        .map(|open| (Arc::clone(&open.name), open.group))?;
+    if !replicas.wait_for_turn_to_reload(group).await {
+        return None;
+    }
+    tracing::warn!(database = &*name, slack_bytes, "memory is full and fragmented: compacting the replica");
+    let began = Instant::now();
+    // Otherwise other databases could take its memory while it is closed.
+    memory.set_growth_paused(true);
+    replicas.reload(group).await;
+    memory.set_growth_paused(false);
+    tracing::info!(database = &*name, "the compaction has ended");
+    Some(began.elapsed())
+}
