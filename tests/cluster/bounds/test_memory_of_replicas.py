@@ -166,16 +166,16 @@ def test_full_and_fragmented_replicas_are_compacted_one_at_a_time() -> None:
             run(node, f"MATCH (n:Filler) WHERE n.i % 8 = {remainder} DELETE n")
 
         def have_all_compacted() -> bool:
-            if not any("compacting" in node.log_text() for node in cluster.nodes):
-                succeeds(node, add_lists)
+            succeeds(node, add_lists)
             return all("the compaction has ended" in node.log_text() for node in cluster.nodes)
 
         wait_until("the compactions", have_all_compacted, 3 * TIMEOUT_S)
-        assert run(node, "MATCH (n:Filler) RETURN count(n)") == [[75 * 250]]
-        wait_until("a write", partial(succeeds, node, add_lists), TIMEOUT_S)
+        for node in cluster.nodes:
+            assert run(node, "MATCH (n:Filler) RETURN count(n)") == [[75 * 250]]
+            assert consumers(node)["slack",] < 64 * MIB
         lines = (line for node in cluster.nodes for line in node.log_text().splitlines())
         events = sorted(line for line in lines if "compacti" in line)
-        assert ["has ended" in line for line in events] == [False, True] * 3
+        assert all(("has ended" in line) == (at % 2 == 1) for at, line in enumerate(events))
 
 
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:

@@ -9,56 +9,99 @@ use std::ptr::NonNull;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use libmimalloc_sys::{mi_heap_new, mi_heap_t};
+use libmimalloc_sys::{mi_heap_collect, mi_heap_new, mi_heap_t};
 
 /// Larger blocks come from the shared heap. Their pages are large too, and each thread keeps some in every heap.
 const BLOCK_BYTES_MAX: usize = 8 << 10;
 
 /// Heaps are reused in turn and never deleted, which would race with the threads that still use them.
-static HEAPS: [OnceLock<Heap>; 32] = [const { OnceLock::new() }; _];
+static HEAPS: [OnceLock<Option<RawHeap>>; u32::BITS as usize] = [const { OnceLock::new() }; _];
 static DEDICATED_COUNT: AtomicUsize = AtomicUsize::new(0);
+/// See [`request_collection`].
+static COLLECTION_ROUND: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    static CURRENT: Cell<Heap> = const { Cell::new(Heap(None)) };
+    static THREAD: ThreadState = const {
+        ThreadState { current: Cell::new(Heap(None)), used: Cell::new(0), collected_round: Cell::new(0) }
+    };
+}
+
+struct ThreadState {
+    current: Cell<Heap>,
+    /// One bit for each heap that this thread has allocated from.
+    used: Cell<u32>,
+    collected_round: Cell<usize>,
+}
+
+/// A pointer to a mimalloc heap.
+struct RawHeap(NonNull<mi_heap_t>);
+
+// SAFETY: The pointer is only passed to mimalloc, whose heaps may be used by any thread since version 3.
+unsafe impl Send for RawHeap {}
+// SAFETY: As for `Send`.
+unsafe impl Sync for RawHeap {}
+
+fn raw_heap(slot: u8) -> Option<*mut mi_heap_t> {
+    Some(HEAPS.get(usize::from(slot))?.get()?.as_ref()?.0.as_ptr())
 }
 
 /// Where new blocks are placed. The default is the heap that the whole process shares.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Heap(Option<NonNull<mi_heap_t>>);
-
-// SAFETY: The pointer is only passed to mimalloc, whose heaps may be used by any thread since version 3.
-unsafe impl Send for Heap {}
-// SAFETY: As for `Send`.
-unsafe impl Sync for Heap {}
+pub struct Heap(Option<u8>);
 
 impl Heap {
     /// Returns the heap from which this thread allocates.
     #[inline]
     pub fn current() -> Self {
-        CURRENT.get()
+        THREAD.with(|thread| thread.current.get())
     }
 
     /// Replaces the shared heap with a dedicated one. Each costs some partly filled pages per thread.
     #[inline]
     pub fn dedicate(&mut self) {
         if self.0.is_none() {
-            let slot = &HEAPS[DEDICATED_COUNT.fetch_add(1, Ordering::Relaxed) % HEAPS.len()];
+            let slot = DEDICATED_COUNT.fetch_add(1, Ordering::Relaxed) % HEAPS.len();
             // SAFETY: The function has no preconditions. If it fails, it returns null, which selects the shared heap.
-            *self = *slot.get_or_init(|| Self(NonNull::new(unsafe { mi_heap_new() })));
+            HEAPS[slot].get_or_init(|| NonNull::new(unsafe { mi_heap_new() }).map(RawHeap));
+            self.0 = Some(slot as u8);
         }
     }
 
     /// Makes this thread allocate from the heap until the result is dropped.
     #[inline]
     pub fn enter(self) -> HeapScope {
-        HeapScope { previous: CURRENT.replace(self), thread: PhantomData }
+        HeapScope { previous: THREAD.with(|thread| thread.current.replace(self)), thread: PhantomData }
     }
 }
 
 /// Returns the heap for a new block of this thread, unless that is the shared one.
 #[inline]
 pub(super) fn dedicated_for(size_bytes: usize) -> Option<*mut mi_heap_t> {
-    CURRENT.get().0.filter(|_| size_bytes <= BLOCK_BYTES_MAX).map(NonNull::as_ptr)
+    THREAD.with(|thread| {
+        if thread.used.get() != 0 && thread.collected_round.get() != COLLECTION_ROUND.load(Ordering::Relaxed)
+        {
+            thread.collect();
+        }
+        let slot = thread.current.get().0.filter(|_| size_bytes <= BLOCK_BYTES_MAX)?;
+        thread.used.set(thread.used.get() | 1 << slot);
+        raw_heap(slot)
+    })
+}
+
+/// Makes each thread release its free pages in dedicated heaps at its next allocation. No other thread can do that, and
+/// it may never use those heaps again.
+pub(super) fn request_collection() {
+    COLLECTION_ROUND.fetch_add(1, Ordering::Relaxed);
+}
+
+impl ThreadState {
+    #[cold]
+    fn collect(&self) {
+        self.collected_round.set(COLLECTION_ROUND.load(Ordering::Relaxed));
+        let slots = (0..HEAPS.len() as u8).filter(|slot| self.used.get() >> slot & 1 == 1);
+        // SAFETY: The heap is never deleted. This touches only the pages of this thread, and no block that is in use.
+        slots.filter_map(raw_heap).for_each(|heap| unsafe { mi_heap_collect(heap, false) });
+    }
 }
 
 /// See [`Heap::enter`].
@@ -71,7 +114,7 @@ pub struct HeapScope {
 impl Drop for HeapScope {
     #[inline]
     fn drop(&mut self) {
-        CURRENT.set(self.previous);
+        THREAD.with(|thread| thread.current.set(self.previous));
     }
 }
 
@@ -88,6 +131,7 @@ mod tests {
         heaps.iter_mut().for_each(Heap::dedicate);
         let allocate = |at: usize| {
             let _heap = heaps[at % 2].enter();
+            at.is_multiple_of(1_000).then(request_collection);
             let mut block = vec![0_u8; 16];
             block.resize(100, at as u8);
             block

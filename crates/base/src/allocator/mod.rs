@@ -112,6 +112,7 @@ pub fn purge() {
 /// Runs `free` on a new thread. When that exits, mimalloc returns the freed memory that an idle process would
 /// otherwise keep forever.
 pub fn purge_in_background(free: fn()) {
+    heap::request_collection();
     let run = move || {
         free();
         drop(std::hint::black_box(vec![0_u8; 64]));
