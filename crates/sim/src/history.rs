@@ -14,8 +14,8 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use samyama_raft::LogIndex;
 
+use crate::executor;
 use crate::linearizability::{self, Operation, RegisterCall};
-use crate::platform::executor;
 use crate::world::World;
 
 /// The outcome of a write, as seen by its client.

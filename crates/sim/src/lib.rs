@@ -41,6 +41,7 @@
 pub mod background;
 pub mod clients;
 pub mod cluster;
+pub mod executor;
 pub mod faults;
 pub mod forwarding;
 pub mod history;

@@ -15,8 +15,8 @@ use rand::{RngExt, SeedableRng};
 
 use tokio::sync::oneshot;
 
+use crate::executor;
 use crate::panics;
-use crate::platform::executor;
 
 /// Makes the random numbers of the world differ from those of the runtime, which has the same seed.
 const SEED_SALT: u64 = 0x5EED_0F5A_3A9A_0001;

@@ -9,7 +9,7 @@
 //! first transaction number is not the next one.
 
 pub(crate) mod entry_kinds;
-mod footprint;
+mod growth;
 mod parts;
 pub(crate) mod snapshot;
 #[cfg(test)]
@@ -31,7 +31,7 @@ use samyama_raft::{
     HistoryFiles, LoadSnapshot, LogIndex, SnapshotSource, StagedState, StateMachine,
 };
 
-use self::footprint::Footprint;
+use self::growth::UsageSample;
 use self::parts::PartialApply;
 use self::snapshot::{Content, SnapshotState};
 use self::work::ApplyWork;
@@ -73,7 +73,7 @@ pub struct Machine {
     /// Limits what is loaded. None for `system`, which must always open.
     load: Option<Arc<Load>>,
     /// Set while catching up.
-    before_catch_up: Option<Footprint>,
+    before_catch_up: Option<UsageSample>,
     /// See [`StateMachine::take_replay_cost`].
     replay_cost: u64,
 }
@@ -298,8 +298,8 @@ impl Machine {
         self.state.outcomes.record_applied(header, index, commit_us);
     }
 
-    fn footprint(&self, parts_bytes: u64) -> Footprint {
-        Footprint {
+    fn sample_usage(&self, parts_bytes: u64) -> UsageSample {
+        UsageSample {
             content_bytes: self.state.view.total_bytes() + parts_bytes,
             allocated_bytes: self.replica.allocated_bytes(),
             node_bytes: self.load.as_ref().map_or(0, |load| load.stored_bytes()),
@@ -381,7 +381,7 @@ impl StateMachine for Machine {
 
     fn set_catching_up(&mut self, is_catching_up: bool) {
         self.before_catch_up =
-            is_catching_up.then(|| self.before_catch_up.unwrap_or_else(|| self.footprint(0)));
+            is_catching_up.then(|| self.before_catch_up.unwrap_or_else(|| self.sample_usage(0)));
     }
 
     fn check_memory(&mut self, stage: CatchUpStage) -> io::Result<()> {
@@ -389,7 +389,7 @@ impl StateMachine for Machine {
         let parts_bytes: u64 = parts.map(|body| body.len() as u64).sum();
         // A replica that has not grown is not to blame, and may be about to free memory.
         let has_grown = (self.before_catch_up)
-            .is_none_or(|before| self.footprint(parts_bytes).growth_since(before) > SMALL_DATABASE_BYTES);
+            .is_none_or(|before| self.sample_usage(parts_bytes).growth_since(before) > SMALL_DATABASE_BYTES);
         self.before_catch_up.take_if(|_| stage != CatchUpStage::Behind);
         match stage {
             CatchUpStage::Joined if self.load.is_some() => {

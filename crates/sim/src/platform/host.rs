@@ -8,7 +8,7 @@ use samyama_replica::host::{Boxed, Host};
 
 use super::process::{self, SimProcess};
 use super::time::{now, sleep, sleep_until};
-use crate::platform::executor;
+use crate::executor;
 
 /// 1 January 2026.
 const EPOCH_NS: i128 = 1_767_225_600_000_000_000;

@@ -1,7 +1,6 @@
 //! The simulated platform: tasks, clock and disk.
 
 pub mod disk;
-pub mod executor;
 pub mod host;
 pub mod process;
 pub mod runtime;

@@ -20,7 +20,7 @@ use samyama_base::panics::Fatal;
 use samyama_raft::MemberId;
 
 use super::disk::Drive;
-use super::executor::{self, Work};
+use crate::executor::{self, Work};
 use crate::panics;
 use crate::world::World;
 

@@ -11,10 +11,10 @@ use rand::rngs::SmallRng;
 use samyama_raft::Runtime;
 use samyama_raft::log::WriterLoop;
 
-use super::executor::{self, Executor};
 use super::process::{self, Join, JoinError};
 use super::time::{Elapsed, Sleep, Timeout, VirtualInstant, now, sleep, sleep_until, timeout};
 use super::watch::FifoWatch;
+use crate::executor::{self, Executor};
 
 /// The runtime for openraft.
 #[derive(Debug)]

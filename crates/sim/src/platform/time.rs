@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use super::executor::{self, TimerKey};
+use crate::executor::{self, TimerKey};
 
 /// The `Instant` at which virtual time begins. Only differences between instants are used, so the value is
 /// arbitrary.

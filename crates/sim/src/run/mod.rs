@@ -17,11 +17,11 @@ use samyama_raft::MemberId;
 
 use crate::clients::{ACCOUNTS, BALANCE, Workload};
 use crate::cluster::{Cluster, wait_until};
+use crate::executor::{Executor, elapsed};
 use crate::faults::inject_faults;
 use crate::history::History;
 use crate::panics;
 use crate::plans::Plans;
-use crate::platform::executor::{Executor, elapsed};
 use crate::platform::time::{self, sleep};
 use crate::report::Report;
 use crate::setup::{Defect, Setup};

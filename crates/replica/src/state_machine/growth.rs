@@ -1,7 +1,7 @@
 //! Measures how much a replica has grown during a catch-up.
 
 #[derive(Clone, Copy)]
-pub(super) struct Footprint {
+pub(super) struct UsageSample {
     /// The estimated size of the graph and its indexes.
     pub content_bytes: u64,
     /// What the replica has allocated so far, including copies of pages that were freed since.
@@ -10,7 +10,7 @@ pub(super) struct Footprint {
     pub node_bytes: u64,
 }
 
-impl Footprint {
+impl UsageSample {
     /// Content of the same size can take more memory, for example if unique strings replace shared ones.
     pub(super) fn growth_since(self, before: Self) -> u64 {
         let allocated = self.allocated_bytes.saturating_sub(before.allocated_bytes);

@@ -21,7 +21,7 @@ const POLLS_PER_INSTANT_MAX: u64 = 100_000;
 
 pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 /// A timer's deadline and id.
-pub(super) type TimerKey = (Duration, u64);
+pub(crate) type TimerKey = (Duration, u64);
 type RunQueue = Mutex<VecDeque<Arc<TaskWaker>>>;
 
 thread_local! {
@@ -69,14 +69,14 @@ pub fn elapsed() -> Duration {
     STATE.with_borrow(|state| state.as_ref().map_or(Duration::ZERO, |state| state.elapsed))
 }
 
-pub(super) fn next_id() -> u64 {
+pub(crate) fn next_id() -> u64 {
     with_state(|state| {
         state.last_id += 1;
         state.last_id
     })
 }
 
-pub(super) fn fork_random() -> SmallRng {
+pub(crate) fn fork_random() -> SmallRng {
     with_state(|state| SmallRng::from_rng(&mut state.random))
 }
 
@@ -88,11 +88,11 @@ pub fn spawn(work: Work) {
     });
 }
 
-pub(super) fn set_timer(key: TimerKey, waker: &Waker) {
+pub(crate) fn set_timer(key: TimerKey, waker: &Waker) {
     with_state(|state| state.timers.insert(key, waker.clone()));
 }
 
-pub(super) fn cancel_timer(key: TimerKey) {
+pub(crate) fn cancel_timer(key: TimerKey) {
     STATE.with_borrow_mut(|state| state.as_mut().map(|state| state.timers.remove(&key)));
 }
 
@@ -127,7 +127,7 @@ impl Executor {
     }
 
     /// Polls one task, or fires the next timers unless they are after `end`. Returns false if it did neither.
-    pub(super) fn step(&self, end: Duration) -> bool {
+    pub(crate) fn step(&self, end: Duration) -> bool {
         let Some(task) = with_state(|state| state.runnable.lock().pop_front()) else {
             return with_state(|state| state.fire_timers(end));
         };
