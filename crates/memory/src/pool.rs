@@ -281,6 +281,10 @@ impl MemoryPool {
         self.growth_rejected.fetch_add(1, Ordering::Relaxed);
     }
 
+    pub fn growth_rejections(&self) -> u64 {
+        self.growth_rejected.load(Ordering::Relaxed)
+    }
+
     /// Counts a request that failed for lack of memory.
     pub fn record_rejection(&self) {
         self.rejected.fetch_add(1, Ordering::Relaxed);
@@ -293,7 +297,7 @@ impl MemoryPool {
             used_bytes,
             reserved_bytes,
             rejected: self.rejected.load(Ordering::Relaxed),
-            growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
+            growth_rejected: self.growth_rejections(),
         }
     }
 }

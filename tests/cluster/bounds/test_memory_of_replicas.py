@@ -154,7 +154,7 @@ def test_full_and_fragmented_replicas_are_compacted_one_at_a_time() -> None:
     settings = {
         "limits": {"memory_bytes_max": 320 * MIB},
         "history": {"bytes_max": 4 * MIB},
-        "raft": {"snapshot_log_bytes": 8 * MIB},
+        "raft": {"snapshot_log_bytes": 8 * MIB, "snapshot_log_percent": 100},
     }
     # Lists cannot reuse the blocks of the deleted strings.
     add_lists = "UNWIND range(1, 1000) AS i CREATE (:List {items: range(1, 20)})"

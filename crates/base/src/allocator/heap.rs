@@ -15,21 +15,19 @@ use libmimalloc_sys::{mi_heap_collect, mi_heap_new, mi_heap_t};
 const BLOCK_BYTES_MAX: usize = 8 << 10;
 
 /// Heaps are reused in turn and never deleted, which would race with the threads that still use them.
-static HEAPS: [OnceLock<Option<RawHeap>>; u32::BITS as usize] = [const { OnceLock::new() }; _];
+static HEAPS: [OnceLock<Option<RawHeap>>; 32] = [const { OnceLock::new() }; _];
 static DEDICATED_COUNT: AtomicUsize = AtomicUsize::new(0);
 /// See [`request_collection`].
 static COLLECTION_ROUND: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
     static THREAD: ThreadState = const {
-        ThreadState { current: Cell::new(Heap(None)), used: Cell::new(0), collected_round: Cell::new(0) }
+        ThreadState { current: Cell::new(Heap(None)), collected_round: Cell::new(0) }
     };
 }
 
 struct ThreadState {
     current: Cell<Heap>,
-    /// One bit for each heap that this thread has allocated from.
-    used: Cell<u32>,
     collected_round: Cell<usize>,
 }
 
@@ -64,6 +62,7 @@ impl Heap {
             // SAFETY: The function has no preconditions. If it fails, it returns null, which selects the shared heap.
             HEAPS[slot].get_or_init(|| NonNull::new(unsafe { mi_heap_new() }).map(RawHeap));
             self.0 = Some(slot as u8);
+            request_collection();
         }
     }
 
@@ -77,31 +76,30 @@ impl Heap {
 /// Returns the heap for a new block of this thread, unless that is the shared one.
 #[inline]
 pub(super) fn dedicated_for(size_bytes: usize) -> Option<*mut mi_heap_t> {
-    THREAD.with(|thread| {
-        if thread.used.get() != 0 && thread.collected_round.get() != COLLECTION_ROUND.load(Ordering::Relaxed)
-        {
-            thread.collect();
-        }
-        let slot = thread.current.get().0.filter(|_| size_bytes <= BLOCK_BYTES_MAX)?;
-        thread.used.set(thread.used.get() | 1 << slot);
-        raw_heap(slot)
-    })
+    collect_if_requested();
+    raw_heap(Heap::current().0.filter(|_| size_bytes <= BLOCK_BYTES_MAX)?)
 }
 
-/// Makes each thread release its free pages in dedicated heaps at its next allocation. No other thread can do that, and
-/// it may never use those heaps again.
+/// Makes each thread visit every heap the next time that it allocates or frees. That has two purposes:
+///
+/// - Only a thread itself can release its free pages in a heap, which it may never use again.
+/// - If a thread that has never visited a heap frees blocks in a full page, mimalloc 3.3 does not reuse them.
 pub(super) fn request_collection() {
-    COLLECTION_ROUND.fetch_add(1, Ordering::Relaxed);
+    COLLECTION_ROUND.fetch_add(1, Ordering::Release);
 }
 
-impl ThreadState {
-    #[cold]
-    fn collect(&self) {
-        self.collected_round.set(COLLECTION_ROUND.load(Ordering::Relaxed));
-        let slots = (0..HEAPS.len() as u8).filter(|slot| self.used.get() >> slot & 1 == 1);
-        // SAFETY: The heap is never deleted. This touches only the pages of this thread, and no block that is in use.
-        slots.filter_map(raw_heap).for_each(|heap| unsafe { mi_heap_collect(heap, false) });
+#[inline]
+pub(super) fn collect_if_requested() {
+    let round = COLLECTION_ROUND.load(Ordering::Acquire);
+    if THREAD.with(|thread| thread.collected_round.replace(round)) != round {
+        collect();
     }
+}
+
+#[cold]
+fn collect() {
+    // SAFETY: No heap is ever deleted. This touches only the pages of this thread, and no block that is in use.
+    (0..HEAPS.len() as u8).filter_map(raw_heap).for_each(|heap| unsafe { mi_heap_collect(heap, false) });
 }
 
 /// See [`Heap::enter`].
@@ -145,5 +143,22 @@ mod tests {
             pages.collect::<BTreeSet<_>>()
         });
         assert!(first.is_disjoint(&second) && Heap::current() == Heap::default());
+    }
+
+    #[test]
+    fn blocks_that_another_thread_frees_are_reused() {
+        let mut heap = Heap::default();
+        heap.dedicate();
+        let allocate = |count| {
+            let _heap = heap.enter();
+            (0..count).map(|_| Box::new([0_u8; 500])).collect::<Vec<_>>()
+        };
+        let address = |block: &[u8; 500]| block.as_ptr().addr();
+        let (freed, _kept): (Vec<_>, Vec<_>) =
+            allocate(20_000).into_iter().enumerate().partition(|(at, _)| at % 2 == 0);
+        let holes: BTreeSet<_> = freed.iter().map(|(_, block)| address(block)).collect();
+        std::thread::spawn(|| drop(freed)).join().expect("no panic");
+        let reused = allocate(10_000).iter().filter(|block| holes.contains(&address(block))).count();
+        assert!(reused > 9_000, "{reused}");
     }
 }

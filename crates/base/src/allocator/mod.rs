@@ -49,6 +49,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         add_to_balance(-layout.size().cast_signed());
+        heap::collect_if_requested();
         unsafe { MiMalloc.dealloc(block, layout) }
     }
 
@@ -112,10 +113,12 @@ pub fn purge() {
 /// Runs `free` on a new thread. When that exits, mimalloc returns the freed memory that an idle process would
 /// otherwise keep forever.
 pub fn purge_in_background(free: fn()) {
-    heap::request_collection();
     let run = move || {
         free();
         drop(std::hint::black_box(vec![0_u8; 64]));
+        // SAFETY: As in `purge`. Going first keeps the slow part off the other threads.
+        unsafe { libmimalloc_sys::mi_collect(false) };
+        heap::request_collection();
     };
     // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));

@@ -190,6 +190,8 @@ pub struct ReplicaState {
     changed: watch::Sender<LogIndex>,
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
+    /// The sum of all decreases in the size of the graph.
+    pub(crate) shrunk_bytes: AtomicU64,
     versions: Mutex<Versions>,
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
     pub apply_progress: AtomicU64,
@@ -240,6 +242,7 @@ impl ReplicaState {
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
             allocated_bytes: AtomicU64::new(0),
+            shrunk_bytes: AtomicU64::new(0),
             versions: Mutex::default(),
             apply_progress: AtomicU64::new(0),
             has_partial_entry: AtomicBool::new(false),
@@ -254,6 +257,12 @@ impl ReplicaState {
     /// published bounds the memory that the view pins.
     pub fn allocated_bytes(&self) -> u64 {
         self.allocated_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Roughly estimates what deletions and copy-on-write have freed since the replica was opened.
+    pub fn freed_bytes(&self) -> u64 {
+        let replaced_bytes = self.allocated_bytes().saturating_sub(self.published().view.total_bytes());
+        replaced_bytes + self.shrunk_bytes.load(Ordering::Relaxed)
     }
 
     /// Measures the published graph, and its older versions that are in use. It visits all of the graph.

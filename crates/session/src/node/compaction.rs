@@ -21,17 +21,24 @@ const PAUSE_MAX: Duration = Duration::from_secs(24 * 3_600);
 pub async fn compact_when_full(node_context: Arc<NodeContext>) {
     let (memory, mut pause, mut due) = (&node_context.memory, Duration::ZERO, Instant::now());
     let is_full = || memory.idle_headroom() < memory.thresholds.overwrite_allowance;
+    let (mut rejections, mut rejected_at) = (0, None);
     // A replica without files cannot be loaded again.
     while node_context.settings.data_directory.is_some() {
         sleep(INTERVAL).await;
-        let mut delay = FULL_DURATION_MIN;
-        if is_full() && Instant::now() < due {
+        if std::mem::replace(&mut rejections, memory.growth_rejections()) != rejections {
+            rejected_at = Some(Instant::now());
+        }
+        // Large transactions fail earlier. One that is too large for any node must not cause a compaction.
+        let is_short = is_full()
+            || memory.idle_headroom() < memory.thresholds.compaction_slack
+                && rejected_at.is_some_and(|at| at.elapsed() < FULL_DURATION_MIN / 2);
+        if is_short && Instant::now() < due {
             continue;
         }
-        if is_full()
-            && let Some(duration) = compact(&node_context).await
-        {
-            let backoff = if is_full() { 2 * pause } else { Duration::ZERO };
+        let mut delay = FULL_DURATION_MIN;
+        if is_short && let Some(duration) = compact(&node_context).await {
+            let has_helped = memory.idle_headroom() >= memory.thresholds.compaction_slack;
+            let backoff = if has_helped { Duration::ZERO } else { 2 * pause };
             pause = backoff.max(PAUSE_PER_RELOAD * duration).min(PAUSE_MAX);
             delay = pause;
         }
@@ -39,7 +46,7 @@ pub async fn compact_when_full(node_context: Arc<NodeContext>) {
     }
 }
 
-/// Reloads the replica that has changed most, if that is worthwhile and safe. Returns how long it took.
+/// Reloads the replica that has freed most, if that is worthwhile and safe. Returns how long it took.
 async fn compact(node_context: &Arc<NodeContext>) -> Option<Duration> {
     let (replicas, memory, measured) =
         (node_context.replicas()?, &node_context.memory, Arc::clone(node_context));
@@ -50,9 +57,9 @@ async fn compact(node_context: &Arc<NodeContext>) -> Option<Duration> {
     }
     let databases = node_context.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM);
     let (name, group) = databases
-        .max_by_key(|open| open.replica.allocated_bytes())
+        .max_by_key(|open| open.replica.freed_bytes())
         .map(|open| (Arc::clone(&open.name), open.group))?;
-    if !replicas.wait_for_turn_to_reload(group).await {
+    if !replicas.prepare_reload(group).await {
         return None;
     }
     tracing::warn!(database = &*name, slack_bytes, "memory is full and fragmented: compacting the replica");

@@ -165,7 +165,7 @@ impl<T: Runtime> Reconciler<T> {
     }
 
     async fn close_for_reload(&mut self, desired: &DesiredState) {
-        self.reloads.retain(|_, due| T::now() < *due);
+        self.reloads.retain(|group, _| desired.groups.get(group).is_some_and(|group| !group.is_stopped));
         let requested = self.node.requests.lock().reload.clone();
         for group in requested {
             if let Some(database) = desired.groups.get(&group).filter(|_| self.open.contains_key(&group)) {
@@ -308,8 +308,8 @@ impl<T: Runtime> Reconciler<T> {
     fn is_due(&self, group: GroupId, desired: &DesiredGroup) -> bool {
         matches!(self.phase(group), Some(Phase::InitialMember | Phase::Member | Phase::Closed))
             && !(desired.is_stopped || self.open.contains_key(&group) || self.loads.contains(group))
-            && !(self.node.requests.lock().quarantine.contains_key(&group)
-                || self.reloads.contains_key(&group))
+            && !self.node.requests.lock().quarantine.contains_key(&group)
+            && self.reloads.get(&group).is_none_or(|due| *due <= T::now())
             && self.failures.get(&group).is_none_or(|failure| {
                 // The host only estimates the size of the replica, so it cannot rule out an attempt forever.
                 let delay =
@@ -345,7 +345,9 @@ impl<T: Runtime> Reconciler<T> {
 
     async fn open(&mut self, group: GroupId, stored_bytes: u64, desired: &DesiredGroup) {
         let record = self.records.groups.get(&group).cloned().unwrap_or_default();
-        let open = Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone());
+        let is_reload = self.reloads.remove(&group).is_some();
+        let open =
+            Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone(), is_reload);
         if let Some(opened) = self.loads.start(Arc::clone(&self.node), (group, stored_bytes), open).await {
             self.finish_opening(group, opened).await;
         }
