@@ -165,10 +165,14 @@ impl MemoryPool {
 
     /// Returns the usage above which graphs may not grow.
     fn growth_bytes_max(&self) -> u64 {
-        if self.is_growth_paused.load(Ordering::Relaxed) {
+        if self.is_growth_paused() {
             return 0;
         }
         if self.may_refill.load(Ordering::Relaxed) { self.thresholds.refill } else { self.thresholds.growth }
+    }
+
+    pub fn is_growth_paused(&self) -> bool {
+        self.is_growth_paused.load(Ordering::Relaxed)
     }
 
     /// While this is set, the node counts as full.

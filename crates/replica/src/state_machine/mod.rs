@@ -191,7 +191,7 @@ impl Machine {
         }
         self.state.view = work.freeze();
         let shrunk_bytes = size_bytes.saturating_sub(self.state.view.size_bytes());
-        self.replica.shrunk_bytes.fetch_add(shrunk_bytes, Ordering::Relaxed);
+        self.replica.size_bytes_max.fetch_max(size_bytes, Ordering::Relaxed);
         self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
             + shrunk_bytes * self.load.as_ref().map_or(1, |load| load.shrink_weight(size_bytes));
         self.replica.record_fingerprints(&fingerprints);

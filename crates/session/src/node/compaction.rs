@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::NodeContext;
 
 const INTERVAL: Duration = Duration::from_millis(200);
-/// The node must be full for this long, which gives snapshots and the allocator time to free memory.
+/// Writes must be rejected for this long, which gives snapshots and the allocator time to free memory.
 const FULL_DURATION_MIN: Duration = Duration::from_secs(10);
 /// The next compaction waits this many times as long as the last one took.
 const PAUSE_PER_RELOAD: u32 = 20;
@@ -20,7 +20,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Compacts replicas until the node stops.
 pub async fn compact_when_full(node_context: Arc<NodeContext>) {
     let (memory, mut pause, mut due) = (&node_context.memory, Duration::ZERO, Instant::now());
-    let is_full = || memory.idle_headroom() < memory.thresholds.overwrite_allowance;
     let (mut rejections, mut rejected_at) = (0, None);
     // A replica without files cannot be loaded again.
     while node_context.settings.data_directory.is_some() {
@@ -28,8 +27,9 @@ pub async fn compact_when_full(node_context: Arc<NodeContext>) {
         if std::mem::replace(&mut rejections, memory.growth_rejections()) != rejections {
             rejected_at = Some(Instant::now());
         }
-        // Large transactions fail earlier. One that is too large for any node must not cause a compaction.
-        let is_short = is_full()
+        // Above its limit, a follower makes its leaders reject writes. A transaction that is too large for any node
+        // must not cause a compaction.
+        let is_short = memory.is_above_limit()
             || memory.idle_headroom() < memory.thresholds.compaction_slack
                 && rejected_at.is_some_and(|at| at.elapsed() < FULL_DURATION_MIN / 2);
         if is_short && Instant::now() < due {
@@ -46,7 +46,7 @@ pub async fn compact_when_full(node_context: Arc<NodeContext>) {
     }
 }
 
-/// Reloads the replica that has freed most, if that is worthwhile and safe. Returns how long it took.
+/// Reloads the replica with the most holes, if that is worthwhile and safe. Returns how long it took.
 async fn compact(node_context: &Arc<NodeContext>) -> Option<Duration> {
     let (replicas, memory, measured) =
         (node_context.replicas()?, &node_context.memory, Arc::clone(node_context));
@@ -57,7 +57,7 @@ async fn compact(node_context: &Arc<NodeContext>) -> Option<Duration> {
     }
     let databases = node_context.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM);
     let (name, group) = databases
-        .max_by_key(|open| open.replica.freed_bytes())
+        .max_by_key(|open| open.replica.hole_bytes())
         .map(|open| (Arc::clone(&open.name), open.group))?;
     if !replicas.prepare_reload(group).await {
         return None;
