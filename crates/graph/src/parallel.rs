@@ -5,8 +5,6 @@ use std::panic::resume_unwind;
 use std::sync::mpsc;
 use std::thread::{self, Scope};
 
-use samyama_base::allocator::Heap;
-
 /// Each thread must have at least this many entities to load.
 const ENTITIES_PER_THREAD_MIN: u64 = 10_000;
 /// Beyond this, the sequential steps take most of the time.
@@ -22,7 +20,7 @@ pub(crate) fn threads_for(entities: u64) -> usize {
 
 /// Returns `items.map(work)`, computed ahead on `threads` threads, each of which holds one item at a time.
 ///
-/// The threads allocate from the caller's heap. If none can be started, the caller does the work. A panic of `work` continues in the caller.
+/// If no thread can be started, the caller does the work. A panic of `work` continues in the caller.
 pub(crate) fn map_ahead<'scope, T: Send + 'scope, R: Send + 'scope>(
     scope: &'scope Scope<'scope, '_>,
     threads: usize,
@@ -31,12 +29,7 @@ pub(crate) fn map_ahead<'scope, T: Send + 'scope, R: Send + 'scope>(
 ) -> impl Iterator<Item = R> {
     let start = |_| {
         let ((input, inputs), (outputs, output)) = (mpsc::channel(), mpsc::channel());
-        let run = move || {
-            _ = inputs.into_iter().try_for_each(|(item, heap): (T, Heap)| {
-                let _heap = heap.enter();
-                outputs.send(work(item))
-            });
-        };
+        let run = move || _ = inputs.into_iter().try_for_each(|item| outputs.send(work(item)));
         let thread = thread::Builder::new().name("samyama-load".into()).spawn_scoped(scope, run).ok()?;
         Some((input, output, thread))
     };
@@ -52,7 +45,7 @@ pub(crate) fn map_ahead<'scope, T: Send + 'scope, R: Send + 'scope>(
             while let Some(worker) = idle.pop() {
                 let Some(item) = items.next() else { break };
                 // A thread that has panicked is noticed below.
-                drop(worker.0.send((item, Heap::current())));
+                drop(worker.0.send(item));
                 busy.push_back(worker);
             }
             if result.is_some() {

@@ -199,35 +199,6 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
                 assert failure.value.code.startswith("Neo.TransientError")
 
 
-@pytest.mark.parametrize("drop", ["DROP DATABASE large WAIT", "DROP INDEX wide"])
-def test_memory_returns_although_other_data_grew_at_the_same_time(drop: str) -> None:
-    """The allocator returns a page only when all of it is free."""
-    grow = """UNWIND range(1, $rows) AS i
-        CREATE (:Text {a: rand(), b: rand(), c: rand(), d: rand(), text: left($text, 200) + rand()})"""
-    drops_index = "INDEX" in drop
-    with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
-        run(cluster.nodes[0], "CREATE DATABASE large WAIT", "system")
-        if drops_index:
-            run(cluster.nodes[0], "CREATE INDEX wide FOR (n:Text) ON (n.a, n.b, n.c)", "large")
-            run(cluster.nodes[0], "CREATE INDEX kept FOR (n:Text) ON (n.b, n.c, n.d)", "large")
-        with BoltConnection(cluster.leader(database="large").bolt) as connection:
-            for _ in range(1_200):
-                connection.run(grow, {"rows": 200, "text": "x" * 200}, db="large")
-                connection.run(grow, {"rows": 50, "text": "x" * 200}, db="neo4j")
-        cluster.wait_converged(TIMEOUT_S)
-        consumer = ("large", "index", "wide") if drops_index else ("large", "properties")
-        before = [consumers(node) for node in cluster.nodes]
-        run(cluster.nodes[0], drop, "large" if drops_index else "system")
-        wait_until(
-            "the memory to return",
-            lambda: all(
-                sum(consumers(node).values()) < sum(sizes.values()) - sizes[consumer] * 2 / 3
-                for node, sizes in zip(cluster.nodes, before, strict=True)
-            ),
-            TIMEOUT_S,
-        )
-
-
 def test_a_stalled_backup_does_not_keep_its_database_from_restarting() -> None:
     settings = {"limits": {"memory_bytes_max": 450 * MIB}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings | {"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:

@@ -3,7 +3,7 @@
 use std::io;
 use std::ops::Range;
 
-use samyama_base::allocator::{HeapScope, as_memory_grows};
+use samyama_base::allocator::as_memory_grows;
 
 use super::section::Section;
 use super::snapshot::from_apply_error;
@@ -21,10 +21,6 @@ pub(super) struct Loader {
 }
 
 impl Loader {
-    pub(super) fn enter_heap(&mut self) -> HeapScope {
-        self.graph.enter_heap()
-    }
-
     /// Adds a section. `admit` returns the free memory, or stops the load.
     pub(super) fn load(&mut self, section: Section, admit: &dyn Fn() -> io::Result<u64>) -> io::Result<()> {
         self.strings.yield_memory(admit()?);

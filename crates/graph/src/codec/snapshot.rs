@@ -177,13 +177,10 @@ pub fn read_snapshot_within(
     let (header, mut loader) = (read_header(input)?, Loader::default());
     let threads = threads_for(header.nodes.saturating_add(header.relationships));
     std::thread::scope(|scope| {
-        let mut sections = read_sections(scope, threads.min(SECTION_THREADS_MAX), input);
-        loop {
-            let _heap = loader.enter_heap();
-            let Some(section) = sections.next() else { return io::Result::Ok(()) };
+        read_sections(scope, threads.min(SECTION_THREADS_MAX), input).try_for_each(|section| {
             let remaining_bytes = loader.remaining_bytes_min(header.relationships);
-            loader.load(section?, &|| admit(remaining_bytes))?;
-        }
+            loader.load(section?, &|| admit(remaining_bytes))
+        })
     })?;
     let view = header.finish(loader.finish(threads, &|bytes| admit(bytes).map(drop))?)?;
     admit(0).map(|_| view)

@@ -75,7 +75,6 @@ impl Graph {
         threads: usize,
         check: &dyn Fn() -> Result<(), E>,
     ) -> Result<(), E> {
-        let _heap = self.enter_heap();
         for direction in DIRECTIONS {
             self.adjacency[direction as usize] =
                 Adjacency::build(&self.relationships, direction, threads, check)?;

@@ -338,7 +338,6 @@ impl Draft {
 impl Graph {
     /// Applies an effect without checking privileges.
     pub(crate) fn change(&mut self, effect: &Effect) -> Result<(), ApplyError> {
-        let _heap = self.enter_heap();
         self.change_content(effect)?;
         self.update_vectors(effect);
         self.updates += 1;

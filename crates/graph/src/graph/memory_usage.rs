@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use samyama_base::allocator::{Heap, HeapScope};
-
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::{Graph, View};
 
@@ -19,23 +17,7 @@ pub struct MemoryUsage {
     pub indexes: Vec<(Arc<str>, u64)>,
 }
 
-/// A graph of this size gets a dedicated heap.
-const DEDICATED_HEAP_BYTES_MIN: u64 = 8 << 20;
-
 impl Graph {
-    /// Returns the heap for the pages of this graph, and for the values that will be stored in them.
-    pub fn heap(&self) -> Heap {
-        self.heap
-    }
-
-    #[inline]
-    pub(crate) fn enter_heap(&mut self) -> HeapScope {
-        if self.size_bytes() >= DEDICATED_HEAP_BYTES_MIN {
-            self.heap.dedicate();
-        }
-        self.heap.enter()
-    }
-
     /// Measures the graph in time linear in its size, and older versions in time linear in their differences.
     pub fn memory_usage(&self, old_views: &[View]) -> MemoryUsage {
         let seen = &mut SeenPages::default();

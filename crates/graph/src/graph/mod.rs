@@ -30,7 +30,6 @@ pub(crate) mod write_guard;
 use std::sync::Arc;
 
 use imbl::Vector;
-use samyama_base::allocator::Heap;
 
 use self::access_filter::AccessFilter;
 use crate::index::Index;
@@ -103,8 +102,6 @@ pub struct Graph {
     pub(crate) wide_entity_bytes: imbl::OrdMap<(bool, u64), u64>,
     /// See [`Graph::updates`].
     pub(crate) updates: u64,
-    /// See [`Graph::heap`].
-    pub(crate) heap: Heap,
     /// See [`Graph::is_schema_only`].
     pub(crate) is_schema_only: bool,
     /// The reader's access filter. None means unrestricted.

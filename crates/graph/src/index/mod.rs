@@ -16,7 +16,6 @@ use std::cmp::Ordering;
 use std::mem::take;
 use std::sync::Arc;
 
-use samyama_base::allocator::{Heap, HeapScope};
 use smallvec::SmallVec;
 
 use self::entries::{BulkLoader, Entries};
@@ -58,11 +57,6 @@ pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) 
     }
 }
 
-/// An index with this many entries or terms gets a dedicated heap.
-const DEDICATED_HEAP_ITEMS_MIN: u64 = 1 << 16;
-/// A guess at the terms or trigrams of a text.
-const TERMS_PER_TEXT: u64 = 16;
-
 #[derive(Clone)]
 pub(crate) struct Index {
     pub(crate) definition: IndexDefinition,
@@ -75,17 +69,16 @@ pub(crate) struct Index {
     /// Empty unless this is a text index.
     pub(crate) trigrams: Trigrams,
     points: PointSet,
-    heap: Heap,
     /// Shared by all versions of the index.
     versions: Arc<()>,
 }
 
 impl Drop for Index {
     fn drop(&mut self) {
-        if Arc::strong_count(&self.versions) == 1 {
-            let items = self.items();
-            let Index { entries, fields, trigrams, points, .. } = self;
-            reclaim(items, || (take(entries), take(fields), take(trigrams), take(points)));
+        let Index { entries, len, fields, trigrams, points, versions, .. } = self;
+        if Arc::strong_count(versions) == 1 {
+            let terms: u64 = fields.iter().map(|field| field.statistics.terms).sum();
+            reclaim(*len + terms, || (take(entries), take(fields), take(trigrams), take(points)));
         }
     }
 }
@@ -100,26 +93,8 @@ impl Index {
             fields: Vec::new(),
             trigrams: Trigrams::default(),
             points: PointSet::default(),
-            heap: Heap::default(),
             versions: Arc::default(),
         }
-    }
-
-    /// Estimates the number of entries, terms and trigrams.
-    fn items(&self) -> u64 {
-        self.len * self.items_per_entity()
-            + self.fields.iter().map(|field| field.statistics.terms).sum::<u64>()
-    }
-
-    fn items_per_entity(&self) -> u64 {
-        if self.definition.kind.has_terms() { TERMS_PER_TEXT } else { 1 }
-    }
-
-    fn enter_heap(&mut self, items: u64) -> HeapScope {
-        if items >= DEDICATED_HEAP_ITEMS_MIN {
-            self.heap.dedicate();
-        }
-        self.heap.enter()
     }
 
     fn has_trigrams(&self) -> bool {
@@ -158,7 +133,6 @@ impl Index {
     }
 
     pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
-        let _heap = self.enter_heap(self.items());
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, true);
         }
@@ -172,7 +146,6 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
-        let _heap = self.enter_heap(self.items());
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, false);
         }
@@ -196,7 +169,6 @@ impl Index {
     /// the first entity with that key.
     /// If `report` stops the work, the index is incomplete.
     pub(crate) fn fill(&mut self, source: &IndexSource, report: Report<'_>) -> Option<(u64, u64)> {
-        let _heap = self.enter_heap(source.len() as u64 * self.items_per_entity());
         if let IndexKind::Fulltext { analyzer, .. } = &self.definition.kind {
             for (field, key) in source.keys.iter().enumerate() {
                 let report = |done| report((field as f64 + done) / source.keys.len() as f64);

@@ -328,7 +328,6 @@ fn execute_write(
     }
     let plan = statement.program.plan().ok_or_else(|| Failed { error: no_plan(), dirty: false })?;
     {
-        let _heap = draft.heap().enter();
         let mut execution = Execution::open(
             plan,
             (Access::Write(draft), Some(concurrency)),

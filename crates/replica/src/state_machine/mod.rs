@@ -327,7 +327,6 @@ fn feed(
     key_records: &mut Vec<(KeyRecord, u64)>,
 ) -> Result<(), EntryError> {
     let mut effects = 0_usize;
-    let _heap = draft.as_ref().map(|draft| draft.heap().enter());
     reader.feed(body, &mut |item| match item {
         EntryItem::Effect(number, effect) => {
             effects += 1;

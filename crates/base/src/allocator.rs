@@ -7,12 +7,7 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::cell::Cell;
 
-use libmimalloc_sys::{mi_heap_malloc_aligned, mi_heap_realloc_aligned, mi_heap_zalloc_aligned};
 use mimalloc::MiMalloc;
-
-pub use self::heap::{Heap, HeapScope};
-
-mod heap;
 
 thread_local! {
     static BALANCE_BYTES: Cell<isize> = const { Cell::new(0) };
@@ -24,44 +19,31 @@ struct CountingAllocator;
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 // SAFETY: Each method passes its arguments to mimalloc unchanged and returns its result, so `MiMalloc`'s
-// contract applies. Heaps are never deleted, and any thread may allocate from one, or free and reallocate a block
-// of any other. The thread-locals have constant initializers and no destructors. Using them neither allocates nor
-// panics, even while their thread ends.
+// contract applies. The counter has a constant initializer and no destructor. Using it neither allocates nor
+// panics, even while its thread ends.
 unsafe impl GlobalAlloc for CountingAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         add_to_balance(layout.size().cast_signed());
-        match heap::dedicated_for(layout.size()) {
-            None => unsafe { MiMalloc.alloc(layout) },
-            Some(heap) => unsafe { mi_heap_malloc_aligned(heap, layout.size(), layout.align()).cast() },
-        }
+        unsafe { MiMalloc.alloc(layout) }
     }
 
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         add_to_balance(layout.size().cast_signed());
-        match heap::dedicated_for(layout.size()) {
-            None => unsafe { MiMalloc.alloc_zeroed(layout) },
-            Some(heap) => unsafe { mi_heap_zalloc_aligned(heap, layout.size(), layout.align()).cast() },
-        }
+        unsafe { MiMalloc.alloc_zeroed(layout) }
     }
 
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         add_to_balance(-layout.size().cast_signed());
-        heap::collect_if_requested();
         unsafe { MiMalloc.dealloc(block, layout) }
     }
 
     #[inline]
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         add_to_balance(new_size.cast_signed() - layout.size().cast_signed());
-        match heap::dedicated_for(new_size) {
-            None => unsafe { MiMalloc.realloc(block, layout, new_size) },
-            Some(heap) => unsafe {
-                mi_heap_realloc_aligned(heap, block.cast(), new_size, layout.align()).cast()
-            },
-        }
+        unsafe { MiMalloc.realloc(block, layout, new_size) }
     }
 }
 
@@ -116,9 +98,6 @@ pub fn purge_in_background(free: fn()) {
     let run = move || {
         free();
         drop(std::hint::black_box(vec![0_u8; 64]));
-        // SAFETY: As in `purge`. Going first keeps the slow part off the other threads.
-        unsafe { libmimalloc_sys::mi_collect(false) };
-        heap::request_collection();
     };
     // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
