@@ -103,11 +103,11 @@ pub fn purge_in_background(free: fn()) {
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
 }
 
-/// Turns transparent huge pages off for the process. With them, the sparse heap of each thread takes ten times the
-/// memory that its statement is charged for.
+/// Turns transparent huge pages off for the process. Existing ones remain. With them, the sparse heap of each thread
+/// takes ten times the memory that its statement is charged for.
 pub fn disable_huge_pages() {
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
-        tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
+        tracing::warn!(%error, "could not disable huge pages; the node may use more memory than it needs");
     }
 }

@@ -230,6 +230,8 @@ pub struct LimitsSection {
     pub message_bytes_max: usize,
     /// 0 means a share of the machine's or container's total.
     pub memory_bytes_max: u64,
+    /// 0 means no defragmentation.
+    pub defragmentation_bytes_min: u64,
     pub query_memory_bytes_max: usize,
     /// 0 means that queries do not use the disk.
     pub spill_bytes_max: u64,

@@ -35,6 +35,7 @@ pub use compare::Equivalent;
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
 pub use graph::builds::{Admission, BuildRound, SchemaBuild};
+pub use graph::defragment::{Census, Defragmentation};
 pub use graph::diff::Difference;
 pub use graph::draft::{Draft, Versions, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};
@@ -49,6 +50,7 @@ pub use schema::{
     Similarity,
 };
 pub use security::{Action, Privilege, ReadScope, Requirement, Resource, Rights, Segment};
+pub use store::occupancy::Occupancy;
 pub use store::record::{Adjacent, RelationshipEnds};
 pub use value::borrowed::ValueRef;
 pub use value::copied::{Copied, CopiedNode, CopiedRelationship};

@@ -152,8 +152,8 @@ impl Load {
         self.pool.thresholds.limit.saturating_sub(self.stored_bytes())
     }
 
-    /// Returns how much freed bytes count toward a snapshot. Its trigger is a fraction of the file, which repeats
-    /// shared strings and so can exceed the limit, of which the allowance is a fraction.
+    /// Returns the weight of deleted bytes in the replay cost. A snapshot file repeats shared strings, so it can be
+    /// several times the memory limit. Unweighted, deletions could exceed the load allowance before they trigger a snapshot.
     pub fn shrink_weight(&self, graph_bytes: u64) -> u64 {
         graph_bytes.div_ceil(self.pool.thresholds.limit.max(1))
     }

@@ -93,7 +93,6 @@ pub struct MemoryPool {
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
-    is_growth_paused: AtomicBool,
     pub waiters: MemoryWaiters,
     is_started: AtomicBool,
     pub(crate) are_indexes_postponed: AtomicBool,
@@ -128,7 +127,6 @@ impl MemoryPool {
             idle_headroom: AtomicU64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
-            is_growth_paused: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
             is_started: AtomicBool::new(false),
             are_indexes_postponed: AtomicBool::new(false),
@@ -165,20 +163,7 @@ impl MemoryPool {
 
     /// Returns the usage above which graphs may not grow.
     fn growth_bytes_max(&self) -> u64 {
-        if self.is_growth_paused() {
-            return 0;
-        }
         if self.may_refill.load(Ordering::Relaxed) { self.thresholds.refill } else { self.thresholds.growth }
-    }
-
-    pub fn is_growth_paused(&self) -> bool {
-        self.is_growth_paused.load(Ordering::Relaxed)
-    }
-
-    /// While this is set, the node counts as full.
-    pub fn set_growth_paused(&self, is_paused: bool) {
-        self.is_growth_paused.store(is_paused, Ordering::Relaxed);
-        self.measure_headroom();
     }
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
@@ -285,10 +270,6 @@ impl MemoryPool {
         self.growth_rejected.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub fn growth_rejections(&self) -> u64 {
-        self.growth_rejected.load(Ordering::Relaxed)
-    }
-
     /// Counts a request that failed for lack of memory.
     pub fn record_rejection(&self) {
         self.rejected.fetch_add(1, Ordering::Relaxed);
@@ -301,7 +282,7 @@ impl MemoryPool {
             used_bytes,
             reserved_bytes,
             rejected: self.rejected.load(Ordering::Relaxed),
-            growth_rejected: self.growth_rejections(),
+            growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
         }
     }
 }

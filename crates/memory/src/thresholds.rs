@@ -22,8 +22,10 @@ pub struct Thresholds {
     pub load_allowance: u64,
     /// How far a database that was serving may end above the limit, because a restart leaves more allocator slack.
     pub restart_allowance: u64,
-    /// A full node with this much slack compacts a replica.
-    pub compaction_slack: u64,
+    /// Defragmentation pauses while old views keep this much of what it has copied.
+    pub duplicates: u64,
+    /// How much one of its passes may copy of the values that have several owners.
+    pub forwarding: u64,
     /// The headroom that a restore or import leaves.
     pub seed_reserve: u64,
     /// Shares apply to at least this much, so that a tenant can still read and delete when the graphs are full.
@@ -53,7 +55,8 @@ impl Thresholds {
             small_graph_allowance: percent(6),
             load_allowance: percent(25),
             restart_allowance: percent(5).max(48 << 20),
-            compaction_slack: percent(15).max(64 << 20),
+            duplicates: percent(2),
+            forwarding: percent(4),
             seed_reserve: percent(5),
             shared_min: percent(5),
             old_view_tracking: percent(40),

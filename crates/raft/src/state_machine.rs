@@ -82,7 +82,7 @@ pub type Fingerprints = Box<dyn Fn(LogIndex) -> Option<u128> + Send + Sync>;
 
 /// The replicated state machine. It must be deterministic: the same entries give the same state on every
 /// node. The calls are made sequentially, in log order, but not all on the same thread.
-pub trait StateMachine: Send + 'static {
+pub trait StateMachine: Any + Send {
     /// Applies a batch of entries in order and returns one result per entry. Publishes one view, after the
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;

@@ -16,6 +16,7 @@
 pub mod catalog;
 mod commit_memory;
 pub mod consensus;
+pub mod defragment;
 #[cfg(test)]
 mod encoding_tests;
 pub mod engine;

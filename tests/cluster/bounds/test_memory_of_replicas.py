@@ -150,34 +150,6 @@ def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
         assert peak_bytes(follower) - before_bytes < index_bytes / 2
 
 
-def test_full_and_fragmented_replicas_are_compacted_one_at_a_time() -> None:
-    settings = {
-        "limits": {"memory_bytes_max": 320 * MIB},
-        "history": {"bytes_max": 4 * MIB},
-        "raft": {"snapshot_log_bytes": 8 * MIB, "snapshot_log_percent": 100},
-    }
-    # Lists cannot reuse the blocks of the deleted strings.
-    add_lists = "UNWIND range(1, 1000) AS i CREATE (:List {items: range(1, 20)})"
-    with Cluster(3, settings=settings) as cluster:
-        node = cluster.nodes[0]
-        for _ in range(75):
-            run(node, GROW.replace("10000", "2000"))
-        for remainder in range(1, 8):
-            run(node, f"MATCH (n:Filler) WHERE n.i % 8 = {remainder} DELETE n")
-
-        def have_all_compacted() -> bool:
-            succeeds(node, add_lists)
-            return all("the compaction has ended" in node.log_text() for node in cluster.nodes)
-
-        wait_until("the compactions", have_all_compacted, 3 * TIMEOUT_S)
-        for node in cluster.nodes:
-            assert run(node, "MATCH (n:Filler) RETURN count(n)") == [[75 * 250]]
-            assert consumers(node)["slack",] < 64 * MIB
-        lines = (line for node in cluster.nodes for line in node.log_text().splitlines())
-        events = sorted(line for line in lines if "compacti" in line)
-        assert all(("has ended" in line) == (at % 2 == 1) for at, line in enumerate(events))
-
-
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         follower, absent = cluster.followers()

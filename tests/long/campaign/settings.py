@@ -49,6 +49,8 @@ RANDOMIZED: dict[str, tuple[int, int] | list[Any] | None] = {
     "procedures.timeout_ms": (60_000, 3_600_000),
     "reads.level": FULL_RANGE,
     "reads.leases_allowed": FULL_RANGE,
+    # The graphs of a run are small.
+    "limits.defragmentation_bytes_min": (0, 4_096),
     "limits.spill_bytes_max": FULL_RANGE,
     "limits.transactions_max": FULL_RANGE,
     "limits.plan_cache_bytes_max": FULL_RANGE,

@@ -5,6 +5,7 @@ use super::postings::{BlockWriter, Posting, PostingBlock, term_prefix};
 use super::vocabulary::{ChunkedVec, Vocabulary};
 use crate::Value;
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::store::sorted_set::{Items, SortedSet};
 
 pub(crate) type Blocks<'a> = Items<'a, PostingBlock, 31>;
@@ -137,6 +138,12 @@ impl PartialEq for InvertedIndex {
 impl HeapSize for InvertedIndex {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.blocks.heap_bytes(seen)
+    }
+}
+
+impl Relocate for InvertedIndex {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { blocks: self.blocks.relocated(relocator)?, ..*self })
     }
 }
 

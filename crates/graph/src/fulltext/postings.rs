@@ -6,6 +6,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 
 use samyama_bytes::{ReadBytes, WriteBytes};
 
@@ -242,5 +243,11 @@ impl BlockWriter {
 impl HeapSize for PostingBlock {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.data.heap_bytes(seen)
+    }
+}
+
+impl Relocate for PostingBlock {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { data: self.data.relocated(relocator)?, ..*self })
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod access_filter;
 pub(crate) mod builds;
 mod bulk;
 pub(crate) mod constraints;
+pub(crate) mod defragment;
 pub(crate) mod diff;
 pub(crate) mod draft;
 pub(crate) mod entities;
@@ -102,6 +103,7 @@ pub struct Graph {
     pub(crate) wide_entity_bytes: imbl::OrdMap<(bool, u64), u64>,
     /// See [`Graph::updates`].
     pub(crate) updates: u64,
+    pub(crate) layout: Arc<defragment::Layout>,
     /// See [`Graph::is_schema_only`].
     pub(crate) is_schema_only: bool,
     /// The reader's access filter. None means unrestricted.

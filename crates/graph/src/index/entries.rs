@@ -13,6 +13,7 @@ use itertools::Itertools;
 use super::sorter::Sorter;
 use crate::compare::{Equivalent, order};
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::store::sorted_set::SortedSet;
 use crate::{NodeId, Value};
 
@@ -331,6 +332,42 @@ impl HeapSize for OtherEntry {
 impl HeapSize for Equivalent {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.0.heap_bytes(seen)
+    }
+}
+
+impl Relocate for Entries {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let mut copy = self.clone();
+        relocator.fields(&mut [&mut copy.integers, &mut copy.strings, &mut copy.others]).then_some(copy)
+    }
+}
+
+impl Relocate for IntegerEntry {}
+
+impl Relocate for StringEntry {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { key: self.key.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for OtherEntry {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { key: self.key.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for EntryKey {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::One(value) => value.relocated(relocator).map(Self::One),
+            Self::Composite(values) => values.relocated(relocator).map(Self::Composite),
+        }
+    }
+}
+
+impl Relocate for Equivalent {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        self.0.relocated(relocator).map(Equivalent)
     }
 }
 

@@ -28,6 +28,7 @@ use crate::fulltext::{self, Analyzer, InvertedIndex};
 use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::reclaim::reclaim;
 use crate::store::record::{Properties, property};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
 
 /// The values of one entry, in the order of the index's property keys.
@@ -402,5 +403,14 @@ impl HeapSize for Index {
             + self.fields.heap_bytes(seen)
             + self.trigrams.heap_bytes(seen)
             + self.points.heap_bytes(seen)
+    }
+}
+
+impl Relocate for Index {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let mut copy = self.clone();
+        relocator
+            .fields(&mut [&mut copy.entries, &mut copy.fields, &mut copy.trigrams, &mut copy.points])
+            .then_some(copy)
     }
 }

@@ -6,6 +6,7 @@
 use super::entries::Entries;
 use super::sorter::Sorter;
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::store::sorted_set::SortedSet;
 use crate::{Equivalent, Point, Value};
 
@@ -85,3 +86,11 @@ impl HeapSize for PointSet {
 }
 
 impl HeapSize for PointEntry {}
+
+impl Relocate for PointSet {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        self.0.relocated(relocator).map(PointSet)
+    }
+}
+
+impl Relocate for PointEntry {}

@@ -12,6 +12,7 @@ use smallvec::SmallVec;
 
 use super::Index;
 use crate::store::record::Labels;
+use crate::store::relocate::{Relocate, Relocator};
 use crate::{ConstraintDefinition, EntityKind};
 
 /// Implemented by indexes and by constraints.
@@ -132,6 +133,20 @@ impl<T: SchemaObject> SchemaCatalog<T> {
             }
         }
         Some(entry)
+    }
+}
+
+impl Relocate for SchemaCatalog<Index> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let (indexes, mut copy): (Vec<_>, _) = (self.by_number.iter().collect(), None);
+        relocator.may_forward = false;
+        relocator.each(indexes.len(), |relocator, at| {
+            let (number, index) = indexes[at];
+            if let Some(moved) = index.relocated(relocator) {
+                copy.get_or_insert_with(|| self.clone()).by_number.insert(*number, moved);
+            }
+        });
+        copy
     }
 }
 

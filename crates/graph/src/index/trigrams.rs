@@ -7,6 +7,7 @@
 use super::sorter::Sorter;
 use super::source::Report;
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::store::sorted_set::SortedSet;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
@@ -125,3 +126,11 @@ impl HeapSize for Trigrams {
 }
 
 impl HeapSize for TrigramEntry {}
+
+impl Relocate for Trigrams {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { entries: self.entries.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for TrigramEntry {}

@@ -6,6 +6,7 @@ use triomphe::Arc;
 
 use super::heap_size::{HeapSize, SeenPages};
 use super::prefetch::RefCounted;
+use super::relocate::{Relocate, Relocator};
 use super::slots::{SLOTS, clear, get_or_insert, item, slots_of};
 use crate::{FloatList, KeyId, Value, ValueRef};
 
@@ -208,6 +209,34 @@ impl HeapSize for Tagged {
         match self {
             Self::Plain(value) => value.heap_bytes(seen),
             Self::Packed(list) => list.heap_bytes(seen),
+        }
+    }
+}
+
+impl Relocate for PropertyColumn {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { values: self.values.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for Values {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::Integers(all) => all.relocated(relocator).map(Self::Integers),
+            Self::Floats(all) => all.relocated(relocator).map(Self::Floats),
+            Self::Strings(all) => all.relocated(relocator).map(Self::Strings),
+            Self::FloatLists(all) => all.relocated(relocator).map(Self::FloatLists),
+            Self::Any(all) => all.relocated(relocator).map(Self::Any),
+            Self::Booleans(_) => None,
+        }
+    }
+}
+
+impl Relocate for Tagged {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::Plain(value) => value.relocated(relocator).map(Self::Plain),
+            Self::Packed(list) => list.relocated(relocator).map(Self::Packed),
         }
     }
 }

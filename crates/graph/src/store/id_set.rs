@@ -3,6 +3,7 @@
 
 use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
+use super::relocate::{Relocate, Relocator};
 use super::slots::slots_of;
 
 #[derive(Clone, Default)]
@@ -136,6 +137,12 @@ impl IdSet {
 impl HeapSize for IdSet {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.words.heap_bytes(seen)
+    }
+}
+
+impl Relocate for IdSet {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { words: self.words.relocated(relocator)?, ..*self })
     }
 }
 

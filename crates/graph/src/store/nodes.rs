@@ -8,6 +8,7 @@ use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::prefetch::{RefCounted, prefetch};
 use super::record::{Labels, NodeRecord};
+use super::relocate::{Relocate, Relocator};
 use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 use crate::LabelId;
 
@@ -140,3 +141,23 @@ impl HeapSize for NodeRecord {
 }
 
 impl HeapSize for LabelId {}
+
+impl Relocate for Nodes {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { pages: self.pages.relocated(relocator)? })
+    }
+}
+
+impl Relocate for NodePage {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let mut copy = self.clone();
+        relocator.fields(&mut [&mut copy.common, &mut copy.records]).then_some(copy)
+    }
+}
+
+impl Relocate for NodeRecord {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let Labels::Many(ids) = &self.labels else { return None };
+        Some(Self { labels: Labels::Many(ids.relocated(relocator)?) })
+    }
+}

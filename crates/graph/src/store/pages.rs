@@ -12,6 +12,7 @@ use triomphe::Arc;
 
 use super::heap_size::{HeapSize, SeenPages};
 use super::prefetch::{RefCounted, prefetch_counts};
+use super::relocate::{Relocate, Relocator};
 use super::slots::{clear, get_or_insert, item, slots_of};
 
 /// Each level of the tree uses this many bits of an index.
@@ -244,6 +245,26 @@ impl<T: HeapSize> HeapSize for Pages<T> {
 impl<T: HeapSize> HeapSize for Children<T> {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.0.heap_bytes(seen)
+    }
+}
+
+impl<T: Relocate> Relocate for Pages<T> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match *self {
+            Pages::Empty => None,
+            Pages::Leaf { first, present, ref items } => {
+                Some(Pages::Leaf { first, present, items: items.relocated(relocator)? })
+            }
+            Pages::Inner { first, shift, ref children } => {
+                Some(Pages::Inner { first, shift, children: children.relocated(relocator)? })
+            }
+        }
+    }
+}
+
+impl<T: Relocate> Relocate for Children<T> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        relocator.items(&self.0)?.try_into().ok().map(Children)
     }
 }
 

@@ -13,6 +13,7 @@ use super::column::PropertyColumn;
 use super::heap_size::{HeapSize, SeenPages};
 use super::pages::{Pages, make_slice_mut};
 use super::record::PropertyList;
+use super::relocate::{Relocate, Relocator};
 use super::slots::{locate, slots_of};
 use super::wide_page;
 use crate::compare::identical;
@@ -199,6 +200,12 @@ impl PropertyStore {
 impl HeapSize for PropertyStore {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.pages.heap_bytes(seen)
+    }
+}
+
+impl Relocate for PropertyStore {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { pages: self.pages.relocated(relocator)? })
     }
 }
 

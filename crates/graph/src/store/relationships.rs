@@ -6,6 +6,7 @@ use super::heap_size::{HeapSize, SeenPages};
 use super::pages::Pages;
 use super::prefetch::RefCounted;
 use super::record::IdPair;
+use super::relocate::{Relocate, Relocator};
 use super::slots::{SLOTS, clear, get_or_insert, item, locate, slots_of};
 use crate::{NodeId, RelationshipEnds, TypeId};
 
@@ -129,3 +130,17 @@ impl HeapSize for RelationshipPage {
 }
 
 impl HeapSize for PackedRelationship {}
+
+impl Relocate for Relationships {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { pages: self.pages.relocated(relocator)? })
+    }
+}
+
+impl Relocate for RelationshipPage {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { records: self.records.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for PackedRelationship {}

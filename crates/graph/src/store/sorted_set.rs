@@ -8,6 +8,7 @@ use triomphe::Arc;
 use super::heap_size::{HeapSize, SeenPages};
 use super::pages::make_mut;
 use super::prefetch::{RefCounted, prefetch, prefetch_counts};
+use super::relocate::{Relocate, Relocator};
 
 #[derive(Clone, Default)]
 pub(crate) struct SortedSet<T, const N: usize> {
@@ -115,14 +116,14 @@ fn insertion_point<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool
 }
 
 impl<T: Ord + Clone + Default, const N: usize> InnerNode<T, N> {
-    /// Drops a child that is empty, and merges a leaf with its neighbor if both together are at most half
-    /// full.
+    /// Drops a child that is empty, and merges a leaf with its neighbor if both together are at most three
+    /// quarters full.
     fn compact_child(&mut self, at: usize) {
         let right = at.max(1);
         let removed = if matches!(self.children.items[at], Tree::Empty) {
             at
         } else if let [Tree::Leaf(lhs), Tree::Leaf(rhs)] = &mut self.children.items[right - 1..=right]
-            && lhs.len + rhs.len <= N / 2
+            && lhs.len + rhs.len <= N * 3 / 4
         {
             *lhs = Arc::new(NodeItems::new(lhs.all().iter().chain(rhs.all()).cloned()));
             right
@@ -344,6 +345,42 @@ impl<T: HeapSize, const N: usize> HeapSize for InnerNode<T, N> {
 impl<T: HeapSize, const N: usize> HeapSize for NodeItems<T, N> {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.items[..self.len].heap_bytes(seen)
+    }
+}
+
+impl<T: Relocate + Default, const N: usize> Relocate for SortedSet<T, N> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { root: self.root.relocated(relocator)? })
+    }
+}
+
+impl<T: Relocate + Default, const N: usize> Relocate for Tree<T, N> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::Leaf(items) => items.relocated(relocator).map(Self::Leaf),
+            Self::Inner(inner) => inner.relocated(relocator).map(Self::Inner),
+            Self::Empty => None,
+        }
+    }
+}
+
+impl<T: Relocate + Default, const N: usize> Relocate for InnerNode<T, N> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let (mut bounds, mut children) = (None, None);
+        relocator.each(2, |relocator, at| match at {
+            0 => bounds = self.bounds.relocated(relocator),
+            _ => children = self.children.relocated(relocator),
+        });
+        (bounds.is_some() || children.is_some()).then(|| InnerNode {
+            bounds: bounds.unwrap_or_else(|| self.bounds.clone()),
+            children: children.unwrap_or_else(|| self.children.clone()),
+        })
+    }
+}
+
+impl<T: Relocate + Default, const N: usize> Relocate for NodeItems<T, N> {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        relocator.items(self.all()).map(NodeItems::new)
     }
 }
 

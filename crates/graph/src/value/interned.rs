@@ -17,7 +17,7 @@ const LENGTH_BYTES_MAX: usize = 128;
 const SETS: usize = 4096;
 /// The set associativity of the table.
 const WAYS: usize = 4;
-/// The tables of a load grow one shard at a time, because it checks its memory only between sections.
+/// The tables of a load are sharded, so that resizing one cannot take it far beyond its memory limit.
 const SHARDS: usize = 32;
 /// A load keeps tables of this size in any case, because strings repeat only after a few sections.
 const SMALL_TABLES_BYTES: u64 = 4 << 20;

@@ -28,6 +28,7 @@ pub(crate) mod state;
 pub(crate) mod status;
 pub(crate) mod watcher;
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -434,6 +435,12 @@ impl<T: Runtime> Member<T> {
     /// Returns the size of the log entries that are cached in memory.
     pub fn log_memory_bytes(&self) -> u64 {
         self.inner.log.status().bytes_in_memory
+    }
+
+    /// Runs `work` between two batches of entries, if the state machine is an `M` and has not been closed. It must
+    /// not change the replicated state. This blocks.
+    pub fn with_state_machine<M: StateMachine>(&self, work: impl FnOnce(&mut M)) {
+        drop(self.inner.machine.with(|machine| (machine as &mut dyn Any).downcast_mut().map(work)));
     }
 
     pub fn status(&self) -> RaftStatus {

@@ -104,12 +104,11 @@ impl<T: Runtime> ReplicaManager<T> {
         group: GroupId,
         record: ReplicaRecord,
         initial_members: InitialMembers,
-        is_reload: bool,
     ) -> io::Result<Member<T>> {
         let disks = Arc::clone(&self.disks);
         let (snapshots, history) =
             self.run_disk_io(move || Ok((disks.open(group)?, disks.open_history(group)?))).await?;
-        let was_serving = is_reload || !*self.is_loaded.borrow() && record.phase != Phase::Closed;
+        let was_serving = !*self.is_loaded.borrow() && record.phase != Phase::Closed;
         let machine = self.host.create(group, was_serving);
         let mut config = self.system.inner.config.clone();
         let is_listed = initial_members.contains_key(&config.node_id);

@@ -33,7 +33,6 @@ mod loads;
 mod rebalance;
 mod rebuild;
 mod reconcile;
-pub(crate) mod reload;
 mod reports;
 mod stopped;
 pub(crate) mod tombstone;
@@ -117,7 +116,7 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     fn changes(&self) -> watch::Receiver<u128>;
 
     /// Creates the state machine of a replica that is about to be opened. It is empty, or has the group's seed.
-    /// `was_serving` is true for a reload, and at startup for a replica that was open when the node stopped.
+    /// `was_serving` is true at startup for a replica that was open when the node stopped.
     fn create(&self, group: GroupId, was_serving: bool) -> Box<dyn StateMachine>;
 
     /// Makes the opening of a replica fail soon.
@@ -235,8 +234,6 @@ struct Requests {
     quarantine: BTreeMap<GroupId, String>,
     /// Quarantined replicas that the operator has asked to rebuild.
     rebuild: BTreeSet<GroupId>,
-    /// Replicas to close and open again.
-    reload: BTreeSet<GroupId>,
     copies: Vec<stopped::CopyRequest>,
 }
 

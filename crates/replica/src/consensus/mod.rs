@@ -37,6 +37,14 @@ impl Consensus {
         if let Consensus::Raft(member) = self { Some(member) } else { None }
     }
 
+    /// Runs `work` between two batches of entries, unless the database is closed. This blocks.
+    pub(crate) fn with_machine(&self, work: impl FnOnce(&mut Machine)) {
+        match self {
+            Consensus::Raft(raft) => raft.with_state_machine(work),
+            Consensus::InMemory(in_memory) => work(&mut in_memory.state.lock().machine),
+        }
+    }
+
     /// Returns a watch channel for the known leader, if any.
     pub fn leader(&self) -> watch::Receiver<Option<MemberId>> {
         match self {

@@ -190,8 +190,6 @@ pub struct ReplicaState {
     changed: watch::Sender<LogIndex>,
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
-    /// The largest size of the graph since the replica was opened.
-    pub(crate) size_bytes_max: AtomicU64,
     versions: Mutex<Versions>,
     /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
     pub apply_progress: AtomicU64,
@@ -242,7 +240,6 @@ impl ReplicaState {
             fingerprints: Mutex::default(),
             changed: watch::Sender::new(0),
             allocated_bytes: AtomicU64::new(0),
-            size_bytes_max: AtomicU64::new(0),
             versions: Mutex::default(),
             apply_progress: AtomicU64::new(0),
             has_partial_entry: AtomicBool::new(false),
@@ -257,15 +254,6 @@ impl ReplicaState {
     /// published bounds the memory that the view pins.
     pub fn allocated_bytes(&self) -> u64 {
         self.allocated_bytes.load(Ordering::Relaxed)
-    }
-
-    /// Roughly estimates the holes that deletions and copy-on-write have left. Holes are reused, so they are bounded
-    /// by the size of the graph however busy it is.
-    pub fn hole_bytes(&self) -> u64 {
-        let view = &self.published().view;
-        let replaced_bytes =
-            self.allocated_bytes().saturating_sub(view.total_bytes()).min(view.total_bytes());
-        replaced_bytes + self.size_bytes_max.load(Ordering::Relaxed).saturating_sub(view.size_bytes())
     }
 
     /// Measures the published graph, and its older versions that are in use. It visits all of the graph.

@@ -131,6 +131,18 @@ impl Machine {
         &self.state.view
     }
 
+    /// Publishes the result of `step` if it is a defragmented copy of the applied graph.
+    pub fn rearrange(&mut self, step: impl FnOnce(&View) -> Option<View>) {
+        let applied = &self.state.view;
+        if self.is_recovering || applied.is_schema_only() {
+            return;
+        }
+        if let Some(view) = step(applied).filter(|view| applied.is_rearranged_in(view)) {
+            self.state.view = view;
+            self.publish();
+        }
+    }
+
     /// Reverts to the published state after a panic, discarding the entry. Only for in-memory databases; with
     /// a log, such a panic stops the node.
     pub fn revert_to_published(&mut self, id: PanicId) {
@@ -191,7 +203,6 @@ impl Machine {
         }
         self.state.view = work.freeze();
         let shrunk_bytes = size_bytes.saturating_sub(self.state.view.size_bytes());
-        self.replica.size_bytes_max.fetch_max(size_bytes, Ordering::Relaxed);
         self.replay_cost += UPDATE_COST_BYTES * self.state.view.updates().saturating_sub(updates)
             + shrunk_bytes * self.load.as_ref().map_or(1, |load| load.shrink_weight(size_bytes));
         self.replica.record_fingerprints(&fingerprints);

@@ -121,6 +121,16 @@ impl Head {
         &mut self.draft
     }
 
+    /// Continues on a defragmented copy of the head. Must be called between transactions.
+    pub fn rearrange(&mut self, view: &View) {
+        assert!(self.draft.is_rearranged_in(view), "only a copy of the head can replace it");
+        self.draft = Draft::new(view);
+        self.draft.enable_undo_log(self.undo_bytes_max, samyama_graph::encode_effect);
+        if self.batch_is_empty() {
+            self.sealed = view.clone();
+        }
+    }
+
     /// Returns the number of the last transaction on the head.
     pub fn number(&self) -> u64 {
         self.draft.transaction_number()

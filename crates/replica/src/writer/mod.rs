@@ -16,6 +16,7 @@
 //!   transactions serializable. `checkpoint.rs` does that on the pool if there are too many.
 //! - `locks.rs` and `waits.rs` make statements wait, so that validation rarely fails. `contention.rs` chooses the reads that lock.
 //! - `keys.rs` deduplicates keyed transactions.
+//! - `loan.rs` lends the head for a step of defragmentation.
 //! - `panicked.rs` reopens the writer after an internal panic.
 
 mod checkpoint;
@@ -30,6 +31,7 @@ mod history;
 mod in_flight;
 mod job;
 mod keys;
+mod loan;
 mod locks;
 mod merge;
 mod metrics;

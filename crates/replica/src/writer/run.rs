@@ -11,12 +11,13 @@ use samyama_base::ticks::TimeSlice;
 use samyama_base::watch;
 use samyama_memory::Consumer;
 use samyama_raft::{Leadership, LogIndex};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 use super::core::Core;
 use super::epoch::{PendingActions, PoolRun, Waiter};
 use super::in_flight::{InFlight, Proposal};
 use super::job::{Job, JobKind, Receivers, Rejection, Reply, reject};
+use super::loan::HeadLoan;
 use super::locks::LockSettings;
 use super::metrics::WriterMetrics;
 use crate::engine::{Failed, RunOn, Statement, WriteResult};
@@ -69,6 +70,7 @@ pub(super) enum Message {
     Prepared(Job),
     /// A statement has run on the pool, with this result.
     PoolDone(Box<PoolRun>, Result<WriteResult, Failed>),
+    BorrowHead(oneshot::Sender<HeadLoan>),
 }
 
 /// A session's handle to the writer. Cheap to clone.
@@ -93,6 +95,7 @@ impl WriterHandle {
             receiver,
             pool: sender.downgrade(),
             pool_threads: Arc::default(),
+            borrower: None,
             sealed: VecDeque::new(),
             in_flight: InFlight::new(host.now()),
             limits,
@@ -131,6 +134,13 @@ impl WriterHandle {
         receivers
     }
 
+    /// Blocks until the writer pauses. Returns None if it is closed.
+    pub(crate) fn borrow_head(&self) -> Option<HeadLoan> {
+        let (borrower, loan) = oneshot::channel();
+        self.sender.send(Message::BorrowHead(borrower)).ok()?;
+        loan.blocking_recv().ok()
+    }
+
     /// Ends a transaction without COMMIT.
     pub fn end(&self, transaction: u64) {
         // A writer that has stopped holds no locks.
@@ -158,6 +168,7 @@ pub(super) struct Writer {
     pub(super) pool: mpsc::WeakUnboundedSender<Message>,
     /// Each statement that runs on the pool has a clone of this.
     pool_threads: Arc<()>,
+    pub(super) borrower: Option<oneshot::Sender<HeadLoan>>,
     /// The unproposed parts of a large entry. No statements run until these drain, since their entries would
     /// only queue behind them.
     pub(super) sealed: VecDeque<Sealed>,
@@ -209,6 +220,7 @@ impl Writer {
             }
             self.follow_leadership();
             self.turn().await;
+            self.lend_head().await;
         }
     }
 
@@ -301,6 +313,7 @@ impl Writer {
             Message::Prepared(job) => self.core.resume(job),
             Message::End(id) => self.core.end(id),
             Message::Continue => {}
+            Message::BorrowHead(borrower) => self.borrower = Some(borrower),
             Message::PoolDone(run, result) => {
                 let PoolRun { job, transaction, .. } = *run;
                 let is_heavy = transaction.is_heavy()

@@ -36,8 +36,8 @@ use samyama_session::forward::Forwarder;
 use samyama_session::history::retention::limit_histories;
 use samyama_session::limits::{COMPOSITES_MAX, POOL_THREADS_MAX, STREAMS_WAITING_MAX};
 use samyama_session::node::NodeContext;
-use samyama_session::node::compaction::compact_when_full;
 use samyama_session::node::databases::{OpenDatabases, seeds};
+use samyama_session::node::defragmenter::defragment_graphs;
 use samyama_session::node::lifecycle::Lifecycle;
 use samyama_session::node::old_views::limit_old_views;
 use samyama_session::node::peer_memory::watch_peer_memory;
@@ -400,7 +400,11 @@ async fn serve(
     tokio::spawn(Arc::clone(&encryption).watch());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
-    tokio::spawn(compact_when_full(Arc::clone(&node_context)));
+    tokio::spawn(defragment_graphs(
+        Arc::clone(&node_context),
+        config.limits.defragmentation_bytes_min,
+        !config.is_embedded(),
+    ));
     tokio::spawn(watch_peer_memory(Arc::clone(&node_context)));
     tokio::spawn(limit_histories(
         Arc::clone(&node_context),

@@ -19,7 +19,7 @@ pub const SETTINGS: &str = r#"{
     "history": {"bytes_max": 1048576, "unarchived_bytes_max": 0, "retention_ms": 3600000},
     "storage": {"log": "files", "fsync": true, "segment_bytes": 67108864, "entity_id_min": 0, "scrub_interval_ms": 0},
     "reads": {"level": "linearizable", "timeout_ms": 5000, "leases_allowed": true},
-    "limits": {"connections_max": 10, "message_bytes_max": 1048576, "memory_bytes_max": 0, "query_memory_bytes_max": 1048576, "spill_bytes_max": 0,
+    "limits": {"connections_max": 10, "message_bytes_max": 1048576, "memory_bytes_max": 0, "defragmentation_bytes_min": 0, "query_memory_bytes_max": 1048576, "spill_bytes_max": 0,
                "query_timeout_ms": 0, "lock_timeout_ms": 0, "idle_in_transaction_timeout_ms": 10000,
                "update_lock_window_ms": 60000, "read_set_entries_max": 400000, "validation_log_bytes_max": 134217728,
                "transactions_max": 10, "plan_cache_bytes_max": 1048576,

@@ -8,8 +8,6 @@ use samyama_graph::MemoryUsage;
 use super::NodeContext;
 use crate::database::Database;
 
-const SLACK: &str = "slack";
-
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MemoryUser {
     /// None for the node itself.
@@ -57,11 +55,7 @@ impl NodeContext {
         }
         report.insert(MemoryUser::node("program"), self.memory.program_bytes());
         let slack_bytes = self.memory.stats().used_bytes.saturating_sub(report.values().sum());
-        report.insert(MemoryUser::node(SLACK), slack_bytes);
+        report.insert(MemoryUser::node("slack"), slack_bytes);
         report
-    }
-
-    pub(super) fn slack_bytes(&self) -> u64 {
-        self.memory_report()[&MemoryUser::node(SLACK)]
     }
 }

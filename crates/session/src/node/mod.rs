@@ -2,8 +2,8 @@
 
 pub(crate) mod advertised_address;
 pub mod archive_sources;
-pub mod compaction;
 pub mod databases;
+pub mod defragmenter;
 pub(crate) mod interrupt;
 pub mod lifecycle;
 pub mod memory_report;

@@ -262,14 +262,7 @@ impl SharedMemory for TenantMemory {
         let rejection = || ExecError::growth_rejected(memory.thresholds.limit, growth.next_bytes);
         if !memory.may_grow(growth.statement_bytes) && !self.may_exceed_threshold(growth) {
             memory.record_growth_rejection();
-            let message = "The graph cannot grow while this node compacts a database to free memory. The statement had \
-                           no effect. Retry it shortly.";
-            let is_paused = memory.is_growth_paused();
-            return Err(if is_paused {
-                ExecError { message: message.into(), ..rejection() }
-            } else {
-                rejection()
-            });
+            return Err(rejection());
         }
         if let Some(node) = self.full_member() {
             memory.record_growth_rejection();

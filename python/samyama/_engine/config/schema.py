@@ -346,6 +346,14 @@ class Limits(_Section, frozen=True):
             "machine's or container's memory.",
         ),
     ] = 0
+    defragmentation_bytes_min: Annotated[
+        int,
+        Meta(
+            ge=0,
+            description="Graphs are defragmented in the background if that can free this much memory, and a tenth "
+            "of their size. 0 disables it.",
+        ),
+    ] = 16 * 1024 * 1024
     query_memory_bytes_max: Annotated[Bytes, Meta(description="Memory limit per query.")] = (
         256 * 1024 * 1024
     )

@@ -7,7 +7,9 @@ use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::occupancy::Allocation;
 use crate::store::prefetch::{RefCounted, prefetch};
+use crate::store::relocate::{Relocate, Relocator};
 use crate::store::slots::rank;
 use crate::{Adjacent, TypeId};
 
@@ -212,5 +214,19 @@ impl HeapSize for Block {
 impl HeapSize for Content {
     fn heap_bytes(&self, seen: &mut SeenPages) -> u64 {
         self.header.groups.heap_bytes(seen)
+    }
+}
+
+impl Relocate for Block {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        let HeaderSlice { header, slice, .. } = &*self.content;
+        let moved = |relocator: &mut Relocator| {
+            Some(Header { groups: header.groups.relocated(relocator)?, ..*header })
+        };
+        let header = relocator.content(Allocation::of_page(&self.content), moved, || header.clone())?;
+        Some(Self {
+            content: allocate(header, slice, capacity_for(self.content.header.len()).min(slice.len())),
+            ..*self
+        })
     }
 }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use crate::Adjacent;
 use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::relocate::{Relocate, Relocator};
 
 /// A group with at most this many entries is one slice.
 const SMALL_MAX: usize = 256;
@@ -234,6 +235,36 @@ impl HeapSize for Branch {
         match &self.child {
             Child::Chunk(entries) => entries.heap_bytes(seen),
             Child::Branches(branches) => branches.heap_bytes(seen),
+        }
+    }
+}
+
+impl Relocate for Group {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::Small(entries) => entries.relocated(relocator).map(Self::Small),
+            Self::Large(tree) => tree.relocated(relocator).map(Self::Large),
+        }
+    }
+}
+
+impl Relocate for GroupTree {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { root: self.root.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for Branch {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { child: self.child.relocated(relocator)?, ..*self })
+    }
+}
+
+impl Relocate for Child {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::Chunk(entries) => entries.relocated(relocator).map(Self::Chunk),
+            Self::Branches(branches) => branches.relocated(relocator).map(Self::Branches),
         }
     }
 }

@@ -16,6 +16,7 @@ use self::group::Group;
 use super::heap_size::{HeapSize, SeenPages};
 use super::pages::{Pages, make_slice_mut};
 use super::prefetch::{RefCounted, prefetch};
+use super::relocate::{Relocate, Relocator};
 use crate::{Adjacent, NodeId, RelationshipId, TypeId};
 
 #[derive(Clone, Default)]
@@ -242,6 +243,21 @@ impl HeapSize for AdjacencyPage {
         match self {
             AdjacencyPage::One(block) => block.heap_bytes(seen),
             AdjacencyPage::Other(blocks) => blocks.heap_bytes(seen),
+        }
+    }
+}
+
+impl Relocate for Adjacency {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        Some(Self { pages: self.pages.relocated(relocator)? })
+    }
+}
+
+impl Relocate for AdjacencyPage {
+    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+        match self {
+            Self::One(block) => block.relocated(relocator).map(Self::One),
+            Self::Other(blocks) => blocks.relocated(relocator).map(Self::Other),
         }
     }
 }

@@ -32,8 +32,6 @@ use crate::{GroupId, Leadership};
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
 /// For this long after a replica was opened, the task frequently checks whether its leader has added it.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
-/// A replica that is reloaded stays closed for this long, while its transactions end and its graph is freed.
-const RELOAD_DELAY: Duration = Duration::from_secs(2);
 
 struct Reconciler<T: Runtime> {
     node: Arc<ReplicaManager<T>>,
@@ -45,8 +43,6 @@ struct Reconciler<T: Runtime> {
     /// The size on disk of each replica that waits to be loaded.
     waiting: BTreeMap<GroupId, u64>,
     failures: BTreeMap<GroupId, Failure>,
-    /// When each replica that was closed for a reload is opened again.
-    reloads: BTreeMap<GroupId, Instant>,
     /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
     /// Set after the files of a dropped replica could not be set aside.
@@ -95,18 +91,9 @@ struct Failure {
 pub(super) async fn run<T: Runtime>(node: Arc<ReplicaManager<T>>) {
     let (mut changes, mut requests) = (node.host.changes(), node.requested.subscribe());
     let records = node.environment.records.at_start.clone();
-    let (open, waiting, failures, reloads, erased, preserve_retry_at) = Default::default();
-    let mut reconciler = Reconciler {
-        node,
-        records,
-        open,
-        loads: Loads::new(),
-        waiting,
-        failures,
-        reloads,
-        erased,
-        preserve_retry_at,
-    };
+    let (open, waiting, failures, erased, preserve_retry_at) = Default::default();
+    let mut reconciler =
+        Reconciler { node, records, open, loads: Loads::new(), waiting, failures, erased, preserve_retry_at };
     while !reconciler.node.is_stopping.load(Ordering::Acquire) {
         changes.mark_seen();
         requests.mark_seen();
@@ -150,7 +137,6 @@ impl<T: Runtime> Reconciler<T> {
         for (group, database) in &desired.groups {
             self.update(*group, database).await;
         }
-        self.close_for_reload(&desired).await;
         self.open_due(&desired).await;
         if self.loads.is_empty() {
             if self.node.host.is_above_limit() && self.reclaim_indexes(&desired).await {
@@ -162,20 +148,6 @@ impl<T: Runtime> Reconciler<T> {
         self.create_missing_replicas(&desired).await;
         self.delete_removed(&desired).await;
         self.copy_stopped(&desired).await;
-    }
-
-    async fn close_for_reload(&mut self, desired: &DesiredState) {
-        self.reloads.retain(|group, _| desired.groups.get(group).is_some_and(|group| !group.is_stopped));
-        let requested = self.node.requests.lock().reload.clone();
-        for group in requested {
-            if let Some(database) = desired.groups.get(&group).filter(|_| self.open.contains_key(&group)) {
-                // Closing may be slow, and the next member must not begin meanwhile.
-                self.node.states.lock().insert(group, ReplicaStatus::Starting);
-                self.close(group).instrument(span(database)).await;
-                self.reloads.insert(group, T::now() + RELOAD_DELAY);
-            }
-            self.node.requests.lock().reload.remove(&group);
-        }
     }
 
     /// Handles the requests for copies of stopped replicas.
@@ -309,7 +281,6 @@ impl<T: Runtime> Reconciler<T> {
         matches!(self.phase(group), Some(Phase::InitialMember | Phase::Member | Phase::Closed))
             && !(desired.is_stopped || self.open.contains_key(&group) || self.loads.contains(group))
             && !self.node.requests.lock().quarantine.contains_key(&group)
-            && self.reloads.get(&group).is_none_or(|due| *due <= T::now())
             && self.failures.get(&group).is_none_or(|failure| {
                 // The host only estimates the size of the replica, so it cannot rule out an attempt forever.
                 let delay =
@@ -345,9 +316,7 @@ impl<T: Runtime> Reconciler<T> {
 
     async fn open(&mut self, group: GroupId, stored_bytes: u64, desired: &DesiredGroup) {
         let record = self.records.groups.get(&group).cloned().unwrap_or_default();
-        let is_reload = self.reloads.remove(&group).is_some();
-        let open =
-            Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone(), is_reload);
+        let open = Arc::clone(&self.node).open_member(group, record, desired.initial_members.clone());
         if let Some(opened) = self.loads.start(Arc::clone(&self.node), (group, stored_bytes), open).await {
             self.finish_opening(group, opened).await;
         }

@@ -25,6 +25,7 @@ use crate::state_machine::Machine;
 
 mod keys;
 mod large;
+mod loans;
 mod merges;
 mod outcomes;
 mod overdue;

@@ -31,7 +31,7 @@ fn is_retried(code: &str) -> bool {
 }
 
 /// Columns: proposal result, eventual outcome, and the responses to an auto-commit write and to a COMMIT.
-const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] = [
+const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 18] = [
     (ProposalScript::Accept, EntryOutcome::Committed, ClientOutcome::Done, ClientOutcome::Done),
     // Rejected before being appended. An auto-commit write is rerun, but a transaction has lost its base
     // snapshot.
@@ -116,18 +116,6 @@ const TABLE: [(ProposalScript, EntryOutcome, ClientOutcome, ClientOutcome); 20] 
     // A member that has stopped applies nothing more, so it reports an unknown outcome without waiting.
     (
         ProposalScript::Fail,
-        EntryOutcome::Committed,
-        ClientOutcome::Failed(codes::COMMIT_FAILED),
-        ClientOutcome::Failed(codes::COMMIT_FAILED),
-    ),
-    (
-        ProposalScript::Fail,
-        EntryOutcome::Discarded,
-        ClientOutcome::Failed(codes::COMMIT_FAILED),
-        ClientOutcome::Failed(codes::COMMIT_FAILED),
-    ),
-    (
-        ProposalScript::Fail,
         EntryOutcome::Unknown,
         ClientOutcome::Failed(codes::COMMIT_FAILED),
         ClientOutcome::Failed(codes::COMMIT_FAILED),
@@ -167,8 +155,12 @@ fn the_table_covers_every_proposal_error() {
         ProposeError::Fatal(String::new()),
     ] {
         let rows = TABLE.iter().filter(|(script, ..)| *script == behavior(&error)).count();
-        let is_appended = matches!(error, ProposeError::Unknown | ProposeError::Fatal(_));
-        assert_eq!(rows, if is_appended { 3 } else { 2 }, "{error:?}");
+        let outcomes = match error {
+            ProposeError::Unknown => 3,
+            ProposeError::Fatal(_) => 1,
+            _ => 2,
+        };
+        assert_eq!(rows, outcomes, "{error:?}");
     }
 }
 
@@ -210,10 +202,9 @@ async fn reported_outcomes_are_accurate() {
                 ClientOutcome::Failed(codes::UNKNOWN_ERROR) => {
                     assert_eq!(count, 0, "{description}: a failed write was applied")
                 }
-                ClientOutcome::Failed(_) => assert!(
-                    eventual == EntryOutcome::Unknown || behavior == ProposalScript::Fail,
-                    "{description}: the outcome can be known"
-                ),
+                ClientOutcome::Failed(_) => {
+                    assert_eq!(eventual, EntryOutcome::Unknown, "{description}: the outcome can be known")
+                }
             }
             fixture.check_replica();
         }
