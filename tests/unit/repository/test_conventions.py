@@ -196,6 +196,7 @@ def test_numeric_settings_name_their_unit() -> None:
         "_ms_min",
         "_ms_max",
         "_bytes",
+        "_bytes_min",
         "_bytes_max",
         "_max",
         "_entries",
