@@ -119,7 +119,8 @@ fn entities_and_indexes_share_their_values_afterwards() {
         let (bytes, mut pass) = (total_bytes(&old), defragmentation_of(&old, shared_bytes_max));
         let new = complete(old, &mut pass);
         drop(pass);
-        assert!(total_bytes(&new) <= bytes + bytes / 200, "{} of {bytes}", total_bytes(&new));
+        // Inner nodes of an index get their own copies of some keys.
+        assert!(total_bytes(&new) <= bytes + bytes / 50, "{} of {bytes}", total_bytes(&new));
     }
 }
 

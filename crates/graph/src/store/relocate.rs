@@ -2,9 +2,9 @@
 //!
 //! Versions share their allocations, so nothing is modified in place. Moving one also copies the path to it.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
 use samyama_base::allocator::balance_bytes;
 
 use super::occupancy::{Allocation, Occupancy};
@@ -13,7 +13,7 @@ use crate::{FloatList, Value};
 
 /// Visiting an allocation takes about as long as copying this much.
 const VISIT_COST_BYTES: usize = 64;
-/// The size of an entry of [`Forwarding`], at a typical load factor.
+/// The size of an entry of [`Forwarding`] in a half-full node.
 const FORWARDING_ENTRY_BYTES: usize = 64;
 
 pub(crate) trait Relocate: Clone {
@@ -37,14 +37,15 @@ impl<T: Relocate> Field for T {
 
 /// The copies of values with several owners, by their old addresses. All owners get the same copy.
 pub(crate) struct Forwarding {
-    copies: FxHashMap<usize, Value>,
+    /// Resizing a hash table would stall a step.
+    copies: BTreeMap<usize, Value>,
     /// Both copies of a value exist until its last owner is visited, so their size is limited.
     bytes_left: usize,
 }
 
 impl Forwarding {
     pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { copies: FxHashMap::default(), bytes_left: bytes_max }
+        Self { copies: BTreeMap::new(), bytes_left: bytes_max }
     }
 }
 

@@ -1,0 +1,1 @@
+"""Hours of traffic, maintenance and faults on three nodes."""
