@@ -71,12 +71,13 @@ fn fragmented_graph() -> View {
     draft.freeze()
 }
 
-fn defragmentation_of(graph: &Graph, shared_bytes_max: usize) -> Defragmentation {
+fn defragmentation_of(graph: &Graph, shared_bytes_max: u64) -> Defragmentation {
     let (mut occupancy, mut census) = (Occupancy::default(), Some(Census::default()));
     while let Some(rest) = census {
         census = rest.step(graph, &mut occupancy, STEP_BYTES);
     }
-    Defragmentation::new(Arc::new(occupancy), shared_bytes_max)
+    occupancy.choose_drained_slices(shared_bytes_max);
+    Defragmentation::new(Arc::new(occupancy))
 }
 
 fn complete(mut view: View, pass: &mut Defragmentation) -> View {
@@ -103,7 +104,7 @@ fn snapshot(graph: &View) -> Vec<u8> {
 fn a_pass_moves_the_graph_and_reports_what_an_old_view_keeps() {
     let old = fragmented_graph();
     let bytes = total_bytes(&old);
-    let new = complete(old.clone(), &mut defragmentation_of(&old, usize::MAX));
+    let new = complete(old.clone(), &mut defragmentation_of(&old, u64::MAX));
     assert_eq!((new.verify(), new.differences(&old).next()), (Ok(()), None));
     assert!(snapshot(&new) == snapshot(&old));
     assert!(new.memory_usage(std::slice::from_ref(&old)).old_views > bytes / 10 * 9);
@@ -114,7 +115,7 @@ fn a_pass_moves_the_graph_and_reports_what_an_old_view_keeps() {
 
 #[test]
 fn entities_and_indexes_share_their_values_afterwards() {
-    for shared_bytes_max in [0, 100_000, usize::MAX] {
+    for shared_bytes_max in [0, 100_000, u64::MAX] {
         let old = fragmented_graph();
         let (bytes, mut pass) = (total_bytes(&old), defragmentation_of(&old, shared_bytes_max));
         let new = complete(old, &mut pass);
@@ -127,7 +128,7 @@ fn entities_and_indexes_share_their_values_afterwards() {
 #[test]
 fn a_pass_continues_across_writes_and_repeats_steps_that_were_discarded() {
     let mut view = fragmented_graph();
-    let (mut expected, mut pass) = (Draft::new(&view), defragmentation_of(&view, usize::MAX));
+    let (mut expected, mut pass) = (Draft::new(&view), defragmentation_of(&view, u64::MAX));
     for step in 0.. {
         let Some(next) = pass.step(&view, STEP_BYTES) else { break };
         let mut draft = Draft::new(if step % 3 == 0 { &view } else { &next });

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from threading import Event
 
 import pytest
@@ -28,6 +29,15 @@ def used_bytes(node: Node) -> int:
     return sum(consumers(node).values())
 
 
+def graph_bytes(node: Node, database: str = "neo4j") -> int:
+    names = ((database, "properties"), (database, "index"))
+    return sum(size for name, size in consumers(node).items() if name[:2] in names)
+
+
+def has_index(node: Node) -> bool:
+    return ("neo4j", "index", "texts") in consumers(node)
+
+
 def wait_until_freed(before_bytes: dict[Node, int], freed_bytes: float) -> None:
     wait_until(
         "the memory to return",
@@ -36,25 +46,45 @@ def wait_until_freed(before_bytes: dict[Node, int], freed_bytes: float) -> None:
     )
 
 
-@pytest.mark.parametrize("drop", ["DROP DATABASE large WAIT", "DROP INDEX wide"])
-def test_memory_returns_although_other_data_grew_at_the_same_time(drop: str) -> None:
-    """The allocator returns a page only when all of it is free."""
-    drops_index = "INDEX" in drop
-    with Cluster(3, settings=SETTINGS) as cluster:
+def test_memory_returns_after_dropping_one_of_two_databases_that_grew_together() -> None:
+    """Indexed strings take several passes, which a transaction on another database must not prevent."""
+    limits = {"memory_bytes_max": 400 * MIB, "defragmentation_bytes_min": MIB}
+    with Cluster(3, settings=SETTINGS | {"limits": limits}) as cluster:
         node = cluster.nodes[0]
-        run(node, "CREATE DATABASE large WAIT", "system")
-        if drops_index:
-            run(node, "CREATE INDEX wide FOR (n:Text) ON (n.a, n.b, n.c)", "large")
-            run(node, "CREATE INDEX kept FOR (n:Text) ON (n.b, n.c, n.d)", "large")
-        with BoltConnection(cluster.leader(database="large").bolt) as connection:
-            for _ in range(1_200):
-                connection.run(GROW, {"rows": 200, "text": TEXT}, db="large")
-                connection.run(GROW, {"rows": 50, "text": TEXT}, db="neo4j")
-        cluster.wait_converged(TIMEOUT_S)
-        consumer = ("large", "index", "wide") if drops_index else ("large", "properties")
-        dropped_bytes = consumers(node)[consumer]
-        before_bytes = {node: used_bytes(node) for node in cluster.nodes}
-        run(node, drop, "large" if drops_index else "system")
+        for name in ("dropped", "idle"):
+            run(node, f"CREATE DATABASE {name} WAIT", "system")
+        with BoltConnection(node.bolt) as connection:
+            for _ in range(600):
+                for name in ("dropped", "neo4j"):
+                    connection.run(GROW, {"rows": 100, "text": "x" * 900}, db=name)
+            connection.run(GROW, {"rows": 100, "text": ""}, db="idle")
+            connection.run("CREATE INDEX texts FOR (n:Text) ON n.text")
+            for member in cluster.nodes:
+                wait_until("the index", partial(has_index, member), TIMEOUT_S)
+            connection.begin(mode="r", db="idle")
+            connection.run("MATCH (n) RETURN count(n)")
+            kept_bytes, dropped_bytes = graph_bytes(node), graph_bytes(node, "dropped")
+            before_bytes = {member: used_bytes(member) for member in cluster.nodes}
+            run(node, "DROP DATABASE dropped WAIT", "system")
+            wait_until_freed(before_bytes, dropped_bytes * 2 / 3)
+        wait_until(
+            "the index to share its strings",
+            lambda: max(map(graph_bytes, cluster.nodes)) < 1.05 * kept_bytes,
+            TIMEOUT_S,
+        )
+
+
+def test_memory_returns_after_dropping_one_of_two_indexes_that_grew_together() -> None:
+    with Cluster(1, settings=SETTINGS) as cluster:
+        [node] = cluster.nodes
+        run(node, "CREATE INDEX dropped FOR (n:Text) ON (n.a, n.b, n.c)")
+        run(node, "CREATE INDEX kept FOR (n:Text) ON (n.b, n.c, n.d)")
+        with BoltConnection(node.bolt) as connection:
+            for _ in range(300):
+                connection.run(GROW, {"rows": 1_000, "text": ""})
+        dropped_bytes = consumers(node)["neo4j", "index", "dropped"]
+        before_bytes = {node: used_bytes(node)}
+        run(node, "DROP INDEX dropped")
         wait_until_freed(before_bytes, dropped_bytes * 2 / 3)
 
 
@@ -79,7 +109,7 @@ def test_memory_returns_after_a_scattered_purge_once_no_reader_needs_it() -> Non
             for _ in range(100):
                 connection.run(GROW, {"rows": 3_000, "text": TEXT})
         cluster.wait_converged(TIMEOUT_S)
-        graph_bytes = sum(size for names, size in consumers(leader).items() if names[0] == "neo4j")
+        freed_bytes = graph_bytes(leader) / 2
         before_bytes = {node: used_bytes(node) for node in cluster.nodes}
         summary = "MATCH (n:Text) WHERE n.text > '' RETURN count(n), sum(n.i), max(n.text)"
         follower = cluster.followers()[0]
@@ -90,11 +120,11 @@ def test_memory_returns_after_a_scattered_purge_once_no_reader_needs_it() -> Non
                 run(leader, f"MATCH (n:Text) WHERE n.i % 4 = {remainder} DELETE n")
             counted = pool.submit(count_in_transactions, leader, stop)
             try:
-                wait_until_freed({leader: before_bytes[leader]}, graph_bytes / 2)
+                wait_until_freed({leader: before_bytes[leader]}, freed_bytes)
             finally:
                 stop.set()
             assert reader.run(summary).rows == expected
-        wait_until_freed(before_bytes, graph_bytes / 2)
+        wait_until_freed(before_bytes, freed_bytes)
         for node in cluster.nodes:
             assert run(node, "MATCH (c:Counter) RETURN c.count") == [[counted.result()]]
             assert run(node, summary)[0][:2] == [75_000, 100 * sum(range(4, 3_001, 4))]

@@ -9,7 +9,7 @@ use samyama_base::allocator::measured;
 
 use crate::store::occupancy::Occupancy;
 use crate::store::relocate::{Cursor, Field, Forwarding, Mode, Relocator};
-use crate::{Graph, View};
+use crate::{Admission, Graph, View};
 
 /// Identifies the placement of a graph in memory. Each step of a defragmentation creates a new one.
 ///
@@ -43,14 +43,9 @@ pub struct Defragmentation {
 }
 
 impl Defragmentation {
-    /// At most `shared_bytes_max` of values with several owners are moved. A later pass moves the rest.
-    pub fn new(occupancy: Arc<Occupancy>, shared_bytes_max: usize) -> Self {
+    pub fn new(occupancy: Arc<Occupancy>) -> Self {
         static NEXT_ID: AtomicU64 = AtomicU64::new(1);
-        Self {
-            id: NEXT_ID.fetch_add(1, Ordering::Relaxed),
-            occupancy,
-            forwarding: Forwarding::new(shared_bytes_max),
-        }
+        Self { id: NEXT_ID.fetch_add(1, Ordering::Relaxed), occupancy, forwarding: Forwarding::new() }
     }
 
     /// Returns the same graph after about as much work as copying `work_bytes`, or None if no step is left.
@@ -74,6 +69,13 @@ impl Graph {
     pub fn duplicated_bytes(&self) -> u64 {
         let mut predecessors = self.layout.predecessors.iter();
         predecessors.find(|(layout, _)| layout.strong_count() > 0).map_or(0, |(_, bytes)| *bytes)
+    }
+
+    /// Returns whether a build holds values of this graph. A defragmentation must wait, because it cannot reach them,
+    /// so the index would keep its own copies.
+    pub fn is_being_indexed(&self) -> bool {
+        self.populations().any(|(_, build)| build.admission() == Admission::Admitted)
+            || !self.validations().is_empty()
     }
 
     /// Returns whether `other` is this version of the graph after some defragmentation.

@@ -7,14 +7,16 @@ use std::sync::Arc;
 
 use samyama_base::allocator::balance_bytes;
 
+use super::heap_size::{HeapSize, SeenPages};
 use super::occupancy::{Allocation, Occupancy};
 use crate::compare::identical;
 use crate::{FloatList, Value};
 
 /// Visiting an allocation takes about as long as copying this much.
 const VISIT_COST_BYTES: usize = 64;
-/// The size of an entry of [`Forwarding`] in a half-full node.
-const FORWARDING_ENTRY_BYTES: usize = 64;
+const ITEM_COST_BYTES: usize = 8;
+/// A step cannot end within a value. Beyond this much extra work, it leaves the rest of the value to a later pass.
+const OVERRUN_BYTES_MAX: isize = 4 << 20;
 
 pub(crate) trait Relocate: Clone {
     /// Returns an equal value, or None if nothing behind its pointers was moved.
@@ -35,19 +37,9 @@ impl<T: Relocate> Field for T {
     }
 }
 
-/// The copies of values with several owners, by their old addresses. All owners get the same copy.
-pub(crate) struct Forwarding {
-    /// Resizing a hash table would stall a step.
-    copies: BTreeMap<usize, Value>,
-    /// Both copies of a value exist until its last owner is visited, so their size is limited.
-    bytes_left: usize,
-}
-
-impl Forwarding {
-    pub(crate) fn new(bytes_max: usize) -> Self {
-        Self { copies: BTreeMap::new(), bytes_left: bytes_max }
-    }
-}
+/// The copies of values with several owners, by their old addresses. All owners get the same copy. A hash table would
+/// stall a step when it is resized.
+pub(crate) type Forwarding = BTreeMap<usize, Value>;
 
 pub(crate) enum Mode<'a> {
     Count(&'a mut Occupancy),
@@ -66,6 +58,8 @@ pub(crate) struct Relocator<'a> {
     /// The step ends when the allocation balance of the thread reaches this.
     balance_max: isize,
     is_interruptible: bool,
+    /// How often a traversal visits the current allocation.
+    owners: usize,
     /// False within indexes. A shared key that moved there first would no longer be shared with its entity.
     pub(crate) may_forward: bool,
 }
@@ -80,6 +74,7 @@ impl<'a> Relocator<'a> {
             stopped_at: Vec::new(),
             balance_max,
             is_interruptible: true,
+            owners: 1,
             may_forward: true,
         }
     }
@@ -92,7 +87,12 @@ impl<'a> Relocator<'a> {
     /// Visits the children of a node until the step ends.
     pub(crate) fn each(&mut self, len: usize, mut visit: impl FnMut(&mut Self, usize)) {
         if !self.is_interruptible {
-            return (0..len).for_each(|at| visit(self, at));
+            for at in 0..len {
+                if balance_bytes().saturating_sub(self.balance_max) < OVERRUN_BYTES_MAX {
+                    visit(self, at);
+                }
+            }
+            return;
         }
         let first = self.resume_at.pop().unwrap_or(0);
         for at in first..len {
@@ -119,6 +119,7 @@ impl<'a> Relocator<'a> {
     pub(crate) fn items<T: Relocate>(&mut self, items: &[T]) -> Option<Vec<T>> {
         let mut moved = Vec::new();
         if std::mem::needs_drop::<T>() {
+            self.charge(items.len() * ITEM_COST_BYTES);
             self.each(items.len(), |relocator, at| {
                 moved.extend(items[at].relocated(relocator).map(|item| (at, item)))
             });
@@ -131,13 +132,13 @@ impl<'a> Relocator<'a> {
 
     /// Visits an allocation, and returns whether it should be moved.
     pub(crate) fn should_move(&mut self, allocation: Allocation) -> bool {
-        self.balance_max = self.balance_max.saturating_sub_unsigned(VISIT_COST_BYTES);
+        self.charge(VISIT_COST_BYTES);
         match &mut self.mode {
             Mode::Count(occupancy) => {
-                occupancy.add(allocation);
+                occupancy.add(allocation, self.owners);
                 false
             }
-            Mode::Move(occupancy, _) => occupancy.is_sparse(allocation),
+            Mode::Move(occupancy, _) => occupancy.should_move(allocation, self.owners),
         }
     }
 
@@ -160,29 +161,31 @@ impl<'a> Relocator<'a> {
         moved: impl FnOnce(&mut Self) -> Option<Arc<T>>,
         copy: fn(&T) -> Arc<T>,
     ) -> Option<Value> {
-        let (allocation, is_shared) = (Allocation::of_shared(old), Arc::strong_count(old) > 1);
+        let (allocation, owners) = (Allocation::of_std(old), Arc::strong_count(old));
         if let Mode::Move(_, forwarding) = &self.mode {
             // The address may have been reused since.
             let known = forwarding
-                .copies
                 .get(&allocation.address)
                 .filter(|new| identical(new, &wrap(Arc::clone(old))))
                 .cloned();
-            if known.is_some() || is_shared && (!self.may_forward || forwarding.bytes_left == 0) {
-                self.should_move(allocation);
+            if known.is_some() || owners > 1 && !self.may_forward {
+                self.charge(VISIT_COST_BYTES + known.heap_bytes(&mut SeenPages::default()) as usize);
                 return known;
             }
         }
-        let (before, was_interruptible) =
-            (balance_bytes(), std::mem::replace(&mut self.is_interruptible, false));
+        let outer = (self.owners, self.is_interruptible);
+        (self.owners, self.is_interruptible) = (self.owners.saturating_mul(owners), false);
         let new = self.content(allocation, moved, || copy(old)).map(wrap);
-        self.is_interruptible = was_interruptible;
-        if let (Mode::Move(_, forwarding), Some(new), true) = (&mut self.mode, &new, is_shared) {
-            let bytes = FORWARDING_ENTRY_BYTES.saturating_add_signed(balance_bytes() - before);
-            forwarding.bytes_left = forwarding.bytes_left.saturating_sub(bytes);
-            forwarding.copies.insert(allocation.address, new.clone());
+        (self.owners, self.is_interruptible) = outer;
+        if let (Mode::Move(_, forwarding), Some(new), 2..) = (&mut self.mode, &new, owners) {
+            forwarding.insert(allocation.address, new.clone());
         }
         new
+    }
+
+    /// Counts work that allocates nothing.
+    fn charge(&mut self, cost_bytes: usize) {
+        self.balance_max = self.balance_max.saturating_sub_unsigned(cost_bytes);
     }
 
     /// Moves an allocation that a vector index may share. Its HNSW graph cannot follow, so it then stays in place.

@@ -319,7 +319,9 @@ impl ReplicaState {
     pub fn publish(self: &Arc<Self>, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
         self.versions.lock().add(&view);
-        self.replace_published(|_| Published { view, index, leader: outcomes.last_leader, is_closed: false });
+        let next = Published { view, index, leader: outcomes.last_leader, is_closed: false };
+        // The state machine of an in-memory database outlives `close`.
+        self.replace_published(|old| if old.is_closed { old.clone() } else { next });
         self.changed.send_replace(index);
     }
 

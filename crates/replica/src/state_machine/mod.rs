@@ -133,10 +133,12 @@ impl Machine {
 
     /// Publishes the result of `step` if it is a defragmented copy of the applied graph.
     pub fn rearrange(&mut self, step: impl FnOnce(&View) -> Option<View>) {
-        let applied = &self.state.view;
-        if self.is_recovering || applied.is_schema_only() {
+        if self.is_recovering || self.state.view.is_schema_only() {
             return;
         }
+        // An idle replica would otherwise install them only with its next entry.
+        self.state.view = self.state.view.clone().with_ready_indexes();
+        let applied = &self.state.view;
         if let Some(view) = step(applied).filter(|view| applied.is_rearranged_in(view)) {
             self.state.view = view;
             self.publish();

@@ -28,7 +28,9 @@ impl HeadLoan {
 impl Writer {
     /// Serves a pending request for the head. A closed writer drops the request.
     pub(super) async fn lend_head(&mut self) {
-        let (Some(borrower), Some(open)) = (self.borrower.take(), &mut self.core.open) else { return };
+        let Some(borrower) = self.borrower.take() else { return };
+        self.core.install_ready_indexes();
+        let Some(open) = &mut self.core.open else { return };
         let (reply, returned) = oneshot::channel();
         drop(borrower.send(HeadLoan { view: open.head.draft().view(), reply }));
         if let Some(Ok(view)) = with_timeout(&*self.host, LOAN_TIMEOUT, returned).await {

@@ -16,8 +16,10 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const BLOCKED_INTERVAL: Duration = Duration::from_millis(50);
 /// Writes wait for one step, which takes about a millisecond.
 const STEP_BYTES: usize = 512 << 10;
-/// Changes and holes below this fraction of the graphs' size are ignored.
+/// Growth and holes below this fraction of the graphs' size are ignored.
 const SIZE_DIVISOR: u64 = 10;
+/// This fraction of that suffices for a deletion to cause a census, and for a pass to count as progress.
+const CHANGE_DIVISOR: u64 = 8;
 /// Unless memory is short, a step is followed by a pause of this many times its duration.
 const PAUSE_PER_STEP: u32 = 3;
 /// While the graphs only grow, a census waits this many times as long as the last one and its passes took.
@@ -39,21 +41,23 @@ struct Pass {
     database: Weak<Database>,
     work: Defragmentation,
     duplicated_bytes: u64,
+    /// Another pass follows if the holes are then smaller than this.
+    repeat_below_bytes: u64,
 }
 
 struct Defragmenter {
     node_context: Arc<NodeContext>,
     /// `limits.defragmentation_bytes_min`
     bytes_min: u64,
-    /// The kernel would gradually refill the freed memory to form huge pages.
-    disable_huge_pages: Option<fn()>,
+    /// The largest size of the graphs. None if huge pages have been disabled, or must not be.
+    peak_bytes: Option<u64>,
     /// Gone once the node stops.
     running: Weak<()>,
     baseline: NodeSample,
     is_memory_short: bool,
     passes: Vec<Pass>,
-    /// The current passes are repeated if they leave fewer holes than this.
-    repeat_below_bytes: u64,
+    /// The largest [`Pass::repeat_below_bytes`] of the passes that have ended since the last census.
+    repeat_below_bytes: Option<u64>,
     busy_time: Duration,
     last_step_at: Instant,
 }
@@ -68,12 +72,12 @@ pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64, i
     let mut defragmenter = Defragmenter {
         node_context,
         bytes_min,
-        disable_huge_pages: is_server.then_some(allocator::disable_huge_pages),
+        peak_bytes: is_server.then_some(0),
         running: Arc::downgrade(&running),
         baseline: NodeSample::default(),
         is_memory_short: false,
         passes: Vec::new(),
-        repeat_below_bytes: 0,
+        repeat_below_bytes: None,
         busy_time: Duration::ZERO,
         last_step_at: Instant::now(),
     };
@@ -124,10 +128,8 @@ impl Defragmenter {
             (now.allocated_bytes, now.graph_bytes) != (before.allocated_bytes, before.graph_bytes);
         let (grown_bytes, shrunk_bytes) =
             (now.stored_bytes - before.stored_bytes, before.graph_bytes - now.graph_bytes);
-        let has_shrunk = shrunk_bytes >= self.threshold_bytes();
-        if has_shrunk && let Some(disable) = self.disable_huge_pages.take() {
-            disable();
-        }
+        let has_shrunk = shrunk_bytes > self.threshold_bytes() / CHANGE_DIVISOR;
+        self.limit_huge_pages(now.graph_bytes);
         let pause = if has_shrunk || self.is_memory_short && has_changed {
             self.busy_time
         } else if grown_bytes >= self.threshold_bytes() {
@@ -140,17 +142,35 @@ impl Defragmenter {
             && self.last_step_at.elapsed() >= pause.max(ROUND_PAUSE_MIN)
     }
 
-    /// Works until no pass is left.
+    /// Disables huge pages once the graphs shrink, because the kernel would refill the freed memory to form them.
+    fn limit_huge_pages(&mut self, graph_bytes: u64) {
+        let Some(peak_bytes) = self.peak_bytes else { return };
+        self.peak_bytes = Some(peak_bytes.max(graph_bytes));
+        if graph_bytes + self.threshold_bytes() < peak_bytes {
+            allocator::disable_huge_pages();
+            self.peak_bytes = None;
+        }
+    }
+
+    /// Works until no pass is left. A database that is blocked does not delay the others.
     fn run(mut self) -> Self {
         self.begin_round();
-        while !self.passes.is_empty() && self.running.strong_count() > 0 {
+        while self.running.strong_count() > 0 {
             if self.step() {
                 continue;
             }
-            // One database that a long transaction blocks must not block the others.
-            std::thread::sleep(BLOCKED_INTERVAL);
-            if self.is_due() {
+            if let Some(repeat_below_bytes) = self.repeat_below_bytes.take() {
+                let occupancy = self.census();
+                tracing::debug!(hole_bytes = occupancy.hole_bytes(), "defragmented the graphs");
+                if occupancy.hole_bytes() < repeat_below_bytes {
+                    self.begin_passes(occupancy);
+                }
+            } else if self.passes.is_empty() {
+                break;
+            } else if self.is_due() {
                 self.begin_round();
+            } else {
+                std::thread::sleep(BLOCKED_INTERVAL);
             }
         }
         self
@@ -177,21 +197,23 @@ impl Defragmenter {
         occupancy
     }
 
-    fn begin_passes(&mut self, occupancy: Occupancy) {
+    fn begin_passes(&mut self, mut occupancy: Occupancy) {
         let (hole_bytes, threshold_bytes) = (occupancy.hole_bytes(), self.threshold_bytes());
         if hole_bytes < threshold_bytes {
             return;
         }
         tracing::debug!(hole_bytes, "defragmenting the graphs");
-        // A pass that is already running misses the new holes.
-        self.repeat_below_bytes =
-            if self.passes.is_empty() { hole_bytes - threshold_bytes / 4 } else { u64::MAX };
-        let (occupancy, shared_bytes_max) =
-            (Arc::new(occupancy), self.node_context.memory.thresholds.forwarding as usize);
+        occupancy.choose_drained_slices(self.node_context.memory.thresholds.forwarding);
+        let (occupancy, repeat_below_bytes) =
+            (Arc::new(occupancy), hole_bytes - threshold_bytes / CHANGE_DIVISOR);
         for database in self.databases().iter().map(Arc::downgrade) {
-            if self.passes.iter().all(|pass| !pass.database.ptr_eq(&database)) {
-                let work = Defragmentation::new(Arc::clone(&occupancy), shared_bytes_max);
-                self.passes.push(Pass { database, work, duplicated_bytes: 0 });
+            match self.passes.iter_mut().find(|pass| pass.database.ptr_eq(&database)) {
+                // It misses the new holes.
+                Some(running) => running.repeat_below_bytes = u64::MAX,
+                None => {
+                    let work = Defragmentation::new(Arc::clone(&occupancy));
+                    self.passes.push(Pass { database, work, duplicated_bytes: 0, repeat_below_bytes });
+                }
             }
         }
     }
@@ -204,24 +226,14 @@ impl Defragmenter {
             match self.passes[at].step(may_duplicate) {
                 PassState::Blocked => continue,
                 PassState::Advanced(duration) => self.pause_after_step(duration),
-                PassState::Complete => self.end_pass(at),
+                PassState::Complete => {
+                    self.repeat_below_bytes =
+                        self.repeat_below_bytes.max(Some(self.passes.remove(at).repeat_below_bytes));
+                }
             }
             return true;
         }
         false
-    }
-
-    /// After the last pass, begins the next ones if it has helped.
-    fn end_pass(&mut self, at: usize) {
-        self.passes.remove(at);
-        if !self.passes.is_empty() {
-            return;
-        }
-        let occupancy = self.census();
-        tracing::debug!(hole_bytes = occupancy.hole_bytes(), "defragmented the graphs");
-        if occupancy.hole_bytes() < self.repeat_below_bytes {
-            self.begin_passes(occupancy);
-        }
     }
 
     fn pause_after_step(&mut self, duration: Duration) {
@@ -249,8 +261,11 @@ impl Pass {
         let mut state = PassState::Blocked;
         rearrange(&database.raft, &database.writer, |graph| {
             self.duplicated_bytes = graph.duplicated_bytes();
-            let (is_allowed, began) = (may_duplicate || self.duplicated_bytes == 0, Instant::now());
-            let next = is_allowed.then(|| self.work.step(graph, STEP_BYTES))?;
+            if graph.is_being_indexed() || !may_duplicate && self.duplicated_bytes > 0 {
+                return None;
+            }
+            let began = Instant::now();
+            let next = self.work.step(graph, STEP_BYTES);
             // While an older version is in use, a transaction may still undo the last steps.
             state = match next {
                 Some(_) => PassState::Advanced(began.elapsed()),

@@ -22,6 +22,7 @@ from samyama._transfer.archive import Archive, Target, layout, open_store
 from samyama._transfer.archive.store import Store
 from samyama._transfer.errors import CorruptBackup
 from samyama.errors import Rejected
+from samyama.testing import wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.packstream import Structure
 
@@ -61,7 +62,11 @@ def history_state(run: Run) -> State:
         run.cleanup.enter_context(state.archiver)
         run.last_checks.append(lambda: _check_all(run))
         _archive_all(run)
+        status = run.directory / ARCHIVE / "STATUS"
+        written_ns = status.stat().st_mtime_ns
         _start_archiver(run, state)
+        # It exits if the next operation stops a node before it has connected.
+        wait_until("the archiver", lambda: status.stat().st_mtime_ns > written_ns, run.timeout_s)
     return run.state["history"]
 
 

@@ -7,7 +7,7 @@ use super::*;
 fn defragmented(view: &View) -> Option<View> {
     let mut occupancy = Occupancy::default();
     assert!(Census::default().step(view, &mut occupancy, usize::MAX).is_none());
-    Defragmentation::new(Arc::new(occupancy), usize::MAX).step(view, usize::MAX)
+    Defragmentation::new(Arc::new(occupancy)).step(view, usize::MAX)
 }
 
 async fn borrow_head(fixture: &Fixture) -> crate::writer::loan::HeadLoan {
