@@ -16,6 +16,8 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const BLOCKED_INTERVAL: Duration = Duration::from_millis(50);
 /// Writes wait for one step, which takes about a millisecond.
 const STEP_BYTES: usize = 512 << 10;
+/// A longer step was suspended. Its pause must not delay a shutdown.
+const STEP_DURATION_MAX: Duration = Duration::from_millis(50);
 /// Growth and holes below this fraction of the graphs' size are ignored.
 const SIZE_DIVISOR: u64 = 10;
 /// This fraction of that suffices for a deletion to cause a census, and for a pass to count as progress.
@@ -237,6 +239,7 @@ impl Defragmenter {
     }
 
     fn pause_after_step(&mut self, duration: Duration) {
+        let duration = duration.min(STEP_DURATION_MAX);
         std::thread::sleep(if self.is_memory_short {
             duration / PAUSE_PER_STEP
         } else {
