@@ -42,7 +42,8 @@ def wait_until_freed(before_bytes: dict[Node, int], freed_bytes: float) -> None:
     wait_until(
         "the memory to return",
         lambda: all(used_bytes(node) < used - freed_bytes for node, used in before_bytes.items()),
-        TIMEOUT_S,
+        # The defragmenter pauses for three quarters of the time.
+        4 * TIMEOUT_S,
     )
 
 
