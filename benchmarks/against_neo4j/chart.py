@@ -15,6 +15,8 @@ from pathlib import Path
 from statistics import geometric_mean
 from typing import Any
 
+from benchmarks.svg import COLOURS
+
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs/against_neo4j.md"
 CHART = ROOT / "docs/images/against_neo4j.svg"
@@ -34,8 +36,6 @@ GROUPS = {
     "lsqb": "Subgraphs",
     "update": "Updates",
 }
-#: One colour for each size of the graph, from the palette of Okabe and Ito for colour-blind readers.
-COLOURS = ("#0072b2", "#d55e00", "#009e73", "#cc79a7")
 #: The layout, in pixels. ``LEFT`` and ``RIGHT`` are the ends of the axis.
 WIDTH, MARGIN, LEFT, RIGHT, ROW = 640, 16, 140, 610, 26
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from benchmarks.against_neo4j.chart import COLOURS
 from benchmarks.live_traffic.load import Samples
+from benchmarks.svg import COLOURS, document, panel
 
 __all__ = ["draw"]
 
@@ -21,21 +21,14 @@ def draw(results: dict[str, dict[str, Samples]]) -> str:
     systems = dict.fromkeys(system for runs in results.values() for system in runs)
     colours = dict(zip(systems, COLOURS, strict=False))
     height = 30 + _HEIGHT * math.ceil(len(results) / _COLUMNS)
-    lines = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_COLUMNS * _WIDTH} {height}"',
-        ' font-family="sans-serif" font-size="11">',
-        '<title>Highest latency over time</title><rect width="100%" height="100%" fill="white"/>',
+    elements = [
+        f'<text x="{_LEFT + 120 * i}" y="18" fill="{colour}">— {system}</text>'
+        for i, (system, colour) in enumerate(colours.items())
     ]
-    for i, (system, colour) in enumerate(colours.items()):
-        lines.append(f'<text x="{_LEFT + 120 * i}" y="18" fill="{colour}">— {system}</text>')
     for i, (name, runs) in enumerate(results.items()):
         row, column = divmod(i, _COLUMNS)
-        lines += [
-            f'<g transform="translate({column * _WIDTH} {30 + row * _HEIGHT})">',
-            *_panel(name, runs, colours),
-            "</g>",
-        ]
-    return "\n".join([*lines, "</svg>\n"])
+        elements.append(panel(column * _WIDTH, 30 + row * _HEIGHT, _panel(name, runs, colours)))
+    return document("Highest latency over time", _COLUMNS * _WIDTH, height, elements)
 
 
 def _panel(name: str, runs: dict[str, Samples], colours: dict[str, str]) -> Iterator[str]:

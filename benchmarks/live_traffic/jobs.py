@@ -14,7 +14,7 @@ from benchmarks.live_traffic.load import execute
 from benchmarks.live_traffic.patterns import KEYS, Pattern
 from samyama.testing import Cluster
 
-__all__ = ["JOBS", "ORDERS", "SIGNUPS", "Job", "graph"]
+__all__ = ["JOBS", "ORDERS", "SIGNUPS", "Job", "back_up", "graph"]
 
 _BATCHES = "IN TRANSACTIONS OF 10000 ROWS"
 _PERSON = "(:Person {id: id, name: 'person ' + id, score: id % 72, home: point({x: id % 997, y: id % 991})})"
@@ -77,11 +77,14 @@ def _snapshot(cluster: Cluster) -> None:
             driver.execute_query("MERGE (f:Filler) SET f.text = $text + rand()", text="x" * 200_000)
 
 
-def _backup(cluster: Cluster) -> None:
-    # It is deleted with the cluster, because deleting it is not part of the job.
-    directory = tempfile.mkdtemp(dir=cluster.directory)
+def back_up(cluster: Cluster, directory: str) -> None:
     command = ["-m", "samyama", "backup", cluster.uri, "--to", f"{directory}/backup"]
     subprocess.run([sys.executable, *command], check=True, stdout=subprocess.DEVNULL)
+
+
+def _backup(cluster: Cluster) -> None:
+    # It is deleted with the cluster, because deleting it is not part of the job.
+    back_up(cluster, tempfile.mkdtemp(dir=cluster.directory))
 
 
 def _add_member(cluster: Cluster) -> None:

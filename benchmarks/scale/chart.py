@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 
-from benchmarks.against_neo4j.chart import COLOURS
+from benchmarks.svg import COLOURS, document, panel
 
 __all__ = ["draw"]
 
@@ -25,18 +25,15 @@ _LEFT, _RIGHT, _TOP, _BOTTOM = 35, 265, 40, 140
 def draw(results: dict[int, dict[str, float]]) -> str:
     """Return an SVG document. ``results`` is indexed by the number of relationships and then by figure."""
     height = 20 + _HEIGHT * math.ceil(len(_FIGURES) / _COLUMNS)
-    lines = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_COLUMNS * _WIDTH} {height}"',
-        ' font-family="sans-serif" font-size="11" text-anchor="middle">',
-        '<title>Cost against size</title><rect width="100%" height="100%" fill="white"/>',
-        f'<text x="450" y="{height - 6}">Relationships, log-log. The dashed slope is linear growth.</text>',
-    ]
+    caption = "Relationships, log-log. The dashed slope is linear growth."
+    elements = [f'<text x="450" y="{height - 6}">{caption}</text>']
     for i, name in enumerate(_FIGURES):
         row, column = divmod(i, _COLUMNS)
         values = {size: figures[name] for size, figures in results.items() if name in figures}
-        lines.append(f'<g transform="translate({column * _WIDTH} {row * _HEIGHT})">')
-        lines += [*_panel(name, values, min(results), max(results)), "</g>"]
-    return "\n".join([*lines, "</svg>\n"])
+        content = _panel(name, values, min(results), max(results))
+        elements.append(panel(column * _WIDTH, row * _HEIGHT, content))
+    centered = ['<g text-anchor="middle">', *elements, "</g>"]
+    return document("Cost against size", _COLUMNS * _WIDTH, height, centered)
 
 
 def _panel(name: str, values: dict[int, float], first: int, last: int) -> Iterator[str]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from benchmarks.against_neo4j.chart import COLOURS
+from benchmarks.svg import COLOURS, document, panel
 
 __all__ = ["Series", "draw"]
 
@@ -18,14 +18,8 @@ _LEFT, _RIGHT, _TOP, _BOTTOM = 50, 885, 25, 125
 
 def draw(figures: dict[str, dict[str, Series]]) -> str:
     """Return an SVG document. ``figures`` is indexed by figure and then by source."""
-    lines = [
-        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH} {_HEIGHT * len(figures)}"',
-        ' font-family="sans-serif" font-size="11">',
-        '<title>Soak test</title><rect width="100%" height="100%" fill="white"/>',
-    ]
-    for row, (name, sources) in enumerate(figures.items()):
-        lines += [f'<g transform="translate(0 {row * _HEIGHT})">', *_panel(name, sources), "</g>"]
-    return "\n".join([*lines, "</svg>\n"])
+    panels = (panel(0, row * _HEIGHT, _panel(*item)) for row, item in enumerate(figures.items()))
+    return document("Soak test", _WIDTH, _HEIGHT * len(figures), panels)
 
 
 def _panel(name: str, sources: dict[str, Series]) -> Iterator[str]:

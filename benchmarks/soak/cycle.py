@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
@@ -14,6 +12,7 @@ from random import Random
 import neo4j
 from neo4j.exceptions import DriverError, Neo4jError
 
+from benchmarks.live_traffic.jobs import back_up
 from benchmarks.live_traffic.load import execute
 from benchmarks.live_traffic.patterns import KEYS, Pattern
 from samyama.testing import Cluster, Node, wait_until
@@ -102,12 +101,6 @@ def _complete(driver: neo4j.Driver, statement: str) -> bool:
     return True
 
 
-def _back_up(cluster: Cluster) -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        command = ["-m", "samyama", "backup", cluster.uri, "--to", f"{directory}/backup"]
-        subprocess.run([sys.executable, *command], check=True, stdout=subprocess.DEVNULL)
-
-
 def run_cycle(cluster: Cluster, driver: neo4j.Driver, nodes: int, cycle: int) -> None:
     """Run every job, one of them during a fault. The first node never restarts, so that it would reveal a leak."""
     jobs, fault = list(_jobs(nodes, cycle)), _FAULTS[cycle % len(_FAULTS)]
@@ -120,5 +113,6 @@ def run_cycle(cluster: Cluster, driver: neo4j.Driver, nodes: int, cycle: int) ->
             wait_until(job, partial(_complete, driver, job), TIMEOUT_S)
             for future in injected:
                 future.result()
-    _back_up(cluster)
+    with tempfile.TemporaryDirectory() as directory:
+        back_up(cluster, directory)
     time.sleep(_QUIET_S)

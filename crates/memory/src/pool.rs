@@ -276,11 +276,16 @@ impl MemoryPool {
     }
 
     pub fn stats(&self) -> MemoryStats {
-        let (used_bytes, reserved_bytes) =
-            self.with_measurement(|stats| (stats.used(), stats.reserved + stats.promised));
+        self.with_measurement(|_| ());
+        self.last_stats()
+    }
+
+    /// Like [`MemoryPool::stats`], as of the last measurement.
+    pub fn last_stats(&self) -> MemoryStats {
+        let stats = *self.stats.lock();
         MemoryStats {
-            used_bytes,
-            reserved_bytes,
+            used_bytes: stats.used(),
+            reserved_bytes: stats.reserved + stats.promised,
             rejected: self.rejected.load(Ordering::Relaxed),
             growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
         }

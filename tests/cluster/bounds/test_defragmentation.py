@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 from threading import Event
 
 import pytest
@@ -87,6 +89,42 @@ def test_memory_returns_after_dropping_one_of_two_indexes_that_grew_together() -
         before_bytes = {node: used_bytes(node)}
         run(node, "DROP INDEX dropped")
         wait_until_freed(before_bytes, dropped_bytes * 2 / 3)
+
+
+def test_memory_returns_after_a_scattered_purge_of_indexed_vectors() -> None:
+    """The HNSW graph keeps the deleted vectors until it is rebuilt, which is after the last write."""
+    options = "{indexConfig: {`vector.hnsw.m`: 4, `vector.hnsw.ef_construction`: 8}}"
+    grow = """UNWIND range(1, 1000) AS i
+        CREATE (:Text {i: i, v: [_ IN range(1, 1024) | round(rand() * 99)]})"""
+    nearest = """MATCH (n:Text) WITH n LIMIT 1
+        CALL db.index.vector.queryNodes('vectors', 5, n.v) YIELD node RETURN count(node.v)"""
+    with Cluster(1, settings=SETTINGS) as cluster:
+        [node] = cluster.nodes
+        run(node, f"CREATE VECTOR INDEX vectors FOR (n:Text) ON n.v OPTIONS {options}")
+        for _ in range(24):
+            run(node, grow)
+        run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
+        before_bytes, freed_bytes = {node: used_bytes(node)}, graph_bytes(node) / 2
+        run(node, "MATCH (n:Text) WHERE n.i % 4 > 0 DELETE n")
+        wait_until_freed(before_bytes, freed_bytes)
+        assert run(node, nearest) == [[5]]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has transparent huge pages")
+def test_a_large_node_stops_using_huge_pages_once_its_graph_shrinks() -> None:
+    with Cluster(1, settings={"limits": {"memory_bytes_max": 8_192 * MIB}}) as cluster:
+        [node] = cluster.nodes
+        status = Path(f"/proc/{node.pid}/status")
+        with BoltConnection(node.bolt) as connection:
+            connection.run(GROW, {"rows": 40_000, "text": "x" * 900})
+        wait_until("the graph to be measured", lambda: graph_bytes(node) > 30 * MIB, TIMEOUT_S)
+        assert ("THP_enabled:\t1" in status.read_text()) == (
+            "THP_enabled:\t1" in Path("/proc/self/status").read_text()
+        )
+        run(node, "MATCH (n:Text) CALL (n) { DELETE n } IN TRANSACTIONS OF 100 ROWS")
+        wait_until(
+            "huge pages to be off", lambda: "THP_enabled:\t1" not in status.read_text(), TIMEOUT_S
+        )
 
 
 def count_in_transactions(node: Node, stop: Event) -> int:

@@ -8,7 +8,16 @@ from typing import Any
 from tests.long.campaign.model import DEFAULT, Batch, Database, Write
 from tests.long.campaign.run import Run
 
-__all__ = ["CREATE", "Address", "draw_address", "draw_batch", "draw_use", "draw_write", "new_batch"]
+__all__ = [
+    "CREATE",
+    "DELETE",
+    "Address",
+    "draw_address",
+    "draw_batch",
+    "draw_use",
+    "draw_write",
+    "new_batch",
+]
 
 #: The statement prefix, and the fields of RUN or BEGIN.
 Address = tuple[str, dict[str, Any]]

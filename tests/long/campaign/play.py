@@ -110,6 +110,8 @@ def _start(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
     settings = plan.settings | {"tls.clients": "off"}
     if "accounts" in kinds:
         settings["security.authentication"] = "on"
+    if "memory" in kinds:
+        settings.setdefault("limits.defragmentation_bytes_min", 1)
     with ExitStack() as stack:
         # Status requests use these credentials, as do joining nodes.
         credentials = {"SAMYAMA_USER": ADMIN.name, "SAMYAMA_PASSWORD": ADMIN.password}

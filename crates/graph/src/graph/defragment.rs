@@ -65,10 +65,12 @@ impl Defragmentation {
 }
 
 impl Graph {
-    /// Returns how much memory exists twice, because older versions still use what a defragmentation has copied.
+    /// Returns how much memory exists twice, because older versions or HNSW graphs still use what a
+    /// defragmentation has copied.
     pub fn duplicated_bytes(&self) -> u64 {
         let mut predecessors = self.layout.predecessors.iter();
-        predecessors.find(|(layout, _)| layout.strong_count() > 0).map_or(0, |(_, bytes)| *bytes)
+        let oldest = predecessors.find(|(layout, _)| layout.strong_count() > 0);
+        oldest.map_or(0, |(_, bytes)| *bytes).max(self.unadopted_vector_bytes())
     }
 
     /// Returns whether a build holds values of this graph. A defragmentation must wait, because it cannot reach them,
@@ -90,6 +92,14 @@ impl Graph {
     }
 
     fn relocate(&mut self, mut relocator: Relocator) -> Option<Cursor> {
+        relocator.each(2, |relocator, part| match part {
+            0 => self.relocate_fields(relocator),
+            _ => self.relocate_vectors(relocator),
+        });
+        relocator.finish()
+    }
+
+    fn relocate_fields(&mut self, relocator: &mut Relocator) {
         let [outgoing, incoming] = &mut self.adjacency;
         // The indexes come last, so that they find the new copies of the values that they share with entities.
         let mut fields: [&mut dyn Field; _] = [
@@ -106,6 +116,5 @@ impl Graph {
             &mut self.indexes,
         ];
         relocator.fields(&mut fields);
-        relocator.finish()
     }
 }

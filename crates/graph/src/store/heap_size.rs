@@ -25,10 +25,31 @@ pub(crate) fn allocation_bytes(bytes: usize) -> u64 {
     bytes.next_multiple_of(step) as u64
 }
 
+/// A block of the allocator.
+#[derive(Clone, Copy)]
+pub(crate) struct Allocation {
+    pub(super) address: usize,
+    pub(super) bytes: usize,
+}
+
+impl Allocation {
+    pub(super) fn new<T: ?Sized>(pointer: *const T, bytes: usize) -> Self {
+        Self { address: pointer.addr(), bytes: allocation_bytes(bytes) as usize }
+    }
+
+    pub(crate) fn of_page<T: ?Sized>(page: &triomphe::Arc<T>) -> Self {
+        Self::new(page.heap_ptr(), size_of::<usize>() + size_of_val(&**page))
+    }
+
+    pub(crate) fn of_std<T: ?Sized>(value: &Arc<T>) -> Self {
+        let counts_bytes = 2 * size_of::<usize>();
+        Self::new(Arc::as_ptr(value).wrapping_byte_sub(counts_bytes), counts_bytes + size_of_val(&**value))
+    }
+}
+
 /// Returns a reference's part of a property value. Entities and indexes share values, and each counts once in total.
 fn share_of<T: ?Sized>(value: &Arc<T>, content_bytes: u64) -> u64 {
-    (allocation_bytes(2 * size_of::<usize>() + size_of_val(&**value)) + content_bytes)
-        / Arc::strong_count(value) as u64
+    (Allocation::of_std(value).bytes as u64 + content_bytes) / Arc::strong_count(value) as u64
 }
 
 /// The nodes of such a map are private. They are about half full.
@@ -77,7 +98,7 @@ impl<T: HeapSize + ?Sized> HeapSize for triomphe::Arc<T> {
         let is_below_root = std::mem::replace(&mut seen.is_below_root, true);
         let content_bytes = T::heap_bytes(self, seen);
         seen.is_below_root = is_below_root;
-        allocation_bytes(size_of::<usize>() + size_of_val(&**self)) + content_bytes
+        Allocation::of_page(self).bytes as u64 + content_bytes
     }
 }
 

@@ -1,10 +1,8 @@
 //! Counts how much of each page of the allocator is in use. mimalloc cannot report that for pages of other threads.
 
-use std::sync::Arc;
-
 use rustc_hash::FxHashMap;
 
-use super::heap_size::allocation_bytes;
+use super::heap_size::Allocation;
 
 /// The size and alignment of mimalloc's small pages. Larger pages consist of several such slices.
 const SLICE_BYTES: usize = 64 << 10;
@@ -15,28 +13,9 @@ const SPARSE_BYTES_MAX: usize = SLICE_BYTES / 100 * 80;
 /// Larger allocations have pages of their own.
 const MOVABLE_BYTES_MAX: usize = 64 << 10;
 /// The size of an entry of the forwarding table in a half-full node.
-pub(super) const FORWARDING_ENTRY_BYTES: usize = 64;
-
-#[derive(Clone, Copy)]
-pub(crate) struct Allocation {
-    pub(super) address: usize,
-    bytes: usize,
-}
+const FORWARDING_ENTRY_BYTES: usize = 64;
 
 impl Allocation {
-    pub(super) fn new<T: ?Sized>(pointer: *const T, bytes: usize) -> Self {
-        Self { address: pointer.addr(), bytes: allocation_bytes(bytes) as usize }
-    }
-
-    pub(crate) fn of_page<T: ?Sized>(page: &triomphe::Arc<T>) -> Self {
-        Self::new(page.heap_ptr(), size_of::<usize>() + size_of_val(&**page))
-    }
-
-    pub(super) fn of_std<T: ?Sized>(value: &Arc<T>) -> Self {
-        let counts_bytes = 2 * size_of::<usize>();
-        Self::new(Arc::as_ptr(value).wrapping_byte_sub(counts_bytes), counts_bytes + size_of_val(&**value))
-    }
-
     pub(super) fn is_movable(self) -> bool {
         (1..=MOVABLE_BYTES_MAX).contains(&self.bytes)
     }
@@ -80,7 +59,10 @@ pub struct Occupancy {
 
 impl Occupancy {
     pub(super) fn add(&mut self, allocation: Allocation, owners: usize) {
-        for (number, bytes) in allocation.slices().take_while(|_| allocation.is_movable()) {
+        if !allocation.is_movable() {
+            return;
+        }
+        for (number, bytes) in allocation.slices() {
             let (slice, share) = (self.slices.entry(number).or_default(), bytes as f32 / owners as f32);
             slice.used_bytes += share;
             if owners > 1 {

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use samyama_base::allocator::balance_bytes;
+use triomphe::Arc as PageArc;
 
-use super::heap_size::{HeapSize, SeenPages};
-use super::occupancy::{Allocation, Occupancy};
+use super::heap_size::{Allocation, HeapSize, SeenPages};
+use super::occupancy::Occupancy;
 use crate::compare::identical;
 use crate::{FloatList, Value};
 
@@ -79,15 +80,29 @@ impl<'a> Relocator<'a> {
         }
     }
 
+    /// Returns false during a census.
+    pub(crate) fn is_moving(&self) -> bool {
+        matches!(self.mode, Mode::Move(..))
+    }
+
     /// Returns where to resume, or None if the traversal is complete.
     pub(crate) fn finish(self) -> Option<Cursor> {
         Some(self.stopped_at).filter(|cursor| !cursor.is_empty())
     }
 
     /// Visits the children of a node until the step ends.
-    pub(crate) fn each(&mut self, len: usize, mut visit: impl FnMut(&mut Self, usize)) {
+    pub(crate) fn each(&mut self, len: usize, visit: impl FnMut(&mut Self, usize)) {
+        self.each_key(|first| first..len, visit);
+    }
+
+    /// Like [`Relocator::each`]. `keys_from` yields the keys of the children in ascending order, from a lower bound.
+    pub(crate) fn each_key<I: Iterator<Item = usize>>(
+        &mut self,
+        keys_from: impl FnOnce(usize) -> I,
+        mut visit: impl FnMut(&mut Self, usize),
+    ) {
         if !self.is_interruptible {
-            for at in 0..len {
+            for at in keys_from(0) {
                 if balance_bytes().saturating_sub(self.balance_max) < OVERRUN_BYTES_MAX {
                     visit(self, at);
                 }
@@ -95,7 +110,7 @@ impl<'a> Relocator<'a> {
             return;
         }
         let first = self.resume_at.pop().unwrap_or(0);
-        for at in first..len {
+        for at in keys_from(first) {
             if at > first && balance_bytes() >= self.balance_max {
                 return self.stopped_at.push(at);
             }
@@ -128,6 +143,11 @@ impl<'a> Relocator<'a> {
         let mut copy = (!moved.is_empty()).then(|| items.to_vec())?;
         moved.into_iter().for_each(|(at, item)| copy[at] = item);
         Some(copy)
+    }
+
+    /// Counts the work of a visit that finds nothing to move or count.
+    pub(crate) fn skip(&mut self) {
+        self.charge(VISIT_COST_BYTES);
     }
 
     /// Visits an allocation, and returns whether it should be moved.
@@ -188,7 +208,7 @@ impl<'a> Relocator<'a> {
         self.balance_max = self.balance_max.saturating_sub_unsigned(cost_bytes);
     }
 
-    /// Moves an allocation that a vector index may share. Its HNSW graph cannot follow, so it then stays in place.
+    /// Moves a list of numbers, unless a vector index shares it. The index then moves it (`vector/relocate.rs`).
     fn unshared<T: Copy>(&mut self, old: &Arc<[T]>) -> Option<Arc<[T]>> {
         (self.should_move(Allocation::of_std(old)) && Arc::strong_count(old) == 1).then(|| old[..].into())
     }
@@ -230,36 +250,27 @@ impl<T: Relocate> Relocate for imbl::Vector<T> {
     }
 }
 
-impl<T: Relocate> Relocate for triomphe::Arc<T> {
-    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
-        let moved = |relocator: &mut Relocator| T::relocated(self, relocator);
-        relocator.content(Allocation::of_page(self), moved, || T::clone(self)).map(Self::new)
-    }
-}
-
-impl<T: Relocate> Relocate for triomphe::Arc<[T]> {
-    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
-        relocator
-            .content(Allocation::of_page(self), |relocator| relocator.items(self), || self.to_vec())
-            .map(Self::from)
-    }
-}
-
 /// For allocations that only the versions of a graph share.
-impl<T: Relocate> Relocate for Arc<T> {
-    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
-        let moved = |relocator: &mut Relocator| T::relocated(self, relocator);
-        relocator.content(Allocation::of_std(self), moved, || T::clone(self)).map(Self::new)
-    }
+macro_rules! relocate_pointer {
+    ($pointer:ident, $allocation_of:path) => {
+        impl<T: Relocate> Relocate for $pointer<T> {
+            fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+                let moved = |relocator: &mut Relocator| T::relocated(self, relocator);
+                relocator.content($allocation_of(self), moved, || T::clone(self)).map(Self::new)
+            }
+        }
+
+        impl<T: Relocate> Relocate for $pointer<[T]> {
+            fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
+                let moved = |relocator: &mut Relocator| relocator.items(self);
+                relocator.content($allocation_of(self), moved, || self.to_vec()).map(Self::from)
+            }
+        }
+    };
 }
 
-impl<T: Relocate> Relocate for Arc<[T]> {
-    fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
-        relocator
-            .content(Allocation::of_std(self), |relocator| relocator.items(self), || self.to_vec())
-            .map(Self::from)
-    }
-}
+relocate_pointer!(PageArc, Allocation::of_page);
+relocate_pointer!(Arc, Allocation::of_std);
 
 impl Relocate for Arc<str> {
     fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {

@@ -64,5 +64,6 @@ fn wait_for_memory(builder: &mut HnswBuilder) {
     );
     while !builder.reserve() {
         std::thread::sleep(MEMORY_POLL_INTERVAL);
+        builder.adopt_copies();
     }
 }

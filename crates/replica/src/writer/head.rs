@@ -66,6 +66,10 @@ pub enum HeadError {
 /// A savepoint taken before a statement. Without a copy, rollback rebuilds the head.
 pub struct Savepoint(pub(super) Option<Draft>);
 
+fn enable_undo_log(draft: &mut Draft, bytes_max: usize) {
+    draft.enable_undo_log(bytes_max, samyama_graph::encode_effect);
+}
+
 impl Drop for Head {
     fn drop(&mut self) {
         self.replica.set_accepted(0);
@@ -78,7 +82,7 @@ impl Head {
             (replica.history.last().commit_us, replica.history.record_memory());
         let undo_bytes_max = record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         let mut draft = Draft::new(view);
-        draft.enable_undo_log(undo_bytes_max, samyama_graph::encode_effect);
+        enable_undo_log(&mut draft, undo_bytes_max);
         let builder = EntryBuilder::new(epoch, draft.transaction_number() + 1, replica.version.active());
         Self {
             epoch,
@@ -100,7 +104,7 @@ impl Head {
     pub fn update_undo_limit(&mut self) {
         let limit = self.record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         if std::mem::replace(&mut self.undo_bytes_max, limit) != limit {
-            self.draft.enable_undo_log(limit, samyama_graph::encode_effect);
+            enable_undo_log(&mut self.draft, limit);
         }
     }
 
@@ -125,7 +129,7 @@ impl Head {
     pub fn rearrange(&mut self, view: &View) {
         assert!(self.draft.is_rearranged_in(view), "only a copy of the head can replace it");
         self.draft = Draft::new(view);
-        self.draft.enable_undo_log(self.undo_bytes_max, samyama_graph::encode_effect);
+        enable_undo_log(&mut self.draft, self.undo_bytes_max);
         if self.batch_is_empty() {
             self.sealed = view.clone();
         }
@@ -179,7 +183,7 @@ impl Head {
             }
             draft.finish_transaction(number);
         }
-        draft.enable_undo_log(self.undo_bytes_max, samyama_graph::encode_effect);
+        enable_undo_log(&mut draft, self.undo_bytes_max);
         draft
     }
 

@@ -109,6 +109,7 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     clients(&mut page, handlers);
     certificate(&mut page, handlers);
     disk(&mut page, handlers);
+    page.value("defragmentation_passes_total", read(&handlers.node_context.defragmentation_passes));
     logs(&mut page, handlers);
     memory_consumers(&mut page, handlers);
     process(&mut page, &handlers.node_context.lifecycle, &handlers.node_context.memory, 100);

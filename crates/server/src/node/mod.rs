@@ -9,6 +9,7 @@
 //! - The `samyama-planner` threads compile queries.
 
 mod embedded;
+mod huge_pages;
 mod system_log;
 
 use std::io;
@@ -59,9 +60,6 @@ use crate::scrub::Scrubber;
 use crate::startup::Startup;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
 use crate::{files, listen, logging, watchdog};
-
-/// With huge pages, a few dozen statements would fill a node that has a lower limit.
-const HUGE_PAGES_LIMIT_BYTES_MIN: u64 = 4 << 30;
 
 pub struct Node {
     node_context: Arc<NodeContext>,
@@ -120,9 +118,8 @@ impl Node {
         reserve_standard_streams();
         let memory = MemoryPool::new(config.limits.memory_bytes_max);
         let is_server = !config.is_embedded();
-        // An embedded database must not change process-wide settings.
-        if is_server && memory.thresholds.limit < HUGE_PAGES_LIMIT_BYTES_MIN {
-            samyama_base::allocator::disable_huge_pages();
+        if is_server {
+            huge_pages::disable_if_small(&memory);
         }
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::read_from_directory(&config.node.data_directory, &memory)?;
@@ -362,11 +359,12 @@ async fn serve(
     inbound: &Inbound,
     http_state: &HttpState,
 ) -> io::Result<Started> {
-    // An embedding application keeps its own signal handlers and file limit.
+    // An embedding application keeps its own signal handlers, page size and file limit.
     let files_max = if config.is_embedded() {
         u64::MAX
     } else {
         logging::report_fatal_signals(&node_context)?;
+        tokio::spawn(huge_pages::disable_after_shrinking(Arc::clone(&node_context)));
         files::raise_limit()
     };
     let (memory, counted) = (Arc::clone(&http_state.startup.memory), Arc::clone(&node_context));
@@ -400,11 +398,7 @@ async fn serve(
     tokio::spawn(Arc::clone(&encryption).watch());
     tokio::spawn(Arc::clone(&node_context).maintain_security());
     tokio::spawn(limit_old_views(Arc::clone(&node_context)));
-    tokio::spawn(defragment_graphs(
-        Arc::clone(&node_context),
-        config.limits.defragmentation_bytes_min,
-        !config.is_embedded(),
-    ));
+    tokio::spawn(defragment_graphs(Arc::clone(&node_context), config.limits.defragmentation_bytes_min));
     tokio::spawn(watch_peer_memory(Arc::clone(&node_context)));
     tokio::spawn(limit_histories(
         Arc::clone(&node_context),

@@ -1,9 +1,10 @@
 //! Decides when the graphs of a node are defragmented, and paces that work (decision 0918).
 
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use samyama_base::{allocator, panics};
+use samyama_base::panics;
 use samyama_graph::{Census, Defragmentation, Occupancy};
 use samyama_raft::GroupId;
 use samyama_replica::defragment::rearrange;
@@ -51,8 +52,6 @@ struct Defragmenter {
     node_context: Arc<NodeContext>,
     /// `limits.defragmentation_bytes_min`
     bytes_min: u64,
-    /// The largest size of the graphs. None if huge pages have been disabled, or must not be.
-    peak_bytes: Option<u64>,
     /// Gone once the node stops.
     running: Weak<()>,
     baseline: NodeSample,
@@ -64,9 +63,8 @@ struct Defragmenter {
     last_step_at: Instant,
 }
 
-/// Defragments the graphs until the node stops. A `bytes_min` of 0 disables that. Only a server may change
-/// settings of the whole process.
-pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64, is_server: bool) {
+/// Defragments the graphs until the node stops. A `bytes_min` of 0 disables that.
+pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64) {
     if bytes_min == 0 {
         return;
     }
@@ -74,7 +72,6 @@ pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64, i
     let mut defragmenter = Defragmenter {
         node_context,
         bytes_min,
-        peak_bytes: is_server.then_some(0),
         running: Arc::downgrade(&running),
         baseline: NodeSample::default(),
         is_memory_short: false,
@@ -85,7 +82,8 @@ pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64, i
     };
     loop {
         tokio::time::sleep(INTERVAL).await;
-        if defragmenter.is_due() {
+        let now = defragmenter.observe();
+        if defragmenter.is_due(now) {
             // A thread of the pool owns sparse pages, and would allocate from them again.
             let run = || panics::spawn_thread("samyama-defrag", move || defragmenter.run()).ok()?.join().ok();
             match tokio::task::spawn_blocking(run).await {
@@ -106,10 +104,10 @@ impl Defragmenter {
     }
 
     fn sample(&self) -> NodeSample {
-        let (memory, databases) = (self.node_context.memory.stats(), self.databases());
+        let (memory, databases) = (self.node_context.memory.last_stats(), self.databases());
         NodeSample {
             stored_bytes: memory.used_bytes - memory.reserved_bytes,
-            graph_bytes: databases.iter().map(|open| open.replica.published().view.total_bytes()).sum(),
+            graph_bytes: self.node_context.graph_bytes(),
             allocated_bytes: databases.iter().map(|open| open.replica.allocated_bytes()).sum(),
             rejections: memory.rejected + memory.growth_rejected,
         }
@@ -120,18 +118,23 @@ impl Defragmenter {
         self.bytes_min.max(self.baseline.graph_bytes.min(self.baseline.stored_bytes) / SIZE_DIVISOR)
     }
 
-    /// Returns whether enough has changed for a new census.
-    fn is_due(&mut self) -> bool {
+    /// Takes a sample, and updates the extremes since the last census.
+    fn observe(&mut self) -> NodeSample {
         let (now, memory, before) = (self.sample(), &self.node_context.memory, &mut self.baseline);
         before.stored_bytes = before.stored_bytes.min(now.stored_bytes);
         before.graph_bytes = before.graph_bytes.max(now.graph_bytes);
         self.is_memory_short = now.rejections != before.rejections || memory.is_above_limit();
+        now
+    }
+
+    /// Returns whether enough has changed for a new census.
+    fn is_due(&self, now: NodeSample) -> bool {
+        let before = self.baseline;
         let has_changed =
             (now.allocated_bytes, now.graph_bytes) != (before.allocated_bytes, before.graph_bytes);
         let (grown_bytes, shrunk_bytes) =
             (now.stored_bytes - before.stored_bytes, before.graph_bytes - now.graph_bytes);
         let has_shrunk = shrunk_bytes > self.threshold_bytes() / CHANGE_DIVISOR;
-        self.limit_huge_pages(now.graph_bytes);
         let pause = if has_shrunk || self.is_memory_short && has_changed {
             self.busy_time
         } else if grown_bytes >= self.threshold_bytes() {
@@ -142,16 +145,6 @@ impl Defragmenter {
         self.node_context.memory.is_started()
             && now.graph_bytes > 0
             && self.last_step_at.elapsed() >= pause.max(ROUND_PAUSE_MIN)
-    }
-
-    /// Disables huge pages once the graphs shrink, because the kernel would refill the freed memory to form them.
-    fn limit_huge_pages(&mut self, graph_bytes: u64) {
-        let Some(peak_bytes) = self.peak_bytes else { return };
-        self.peak_bytes = Some(peak_bytes.max(graph_bytes));
-        if graph_bytes + self.threshold_bytes() < peak_bytes {
-            allocator::disable_huge_pages();
-            self.peak_bytes = None;
-        }
     }
 
     /// Works until no pass is left. A database that is blocked does not delay the others.
@@ -169,7 +162,9 @@ impl Defragmenter {
                 }
             } else if self.passes.is_empty() {
                 break;
-            } else if self.is_due() {
+            } else if let now = self.observe()
+                && self.is_due(now)
+            {
                 self.begin_round();
             } else {
                 std::thread::sleep(BLOCKED_INTERVAL);
@@ -229,6 +224,7 @@ impl Defragmenter {
                 PassState::Blocked => continue,
                 PassState::Advanced(duration) => self.pause_after_step(duration),
                 PassState::Complete => {
+                    self.node_context.defragmentation_passes.fetch_add(1, Ordering::Relaxed);
                     self.repeat_below_bytes =
                         self.repeat_below_bytes.max(Some(self.passes.remove(at).repeat_below_bytes));
                 }

@@ -15,7 +15,7 @@ pub(crate) mod sessions;
 pub mod slow_statements;
 
 use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -75,6 +75,8 @@ pub struct NodeContext {
     pub shares: Arc<Shares>,
     /// Keeps the memory of the process below its limit.
     pub memory: Arc<MemoryPool>,
+    /// The passes that have ended, each over one graph.
+    pub defragmentation_passes: AtomicU64,
     /// Serializes administration commands, because any two conflict.
     pub(crate) command_lock: Arc<tokio::sync::Mutex<()>>,
     /// Whether the node is stopping, in which case local clients cannot start new work.
@@ -163,6 +165,7 @@ impl NodeContext {
             stopping: AtomicBool::new(false),
             raft,
             replicas: OnceLock::new(),
+            defragmentation_passes: AtomicU64::new(0),
             command_lock: Arc::default(),
             databases,
             declarations: Mutex::new(declarations),
@@ -280,6 +283,13 @@ impl NodeContext {
     pub fn entity_count(&self) -> u64 {
         let views = self.databases().into_iter().map(|database| database.published());
         views.map(|published| published.view.node_count() + published.view.relationship_count()).sum()
+    }
+
+    /// Estimates the size of the users' graphs, with their indexes and the deleted vectors that those still keep.
+    pub fn graph_bytes(&self) -> u64 {
+        let databases = self.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM);
+        let views = databases.map(|database| database.replica.published());
+        views.map(|published| published.view.total_bytes() + published.view.tombstone_bytes()).sum()
     }
 
     /// Resolves when a database is opened or closed after this call.

@@ -466,6 +466,12 @@ METRICS = (
         "Rejected memory requests, by consumer.",
         consumer="`statements` (with their results and messages), `graph` (writes that would make it grow)",
     ),
+    _counter(
+        "Process",
+        "defragmentation_passes_total",
+        "passes",
+        "Passes of [defragmentation](memory.md#defragmentation), each over one graph.",
+    ),
     _gauge(
         "Process",
         "log_queued_bytes",

@@ -41,6 +41,16 @@ impl BuiltGraph {
         BuiltGraph { hnsw: Hnsw::new(options), vectors: Vectors::new(), changes: 0 }
     }
 
+    /// Releases the vectors that a defragmentation has copied.
+    fn adopt(&mut self, copies: &[(u64, Vector)]) {
+        for (id, copy) in copies {
+            if self.vectors.get(id) == Some(copy) {
+                self.vectors.insert(*id, copy.clone());
+                self.hnsw.adopt(*id, copy);
+            }
+        }
+    }
+
     /// Applies a batch of the changes leading to `target`. Returns true if none remain.
     fn advance(&mut self, target: &Vectors) -> bool {
         let before = self.vectors.clone();
@@ -81,6 +91,8 @@ struct CacheState {
     saved_changes: usize,
     /// The number of vectors in the builder's replacement for `built`.
     replaced: usize,
+    /// The copies that a defragmentation has made, and that the builder has yet to adopt.
+    copies: Vec<(u64, Vector)>,
 }
 
 /// See [`HnswBuilder::set_reservation`].
@@ -115,6 +127,20 @@ impl Cache {
 
     pub(super) fn built(&self) -> Option<Arc<BuiltGraph>> {
         self.lock().built.clone()
+    }
+
+    /// Tells the builder about a copy of a vector. Publishing the graph that has the copy starts a builder.
+    pub(super) fn record_copy(&self, id: u64, copy: &Vector) {
+        let mut state = self.lock();
+        if !state.target.is_empty() {
+            state.copies.push((id, copy.clone()));
+        }
+    }
+
+    /// Returns how many copies a running builder has yet to adopt.
+    pub(super) fn unadopted_copies(&self) -> usize {
+        let state = self.lock();
+        if state.has_builder { state.copies.len() } else { 0 }
     }
 
     /// Records the newest committed vectors. Returns a builder if there is work and no builder yet.
@@ -235,8 +261,19 @@ impl HnswBuilder {
         Some(bytes)
     }
 
+    /// Switches to the copies that a defragmentation has made, which frees the originals. Every step does that.
+    pub fn adopt_copies(&mut self) {
+        let Some(cache) = self.cache.upgrade() else { return };
+        let copies = std::mem::take(&mut cache.lock().copies);
+        let Some(before) = cache.built().filter(|_| !copies.is_empty()) else { return };
+        let mut built = BuiltGraph::clone(&before);
+        self.replacement.iter_mut().chain([&mut built]).for_each(|graph| graph.adopt(&copies));
+        cache.lock().built = Some(Arc::new(built));
+    }
+
     /// Processes one batch and publishes the result to searches.
     pub fn step(&mut self) -> BuildProgress {
+        self.adopt_copies();
         let Some(cache) = self.cache.upgrade() else { return BuildProgress::Finished };
         let mut state = cache.lock();
         if state.behind_since.is_none() && self.replacement.is_none() {

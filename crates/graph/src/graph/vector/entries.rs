@@ -47,11 +47,11 @@ pub(crate) struct VectorIndex {
 pub(crate) struct VectorIndexes(Option<Arc<Vec<VectorIndex>>>);
 
 impl VectorIndexes {
-    fn all(&self) -> &[VectorIndex] {
+    pub(super) fn all(&self) -> &[VectorIndex] {
         self.0.as_deref().map_or(&[], Vec::as_slice)
     }
 
-    fn all_mut(&mut self) -> &mut Vec<VectorIndex> {
+    pub(super) fn all_mut(&mut self) -> &mut Vec<VectorIndex> {
         Arc::make_mut(self.0.get_or_insert_default())
     }
 

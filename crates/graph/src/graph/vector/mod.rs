@@ -11,6 +11,7 @@ mod entries;
 mod hnsw;
 mod nearest;
 mod numbers;
+mod relocate;
 #[cfg(test)]
 mod tests;
 

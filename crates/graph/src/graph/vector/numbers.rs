@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::VectorOptions;
 use crate::Value;
 use crate::schema::Similarity;
-use crate::store::heap_size::{HeapSize, SeenPages};
+use crate::store::heap_size::{Allocation, HeapSize, SeenPages};
 use crate::store::prefetch::prefetch;
 
 /// A quantized distance is used if it is at least this many times its error bound.
@@ -57,6 +57,15 @@ impl Vector {
 
     pub fn numbers(&self) -> &[f32] {
         &self.numbers
+    }
+
+    pub(super) fn allocation(&self) -> Allocation {
+        Allocation::of_std(&self.numbers)
+    }
+
+    /// Returns an equal vector in other memory.
+    pub(super) fn with_numbers(&self, numbers: Arc<[f32]>) -> Self {
+        Vector { numbers, norm_sq: self.norm_sq }
     }
 
     /// Returns false for a vector of zeros under the cosine similarity, because it has no direction.

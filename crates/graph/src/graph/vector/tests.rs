@@ -4,8 +4,8 @@ use std::cell::Cell;
 
 use super::*;
 use crate::{
-    Draft, Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, LabelId, NodeId, TokenKind,
-    read_snapshot,
+    Census, Defragmentation, Draft, Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId,
+    LabelId, NodeId, Occupancy, TokenKind, read_snapshot,
 };
 
 const LEN: u64 = 6_000;
@@ -232,4 +232,45 @@ fn tuning_survives_a_snapshot_and_shapes_the_graph() {
     let default_bytes = saved_bytes(exact);
     assert!(saved_bytes(Tuning { m: 1, ..exact }) < default_bytes);
     assert!(saved_bytes(Tuning { ef_construction: 1, ..exact }) < default_bytes);
+}
+
+#[test]
+fn defragmentation_moves_a_vector_for_all_its_owners() {
+    let nudged = |id| match &point(id, -0.5) {
+        Value::List(items) => {
+            items.iter().flat_map(Value::as_f64).map(|x| Value::Float(x + 1e-12)).collect::<Vec<_>>().into()
+        }
+        _ => unreachable!(),
+    };
+    // Only a property that fits into 32 bits shares its numbers with the index.
+    for vector in [|id| point(id, -0.5), nudged] {
+        let mut draft = indexed(Similarity::Cosine, vector);
+        apply(&mut draft, (0..LEN).filter(|id| id % 4 != 0).map(|id| set(id, Value::Null)));
+        apply(&mut draft, (LEN..3 * LEN).map(|id| create(id, vector(id))));
+        apply(&mut draft, (LEN..3 * LEN).filter(|id| id % 4 != 0).map(|id| set(id, Value::Null)));
+        let mut view = draft.freeze();
+        build(&view);
+        let addresses = |graph: &Graph| -> Vec<_> {
+            let vectors = &graph.vectors.all()[0].spaces[&18].vectors;
+            vectors.values().map(|vector| vector.numbers().as_ptr()).collect()
+        };
+        let (before, usage) = (addresses(&view), view.memory_usage(&[]));
+
+        let mut occupancy = Occupancy::default();
+        assert!(Census::default().step(&view, &mut occupancy, usize::MAX).is_none());
+        let mut pass = Defragmentation::new(occupancy.into());
+        while let Some(next) = pass.step(&view, 2_000) {
+            view = next;
+        }
+        let mut builder = view.request_vector_builds().pop().expect("the index has changed");
+        assert!(view.duplicated_bytes() > 0);
+        while builder.step() != BuildProgress::Finished {}
+        assert_eq!((view.duplicated_bytes(), view.verify()), (0, Ok(())));
+        let moved = before.iter().zip(addresses(&view)).filter(|(old, new)| *old != new).count();
+        assert!(moved > before.len() / 2, "{moved} of {}", before.len());
+        let after = view.memory_usage(&[]);
+        let (old, new) = (usage.properties + usage.indexes[0].1, after.properties + after.indexes[0].1);
+        assert!(new <= old + old / 50, "the owners share their copies: {new} of {old}");
+        assert!(check(&view, -0.5, |_| true) < LEN / 5);
+    }
 }

@@ -6,8 +6,7 @@
 use triomphe::{Arc, HeaderSlice};
 
 use super::group::Group;
-use crate::store::heap_size::{HeapSize, SeenPages};
-use crate::store::occupancy::Allocation;
+use crate::store::heap_size::{Allocation, HeapSize, SeenPages};
 use crate::store::prefetch::{RefCounted, prefetch};
 use crate::store::relocate::{Relocate, Relocator};
 use crate::store::slots::rank;

@@ -19,6 +19,7 @@ use super::chunks::{ChunkedLists, ChunkedVec};
 use super::numbers::{Quantized, Vector};
 use crate::store::heap_size::{HeapSize, SeenPages, allocation_bytes, map_bytes};
 use crate::store::prefetch::prefetch;
+use crate::store::relocate::Relocator;
 
 /// The number of entry points passed down to the next layer. A single one can lead to the wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
@@ -93,6 +94,30 @@ impl Hnsw {
             entities.remove(position);
         }
         self.tombstones += usize::from(entities.is_empty());
+    }
+
+    /// Makes the point of an entity use a copy of its vector. Does nothing if the numbers differ.
+    pub(super) fn adopt(&mut self, entity: u64, copy: &Vector) {
+        if let Some(&point) = self.point_of.get(&entity)
+            && self.points.get(point).vector == *copy
+        {
+            *self.points.get_mut(point) = Quantized::new(copy, self.options);
+        }
+    }
+
+    pub(super) fn tombstones(&self) -> usize {
+        self.tombstones
+    }
+
+    /// Visits the vectors that only tombstones keep. They stay in place until a rebuild frees them.
+    pub(super) fn count_tombstones(&self, relocator: &mut Relocator) {
+        relocator.each(self.points.len(), |relocator, point| {
+            if self.entities.get(point as u32).is_empty() {
+                relocator.should_move(self.points.get(point as u32).vector.allocation());
+            } else {
+                relocator.skip();
+            }
+        });
     }
 
     /// Adds an entity, or replaces its vector.
@@ -257,12 +282,12 @@ impl Hnsw {
     }
 }
 
-/// Returns the maximum links per point and layer. By default, they and their count take 128 bytes.
 /// Estimates the memory of a point during a build. Its links count twice, because each step copies them.
 pub(crate) fn point_bytes(options: VectorOptions, dimension: usize) -> usize {
     POINT_OVERHEAD_BYTES + dimension + 2 * size_of::<u32>() * (1 + links_max(options))
 }
 
+/// Returns the maximum links per point and layer. By default, they and their count take 128 bytes.
 fn links_max(options: VectorOptions) -> usize {
     2 * usize::from(options.tuning.m) - 1
 }
