@@ -141,3 +141,25 @@ fn a_pass_continues_across_writes_and_repeats_steps_that_were_discarded() {
     assert_eq!(view.verify(), Ok(()));
     assert!(snapshot(&view) == snapshot(&expected.freeze()));
 }
+
+#[test]
+fn a_pass_moves_lists_of_floats_that_an_old_view_shares() {
+    let addresses = |graph: &Graph| -> Vec<_> {
+        let mut reader = graph.node_property_reader(KeyId(3));
+        let address = |id| match reader.get(id) {
+            ValueRef::FloatList(FloatList::Single(numbers)) => numbers.as_ptr(),
+            _ => panic!("the list is packed"),
+        };
+        (0..NODES).map(address).collect()
+    };
+    let old = fragmented_graph();
+    let mut draft = Draft::new(&old);
+    for id in (0..NODES).step_by(16) {
+        let (key, value) = properties(id + 1, 0).swap_remove(3);
+        draft.apply(&Effect::SetNodeProperty { id: NodeId(id), key, value }).unwrap();
+    }
+    let view = draft.freeze();
+    let new = complete(view.clone(), &mut defragmentation_of(&view, u64::MAX));
+    let moved = addresses(&view).into_iter().zip(addresses(&new)).filter(|(old, new)| old != new).count();
+    assert!(moved as u64 > NODES / 2, "{moved}");
+}

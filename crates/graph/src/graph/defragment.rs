@@ -92,6 +92,7 @@ impl Graph {
     }
 
     fn relocate(&mut self, mut relocator: Relocator) -> Option<Cursor> {
+        relocator.vector_keys = self.vectors.keys().collect();
         relocator.each(2, |relocator, part| match part {
             0 => self.relocate_fields(relocator),
             _ => self.relocate_vectors(relocator),

@@ -177,6 +177,17 @@ impl PropertyColumn {
         self.present |= 1 << slot;
     }
 
+    /// Replaces a packed list, which must exist.
+    pub(crate) fn replace_list(&mut self, slot: usize, list: FloatList) {
+        match &mut self.values {
+            Values::FloatLists(all) => *get_or_insert::<SLOTS, _>(all, self.present, slot) = Some(list),
+            Values::Any(all) => {
+                *get_or_insert::<SLOTS, _>(all, self.present, slot) = Tagged::Packed(Arc::new(list))
+            }
+            _ => unreachable!("no other column has packed lists"),
+        }
+    }
+
     /// Removes a value, which must exist.
     pub(crate) fn remove(&mut self, slot: usize) {
         match &mut self.values {
@@ -215,7 +226,7 @@ impl HeapSize for Tagged {
 
 impl Relocate for PropertyColumn {
     fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
-        Some(Self { values: self.values.relocated(relocator)?, ..*self })
+        Some(Self { values: relocator.column(self.key, &self.values)?, ..*self })
     }
 }
 

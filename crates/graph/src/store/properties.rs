@@ -17,6 +17,7 @@ use super::relocate::{Relocate, Relocator};
 use super::slots::{locate, slots_of};
 use super::wide_page;
 use crate::compare::identical;
+use crate::value::float_list::same_bits;
 use crate::{FloatList, KeyId, Value, ValueRef};
 
 /// The columns of a page, sorted by key. Only a [`wide_page`] has empty ones.
@@ -139,6 +140,18 @@ impl PropertyStore {
         }
         if !new.is_empty() {
             *page = new_page(columns.iter().cloned().chain(new));
+        }
+    }
+
+    /// Makes a property use this allocation for its numbers. Does nothing unless it is a list of the same 32-bit floats.
+    pub(crate) fn share_numbers(&mut self, id: u64, key: KeyId, numbers: &std::sync::Arc<[f32]>) {
+        if matches!(self.get(id, key), ValueRef::FloatList(FloatList::Single(old)) if same_bits(old, numbers))
+        {
+            let (page, slot) = locate(id);
+            let columns = self.pages.get_mut(page).as_mut().map(make_slice_mut).unwrap_or_default();
+            if let Some(at) = position(columns, key) {
+                columns[at].replace_list(slot, FloatList::Single(numbers.clone()));
+            }
         }
     }
 

@@ -11,7 +11,7 @@ use triomphe::Arc as PageArc;
 use super::heap_size::{Allocation, HeapSize, SeenPages};
 use super::occupancy::Occupancy;
 use crate::compare::identical;
-use crate::{FloatList, Value};
+use crate::{FloatList, KeyId, Value};
 
 /// Visiting an allocation takes about as long as copying this much.
 const VISIT_COST_BYTES: usize = 64;
@@ -63,6 +63,9 @@ pub(crate) struct Relocator<'a> {
     owners: usize,
     /// False within indexes. A shared key that moved there first would no longer be shared with its entity.
     pub(crate) may_forward: bool,
+    /// The keys that have a vector index, and whether the current column has one of them.
+    pub(crate) vector_keys: Vec<KeyId>,
+    is_key_indexed: bool,
 }
 
 impl<'a> Relocator<'a> {
@@ -77,6 +80,8 @@ impl<'a> Relocator<'a> {
             is_interruptible: true,
             owners: 1,
             may_forward: true,
+            vector_keys: Vec::new(),
+            is_key_indexed: false,
         }
     }
 
@@ -208,9 +213,14 @@ impl<'a> Relocator<'a> {
         self.balance_max = self.balance_max.saturating_sub_unsigned(cost_bytes);
     }
 
-    /// Moves a list of numbers, unless a vector index shares it. The index then moves it (`vector/relocate.rs`).
-    fn unshared<T: Copy>(&mut self, old: &Arc<[T]>) -> Option<Arc<[T]>> {
-        (self.should_move(Allocation::of_std(old)) && Arc::strong_count(old) == 1).then(|| old[..].into())
+    /// Visits the values of a property key.
+    pub(crate) fn column<T: Relocate>(&mut self, key: KeyId, values: &T) -> Option<T> {
+        self.is_key_indexed = self.vector_keys.contains(&key);
+        values.relocated(self)
+    }
+
+    fn numbers<T: Copy>(&mut self, old: &Arc<[T]>, may_move: bool) -> Option<Arc<[T]>> {
+        (self.should_move(Allocation::of_std(old)) && may_move).then(|| old[..].into())
     }
 }
 
@@ -282,8 +292,12 @@ impl Relocate for Arc<str> {
 impl Relocate for FloatList {
     fn relocated(&self, relocator: &mut Relocator) -> Option<Self> {
         match self {
-            FloatList::Single(numbers) => relocator.unshared(numbers).map(FloatList::Single),
-            FloatList::Double(numbers) => relocator.unshared(numbers).map(FloatList::Double),
+            FloatList::Single(numbers) => {
+                // An index moves what it shares (`vector/relocate.rs`). Any other owner is an old version.
+                let is_indexed = relocator.is_key_indexed && Arc::strong_count(numbers) > 1;
+                relocator.numbers(numbers, !is_indexed).map(FloatList::Single)
+            }
+            FloatList::Double(numbers) => relocator.numbers(numbers, true).map(FloatList::Double),
         }
     }
 }

@@ -23,6 +23,11 @@ pub enum FloatList {
     Double(Arc<[f64]>),
 }
 
+/// Unlike `==`, this tells 0.0 from -0.0.
+pub(crate) fn same_bits(a: &[f32], b: &[f32]) -> bool {
+    a.len() == b.len() && a.iter().zip(b).all(|(x, y)| x.to_bits() == y.to_bits())
+}
+
 impl FloatList {
     /// Returns None if the value is not a list of floats with one of the `LENGTHS`.
     pub(crate) fn pack(value: &Value) -> Option<Self> {

@@ -44,6 +44,7 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&Me
     files.inspect(|files| files.load(&mut builder));
     loop {
         wait_for_memory(&mut builder);
+        builder.headroom_bytes = memory.map_or(usize::MAX, |memory| memory.headroom().max(0) as usize);
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));
         match progress {

@@ -57,15 +57,16 @@ impl BuiltGraph {
         let mut changes = before.diff(target);
         for change in changes.by_ref().take(STEP_CHANGES_MIN.max(target.len() / STEPS_PER_BUILD_MAX)) {
             self.changes += 1;
-            match change {
-                DiffItem::Add(id, vector) | DiffItem::Update { new: (id, vector), .. } => {
-                    self.hnsw.insert(*id, vector);
-                    self.vectors.insert(*id, vector.clone());
+            if let DiffItem::Remove(id, _) | DiffItem::Update { old: (id, _), .. } = change {
+                self.vectors.remove(id);
+                // The point may have used the vector of the removed entity.
+                if let Some(other) = self.hnsw.remove(*id) {
+                    self.hnsw.adopt(other, &self.vectors[&other]);
                 }
-                DiffItem::Remove(id, _) => {
-                    self.hnsw.remove(*id);
-                    self.vectors.remove(id);
-                }
+            }
+            if let DiffItem::Add(id, vector) | DiffItem::Update { new: (id, vector), .. } = change {
+                self.hnsw.insert(*id, vector);
+                self.vectors.insert(*id, vector.clone());
             }
         }
         let is_complete = changes.next().is_none();
@@ -167,7 +168,13 @@ impl Cache {
             // If this fails, so does the builder's next attempt.
             resize(self.unbuilt_bytes(options, space.1));
         }
-        (!had_builder).then(|| HnswBuilder { cache: Arc::downgrade(self), space, options, replacement: None })
+        (!had_builder).then(|| HnswBuilder {
+            cache: Arc::downgrade(self),
+            space,
+            options,
+            replacement: None,
+            headroom_bytes: usize::MAX,
+        })
     }
 
     /// Returns how many committed vectors a builder has yet to add. That is 0 once it has reached `transaction`.
@@ -202,6 +209,8 @@ pub struct HnswBuilder {
     options: VectorOptions,
     /// A new HNSW graph, which replaces one with many tombstones when it is complete.
     replacement: Option<BuiltGraph>,
+    /// The memory that is left for writes. If it is low, a rebuild frees the deleted vectors early.
+    pub headroom_bytes: usize,
 }
 
 impl HnswBuilder {
@@ -303,6 +312,7 @@ impl HnswBuilder {
         let empty = || BuiltGraph::new(self.options);
         let mut built = before.filter(|_| !target.is_empty()).cloned().unwrap_or_else(empty);
         let is_complete = built.advance(target);
+        built.hnsw.record_headroom(self.headroom_bytes / (self.space.1 * size_of::<f32>()));
         let replacement = self.replacement.take();
         if built.hnsw.needs_rebuild() {
             let mut replacement = replacement.unwrap_or_else(empty);
@@ -334,12 +344,30 @@ mod tests {
     use super::*;
     use crate::schema::{Similarity, Tuning};
 
+    fn options() -> VectorOptions {
+        VectorOptions { similarity: Similarity::Euclidean, tuning: Tuning::default() }
+    }
+
+    fn vectors(len: u64) -> Vectors {
+        (0..len).map(|id| (id, Vector::from_value(&vec![(id as f64).into()].into()).unwrap())).collect()
+    }
+
+    #[test]
+    fn a_few_tombstones_cause_a_rebuild_only_if_memory_is_short() {
+        for (headroom_bytes, tombstones) in [(4_000, 1_000), (3_999, 0)] {
+            let cache = Arc::new(Cache::default());
+            for len in [6_000, 5_000] {
+                let mut builder = cache.request(&vectors(len), (IndexId(0), 1), 1, options()).unwrap();
+                builder.headroom_bytes = headroom_bytes;
+                while builder.step() != BuildProgress::Finished {}
+            }
+            assert_eq!(cache.built().unwrap().hnsw.tombstones(), tombstones);
+        }
+    }
+
     #[test]
     fn a_graph_is_dropped_if_its_replacement_does_not_fit() {
-        let options = VectorOptions { similarity: Similarity::Euclidean, tuning: Tuning::default() };
-        let vectors = |len: u64| -> Vectors {
-            (0..len).map(|id| (id, Vector::from_value(&vec![(id as f64).into()].into()).unwrap())).collect()
-        };
+        let options = options();
         let cache = Arc::new(Cache::default());
         let mut builder = cache.request(&vectors(6_000), (IndexId(0), 1), 1, options).unwrap();
         while builder.step() == BuildProgress::Behind {}

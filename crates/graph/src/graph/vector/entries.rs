@@ -11,6 +11,7 @@ use super::{Vector, VectorOptions};
 use crate::graph::indexing::FREED_BYTES_PER_UPDATE;
 use crate::index::source::{IndexSource, Report};
 use crate::store::heap_size::{HeapSize, SeenPages, map_bytes};
+use crate::store::properties::PropertyStore;
 use crate::store::reclaim::reclaim;
 use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
@@ -53,6 +54,10 @@ impl VectorIndexes {
 
     pub(super) fn all_mut(&mut self) -> &mut Vec<VectorIndex> {
         Arc::make_mut(self.0.get_or_insert_default())
+    }
+
+    pub(crate) fn keys(&self) -> impl Iterator<Item = KeyId> {
+        self.all().iter().map(|index| index.key)
     }
 
     pub(crate) fn get(&self, id: IndexId) -> Option<&VectorIndex> {
@@ -134,7 +139,7 @@ impl VectorIndex {
         (fits && vector.is_comparable(self.options.similarity)).then_some(vector)
     }
 
-    fn stored(&self, id: u64) -> Option<&Vector> {
+    pub(super) fn stored(&self, id: u64) -> Option<&Vector> {
         self.spaces.values().find_map(|space| space.vectors.get(&id))
     }
 
@@ -186,7 +191,19 @@ impl Graph {
                 let freed_bytes = stored.map_or(0, |old| point_bytes(index.options, old.numbers().len()));
                 self.updates += freed_bytes as u64 / FREED_BYTES_PER_UPDATE;
                 self.vectors.all_mut()[position].set(id, vector);
+            } else if let Some(stored) = stored.filter(|old| vector.is_some_and(|new| !old.shares_with(&new)))
+            {
+                // The property was overwritten with the same numbers, which the HNSW graph keeps as well.
+                let (entity, key, numbers) = (index.entity, index.key, Arc::clone(stored.allocation()));
+                self.properties_of(entity).share_numbers(id, key, &numbers);
             }
+        }
+    }
+
+    pub(super) fn properties_of(&mut self, entity: EntityKind) -> &mut PropertyStore {
+        match entity {
+            EntityKind::Node(_) => &mut self.node_properties,
+            EntityKind::Relationship(_) => &mut self.relationship_properties,
         }
     }
 

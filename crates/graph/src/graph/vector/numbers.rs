@@ -8,8 +8,9 @@ use std::sync::Arc;
 use super::VectorOptions;
 use crate::Value;
 use crate::schema::Similarity;
-use crate::store::heap_size::{Allocation, HeapSize, SeenPages};
+use crate::store::heap_size::{HeapSize, SeenPages};
 use crate::store::prefetch::prefetch;
+use crate::value::float_list::same_bits;
 
 /// A quantized distance is used if it is at least this many times its error bound.
 const DISTANCE_PER_ERROR_MIN: f64 = 8.0;
@@ -30,7 +31,7 @@ pub struct Vector {
 
 impl PartialEq for Vector {
     fn eq(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.numbers, &other.numbers) || self.numbers == other.numbers
+        self.shares_with(other) || same_bits(&self.numbers, &other.numbers)
     }
 }
 
@@ -59,13 +60,17 @@ impl Vector {
         &self.numbers
     }
 
-    pub(super) fn allocation(&self) -> Allocation {
-        Allocation::of_std(&self.numbers)
+    pub(super) fn allocation(&self) -> &Arc<[f32]> {
+        &self.numbers
     }
 
-    /// Returns an equal vector in other memory.
-    pub(super) fn with_numbers(&self, numbers: Arc<[f32]>) -> Self {
-        Vector { numbers, norm_sq: self.norm_sq }
+    pub(super) fn shares_with(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.numbers, &other.numbers)
+    }
+
+    /// Returns an equal vector in new memory.
+    pub(super) fn copy(&self) -> Self {
+        Vector { numbers: self.numbers().into(), norm_sq: self.norm_sq }
     }
 
     /// Returns false for a vector of zeros under the cosine similarity, because it has no direction.

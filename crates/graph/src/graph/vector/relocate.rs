@@ -1,14 +1,14 @@
 //! Defragments the vectors of indexes (decision 0918).
 //!
-//! A vector has up to three owners. The property and the index switch to the copy at once, and the HNSW graph
-//! with its builder's next step.
+//! A property, its indexes and their HNSW graphs may share one vector. An HNSW graph switches to the copy with its
+//! builder's next step, and the others at once.
 
 use std::sync::Arc;
 
-use super::Vector;
-use super::entries::VectorSpace;
+use super::entries::{VectorIndex, VectorSpace};
+use crate::store::heap_size::Allocation;
 use crate::store::relocate::Relocator;
-use crate::{EntityKind, FloatList, Graph, ValueRef};
+use crate::{FloatList, Graph, ValueRef};
 
 impl Graph {
     /// Yields each space with the position of its index and its dimension.
@@ -34,20 +34,16 @@ impl Graph {
     }
 
     pub(crate) fn relocate_vectors(&mut self, relocator: &mut Relocator) {
-        let before = self.clone();
-        let spaces: Vec<_> = before.vector_spaces().collect();
-        relocator.each(2 * spaces.len(), |relocator, at| match spaces[at / 2] {
-            (position, dimension, space) if at % 2 == 0 => {
+        let spaces: Vec<_> =
+            self.vector_spaces().map(|(position, _, space)| (position, space.clone())).collect();
+        relocator.each(2 * spaces.len(), |relocator, at| match &spaces[at / 2] {
+            (position, space) if at % 2 == 0 => {
                 let ids_from = |first| space.vectors.range(first as u64..).map(|(id, _)| *id as usize);
                 relocator.each_key(ids_from, |relocator, id| {
-                    let id = id as u64;
-                    if let Some(copy) = self.relocated_vector(position, id, &space.vectors[&id], relocator) {
-                        space.cache.record_copy(id, &copy);
-                        self.vectors.all_mut()[position].spaces[&dimension].vectors.insert(id, copy);
-                    }
+                    self.relocate_vector(*position, id as u64, relocator)
                 });
             }
-            (.., space) => {
+            (_, space) => {
                 if let Some(built) = space.cache.built().filter(|_| !relocator.is_moving()) {
                     built.hnsw.count_tombstones(relocator);
                 }
@@ -55,38 +51,29 @@ impl Graph {
         });
     }
 
-    /// Returns the vector that an index should use instead, and makes the property share it if it can.
-    fn relocated_vector(
-        &mut self,
-        position: usize,
-        id: u64,
-        vector: &Vector,
-        relocator: &mut Relocator,
-    ) -> Option<Vector> {
+    /// Visits an entity's vector in one index. Of the indexes that share it, the first moves it for all.
+    fn relocate_vector(&mut self, position: usize, id: u64, relocator: &mut Relocator) {
         let index = &self.vectors.all()[position];
-        let properties = match index.entity {
-            EntityKind::Node(_) => &mut self.node_properties,
-            EntityKind::Relationship(_) => &mut self.relationship_properties,
-        };
-        let ValueRef::FloatList(list @ FloatList::Single(numbers)) = properties.get(id, index.key) else {
-            let should_move = relocator.should_move(vector.allocation());
-            return should_move.then(|| vector.with_numbers(vector.numbers().into()));
-        };
-        // A census has counted it with the properties.
-        if !relocator.is_moving() {
-            relocator.skip();
-            return None;
+        let Some(vector) = index.stored(id).cloned() else { return };
+        let (entity, key) = (index.entity, index.key);
+        let is_owner = |index: &VectorIndex| index.stored(id).is_some_and(|own| own.shares_with(&vector));
+        let is_property = matches!(
+            self.properties_of(entity).get(id, key),
+            ValueRef::FloatList(FloatList::Single(numbers)) if Arc::ptr_eq(numbers, vector.allocation())
+        );
+        // A census has counted a property already.
+        if is_property && !relocator.is_moving() || self.vectors.all()[..position].iter().any(is_owner) {
+            return relocator.skip();
         }
-        if !std::ptr::eq(&**numbers, vector.numbers()) {
-            // Another index has moved it, or it was overwritten with the same numbers.
-            return Some(vector.with_numbers(Arc::clone(numbers)));
+        if !relocator.should_move(Allocation::of_std(vector.allocation())) {
+            return;
         }
-        if !relocator.should_move(vector.allocation()) {
-            return None;
+        let copy = vector.copy();
+        self.properties_of(entity).share_numbers(id, key, copy.allocation());
+        for index in self.vectors.all_mut().iter_mut().filter(|index| is_owner(index)) {
+            let space = &mut index.spaces[&copy.numbers().len()];
+            space.cache.record_copy(id, &copy);
+            space.vectors.insert(id, copy.clone());
         }
-        // Storing a list packs it into a new allocation.
-        let value = list.to_value();
-        properties.insert(id, [(index.key, value)].into_iter());
-        self.relocated_vector(position, id, vector, relocator)
     }
 }

@@ -1,6 +1,7 @@
 //! Compares searches with brute force, for HNSW graphs of varying staleness.
 
 use std::cell::Cell;
+use std::sync::Arc;
 
 use super::*;
 use crate::{
@@ -234,27 +235,38 @@ fn tuning_survives_a_snapshot_and_shapes_the_graph() {
     assert!(saved_bytes(Tuning { ef_construction: 1, ..exact }) < default_bytes);
 }
 
+/// Returns a list that is long enough to be packed, so that an index shares it with the property.
+fn packed_point(seed: u64) -> Value {
+    let numbers = components(&point(seed, -0.5)).unwrap().repeat(2);
+    numbers.into_iter().map(Value::Float).collect::<Vec<_>>().into()
+}
+
+/// Returns the memory of the properties and the indexes.
+fn used_bytes(graph: &Graph) -> u64 {
+    let usage = graph.memory_usage(&[]);
+    usage.properties + usage.indexes.iter().map(|(_, bytes)| bytes).sum::<u64>()
+}
+
+/// Returns each indexed vector's address and its number of owners.
+fn allocations(graph: &Graph) -> Vec<(*const f32, usize)> {
+    let vectors = graph.vectors.all()[0].spaces.values().flat_map(|space| space.vectors.values());
+    vectors.map(|vector| (vector.numbers().as_ptr(), Arc::strong_count(vector.allocation()))).collect()
+}
+
 #[test]
 fn defragmentation_moves_a_vector_for_all_its_owners() {
-    let nudged = |id| match &point(id, -0.5) {
-        Value::List(items) => {
-            items.iter().flat_map(Value::as_f64).map(|x| Value::Float(x + 1e-12)).collect::<Vec<_>>().into()
-        }
-        _ => unreachable!(),
-    };
-    // Only a property that fits into 32 bits shares its numbers with the index.
-    for vector in [|id| point(id, -0.5), nudged] {
+    for vector in [|id| point(id, -0.5), packed_point] {
         let mut draft = indexed(Similarity::Cosine, vector);
-        apply(&mut draft, (0..LEN).filter(|id| id % 4 != 0).map(|id| set(id, Value::Null)));
+        let first = draft.indexes().next().unwrap().clone();
+        let (id, name, entity) = (IndexId(1), "w".into(), EntityKind::Node(LabelId(1)));
+        let label = Effect::CreateToken { kind: TokenKind::Label, id: 1, name: "w".into() };
+        apply(&mut draft, [label, Effect::CreateIndex(IndexDefinition { id, name, entity, ..first })]);
         apply(&mut draft, (LEN..3 * LEN).map(|id| create(id, vector(id))));
-        apply(&mut draft, (LEN..3 * LEN).filter(|id| id % 4 != 0).map(|id| set(id, Value::Null)));
+        apply(&mut draft, (0..3 * LEN).map(|id| Effect::AddLabel { id: NodeId(id), label: LabelId(1) }));
+        apply(&mut draft, (0..3 * LEN).filter(|id| id % 4 != 0).map(|id| set(id, Value::Null)));
         let mut view = draft.freeze();
         build(&view);
-        let addresses = |graph: &Graph| -> Vec<_> {
-            let vectors = &graph.vectors.all()[0].spaces[&18].vectors;
-            vectors.values().map(|vector| vector.numbers().as_ptr()).collect()
-        };
-        let (before, usage) = (addresses(&view), view.memory_usage(&[]));
+        let (before, bytes) = (allocations(&view), used_bytes(&view));
 
         let mut occupancy = Occupancy::default();
         assert!(Census::default().step(&view, &mut occupancy, usize::MAX).is_none());
@@ -262,15 +274,53 @@ fn defragmentation_moves_a_vector_for_all_its_owners() {
         while let Some(next) = pass.step(&view, 2_000) {
             view = next;
         }
-        let mut builder = view.request_vector_builds().pop().expect("the index has changed");
+        let builders = view.request_vector_builds();
         assert!(view.duplicated_bytes() > 0);
-        while builder.step() != BuildProgress::Finished {}
+        for mut builder in builders {
+            while builder.step() != BuildProgress::Finished {}
+        }
         assert_eq!((view.duplicated_bytes(), view.verify()), (0, Ok(())));
-        let moved = before.iter().zip(addresses(&view)).filter(|(old, new)| *old != new).count();
+        let moved = before.iter().zip(allocations(&view)).filter(|(old, new)| old.0 != new.0).count();
         assert!(moved > before.len() / 2, "{moved} of {}", before.len());
-        let after = view.memory_usage(&[]);
-        let (old, new) = (usage.properties + usage.indexes[0].1, after.properties + after.indexes[0].1);
-        assert!(new <= old + old / 50, "the owners share their copies: {new} of {old}");
-        assert!(check(&view, -0.5, |_| true) < LEN / 5);
+        assert!(used_bytes(&view) <= bytes + bytes / 50, "the owners share their copies");
+        let (query, filter) = (&Vector::from_value(&vector(8)).unwrap(), &|_| true);
+        let search = VectorSearch { query, count: 1, is_exact: false, candidates: None, among: None, filter };
+        assert_eq!(view.nearest_vectors::<()>(INDEX, search, &|| Ok(())), Ok(vec![(8, 1.0)]));
     }
+}
+
+#[test]
+fn writing_the_same_vectors_again_does_not_duplicate_them() {
+    let vector = |id| packed_point(id % LEN);
+    let delete = |id| Effect::DeleteNode { id: NodeId(id) };
+    let mut draft = indexed(Similarity::Cosine, vector);
+    let rewrites: [Vec<Vec<Effect>>; _] = [
+        vec![(0..LEN).map(|id| set(id, vector(id))).collect()],
+        vec![(0..LEN).flat_map(|id| [delete(id), create(LEN + id, vector(id))]).collect()],
+        vec![
+            (2 * LEN..3 * LEN).map(|id| create(id, vector(id))).collect(),
+            (LEN..2 * LEN).map(delete).collect(),
+        ],
+    ];
+    build(&draft);
+    for transactions in rewrites {
+        for effects in transactions {
+            apply(&mut draft, effects);
+            build(&draft);
+        }
+        // The property, the index and the HNSW graph. A search may have missed a few duplicates.
+        let shared = allocations(&draft).iter().filter(|(_, owners)| *owners >= 3).count() as u64;
+        assert!(shared > LEN / 100 * 99, "{shared}");
+    }
+}
+
+#[test]
+fn overwriting_a_vector_keeps_the_sign_of_a_zero() {
+    let vector = |zero| {
+        Value::from((0..36).map(|at| Value::Float(if at == 0 { zero } else { 1.0 })).collect::<Vec<_>>())
+    };
+    let mut draft = indexed(Similarity::Cosine, |_| vector(0.0));
+    apply(&mut draft, [set(0, vector(-0.0))]);
+    let stored = draft.node_property_reader(KeyId(0)).get(0).to_value();
+    assert!(crate::compare::identical(&stored, &vector(-0.0)) && draft.verify().is_ok());
 }

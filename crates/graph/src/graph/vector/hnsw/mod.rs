@@ -17,7 +17,7 @@ use smallvec::{SmallVec, smallvec};
 use super::VectorOptions;
 use super::chunks::{ChunkedLists, ChunkedVec};
 use super::numbers::{Quantized, Vector};
-use crate::store::heap_size::{HeapSize, SeenPages, allocation_bytes, map_bytes};
+use crate::store::heap_size::{Allocation, HeapSize, SeenPages, allocation_bytes, map_bytes};
 use crate::store::prefetch::prefetch;
 use crate::store::relocate::Relocator;
 
@@ -65,6 +65,8 @@ pub(super) struct Hnsw {
     tombstones: usize,
     /// The tombstones that were loaded from a file. Their vectors are lost, so they mislead searches.
     misplaced: usize,
+    /// Whether the tombstones have ever held more memory than was left for writes.
+    is_memory_short: bool,
 }
 
 impl Hnsw {
@@ -79,21 +81,31 @@ impl Hnsw {
             entry: None,
             tombstones: 0,
             misplaced: 0,
+            is_memory_short: false,
         }
     }
 
-    /// Returns true if more than a third of the points are tombstones, or a twentieth are misplaced.
+    /// Returns true if more than a third of the points are tombstones. A twentieth suffices if they are misplaced, or
+    /// if memory is short.
     pub(super) fn needs_rebuild(&self) -> bool {
-        self.tombstones * 3 > self.points.len() || self.misplaced * 20 > self.points.len()
+        let harmful = if self.is_memory_short { self.tombstones } else { self.misplaced };
+        self.tombstones * 3 > self.points.len() || harmful * 20 > self.points.len()
     }
 
-    pub(super) fn remove(&mut self, entity: u64) {
-        let Some(point) = self.point_of.remove(&entity) else { return };
+    /// Records for how many more vectors there is memory.
+    pub(super) fn record_headroom(&mut self, vectors: usize) {
+        self.is_memory_short |= self.tombstones > vectors;
+    }
+
+    /// Returns another entity of its point, if one is left.
+    pub(super) fn remove(&mut self, entity: u64) -> Option<u64> {
+        let point = self.point_of.remove(&entity)?;
         let entities = self.entities.get_mut(point);
         if let Ok(position) = entities.binary_search(&entity) {
             entities.remove(position);
         }
         self.tombstones += usize::from(entities.is_empty());
+        entities.last().copied()
     }
 
     /// Makes the point of an entity use a copy of its vector. Does nothing if the numbers differ.
@@ -113,16 +125,15 @@ impl Hnsw {
     pub(super) fn count_tombstones(&self, relocator: &mut Relocator) {
         relocator.each(self.points.len(), |relocator, point| {
             if self.entities.get(point as u32).is_empty() {
-                relocator.should_move(self.points.get(point as u32).vector.allocation());
+                relocator.should_move(Allocation::of_std(self.points.get(point as u32).vector.allocation()));
             } else {
                 relocator.skip();
             }
         });
     }
 
-    /// Adds an entity, or replaces its vector.
+    /// Adds an entity that it does not contain.
     pub(super) fn insert(&mut self, entity: u64, vector: &Vector) {
-        self.remove(entity);
         let (new, point) = (Quantized::new(vector, self.options), self.points.len() as u32);
         let top = top_layer(point);
         let mut nearest = self.descend(&new, top);
@@ -136,7 +147,11 @@ impl Hnsw {
         }
         if let Some(duplicate) = nearest.first().filter(|candidate| candidate.distance_bits == 0) {
             let entities = self.entities.get_mut(duplicate.point);
-            self.tombstones -= usize::from(entities.is_empty());
+            if entities.is_empty() {
+                // No rebuild would free the deleted vector any more.
+                *self.points.get_mut(duplicate.point) = new;
+                self.tombstones -= 1;
+            }
             entities.insert(entities.partition_point(|other| *other < entity), entity);
             self.point_of.insert(entity, duplicate.point);
             return;
