@@ -17,7 +17,7 @@ unsupported options. See also [custom procedures](custom_procedures.md) and [gra
 This page is generated from the procedure declarations.
 """
 _ALGORITHM_PATTERN = re.compile(
-    r"gds\.(?!graph\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
+    r"gds\.(?!graph\.|dag\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
 )
 
 
