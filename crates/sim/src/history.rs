@@ -151,6 +151,8 @@ impl History {
         call: RegisterCall,
         outcome: ClientOutcome,
     ) {
+        self.world
+            .trace(|| format!("client: {key} {call:?} {outcome:?}, sent at {:.6}", invoked.at as f64 / 1e9));
         if outcome == ClientOutcome::Aborted {
             return;
         }

@@ -33,6 +33,9 @@ pub struct Waiter {
     /// For a job without effects: the number of a later transaction of its session, in the same entry. If
     /// that one is applied, this job must not run again, because it would then run after it.
     pub followed_by: Option<u64>,
+    /// Whether it ran before the entry that it waits for was proposed. Only then does the commit of that entry prove
+    /// that no later leader had committed anything when the job ran.
+    pub precedes_entry: bool,
     /// The keys of its transaction.
     pub keys: TransactionKeys,
     /// The open transaction that goes back to the session.
@@ -58,6 +61,7 @@ impl Waiter {
             outcome: None,
             number: None,
             followed_by: None,
+            precedes_entry: true,
             keys: TransactionKeys::default(),
             transaction: None,
         }
@@ -241,8 +245,7 @@ impl OpenEpoch {
             self.keys.add(&key_record.keys, key_record.stored_results.len());
             keys = key_record.keys;
         }
-        let (outcome, number) = (Some(Ok(result)), Some(number));
-        self.waiters.push(Waiter { job, outcome, number, followed_by: None, keys, transaction: None });
+        self.waiters.push(Waiter { number: Some(number), keys, ..Waiter::new(job, Ok(result)) });
     }
 
     /// Commits new tokens to the head in a separate transaction.

@@ -232,8 +232,8 @@ pub struct JobResponse {
     pub index: LogIndex,
     /// The leadership under which it ran.
     pub leader: Leadership,
-    /// Whether this node provably was the leader when the statement ran, because its entry or one it waited
-    /// for committed afterward. Otherwise nothing was pending, and the session can confirm with a read index.
+    /// Whether this node provably was the leader when the statement ran, because an entry that was proposed
+    /// afterward has committed. Otherwise the statement changed nothing, and the session confirms with a read index.
     pub is_leader_confirmed: bool,
     /// The open transaction, which goes back to its session. None if it has failed or ended.
     pub transaction: Option<Box<Transaction>>,

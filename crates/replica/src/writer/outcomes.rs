@@ -25,11 +25,12 @@ impl Writer {
         if open.dependents.is_empty() {
             return;
         }
-        let dependents = std::mem::take(&mut open.dependents);
+        let mut dependents = std::mem::take(&mut open.dependents);
         if let Some(newest) = self.sealed.back_mut() {
             newest.waiters.extend(dependents);
             return;
         }
+        dependents.iter_mut().for_each(|waiter| waiter.precedes_entry = false);
         if let Some(newest) = self.in_flight.newest_mut() {
             newest.waiters.extend(dependents);
             return;
@@ -39,7 +40,7 @@ impl Writer {
         for waiter in dependents {
             if waiter.outcome.is_none() {
                 self.core.retry(waiter);
-            } else if let Some(abandoned) = respond(&self.host, waiter, index, leader, false) {
+            } else if let Some(abandoned) = respond(&self.host, waiter, index, leader) {
                 self.core.end(abandoned);
             }
         }
@@ -78,7 +79,7 @@ impl Writer {
                     self.core.applied(&waiter);
                     if waiter.outcome.is_none() {
                         self.core.retry(waiter);
-                    } else if let Some(abandoned) = respond(&self.host, waiter, index, epoch.leader, true) {
+                    } else if let Some(abandoned) = respond(&self.host, waiter, index, epoch.leader) {
                         self.core.end(abandoned);
                     }
                 }
@@ -159,7 +160,7 @@ impl Writer {
                 match outcome {
                     TransactionOutcome::Applied(index) => {
                         if let (Some(id), Some(sender)) =
-                            (respond(replica.host(), waiter, index, epoch.leader, true), sender.upgrade())
+                            (respond(replica.host(), waiter, index, epoch.leader), sender.upgrade())
                         {
                             drop(sender.send(Message::End(id)));
                         }
@@ -179,13 +180,7 @@ impl Writer {
 /// Sends a response. If the session has closed, returns the id of its open transaction, which the caller must
 /// end.
 #[must_use]
-fn respond(
-    host: &Arc<dyn Host>,
-    mut waiter: Waiter,
-    index: LogIndex,
-    leader: Leadership,
-    is_leader_confirmed: bool,
-) -> Option<u64> {
+fn respond(host: &Arc<dyn Host>, mut waiter: Waiter, index: LogIndex, leader: Leadership) -> Option<u64> {
     if let Some(Ok(result)) = &mut waiter.outcome
         && !result.builds.is_empty()
     {
@@ -198,11 +193,18 @@ fn respond(
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;
             }
             // A committed transaction is not open.
-            let _ = respond(&clock, waiter, index, leader, is_leader_confirmed);
+            let _ = respond(&clock, waiter, index, leader);
         }));
         return None;
     }
-    let Waiter { job: Job { kind, reply, .. }, outcome: Some(outcome), transaction, .. } = waiter else {
+    let Waiter {
+        job: Job { kind, reply, .. },
+        outcome: Some(outcome),
+        transaction,
+        precedes_entry: is_leader_confirmed,
+        ..
+    } = waiter
+    else {
         return None;
     };
     debug_assert!(

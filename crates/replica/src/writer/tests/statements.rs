@@ -46,8 +46,13 @@ async fn responses_wait_until_their_dependencies_are_applied() {
     fixture.release();
     let index = expect_response(write.await.expect("task completes")).index;
     let read = expect_response(read.await.expect("task completes"));
-    assert!(read.is_leader_confirmed && read.index >= index, "it waited for the commit of what it saw");
-    assert!(expect_response(violation.await.expect("task completes")).outcome.is_err());
+    assert!(read.index >= index, "it waited for the commit of what it saw");
+    let violation = expect_response(violation.await.expect("task completes"));
+    assert!(violation.outcome.is_err());
+    assert!(
+        !read.is_leader_confirmed && !violation.is_leader_confirmed,
+        "a later leader may have committed the write, and others, before these statements ran"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
