@@ -52,7 +52,16 @@ def install_python(machine: str, version: str, wheel: Path) -> Path:
     target = [f"--python-platform={machine}-{MANYLINUX}", f"--python-version={version}"]
     target += [f"--target={prefix}/lib/python{version}/site-packages"]
     packages = ["--group=demo", "--group=test", "--constraint=constraints.txt", str(wheel)]
-    run("uv", "pip", "install", "--quiet", "--no-build", "--reinstall-package=samyama-db", *target, *packages)
+    run(
+        "uv",
+        "pip",
+        "install",
+        "--quiet",
+        "--no-build",
+        "--reinstall-package=samyama-db",
+        *target,
+        *packages,
+    )
     return prefix / f"bin/python{version}"
 
 

@@ -1,10 +1,17 @@
 //! Regression tests for bugs that the simulation found, each described in its test's comment. The setups are
 //! spelled out, so that changes to the random generator do not change what is tested.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join;
+use samyama_graph::Value;
 use samyama_replica::writer::WriterLimits;
-use samyama_sim::run::{Options, run_seed, run_setup};
+use samyama_sim::cluster::{ready_leadership, wait_until};
+use samyama_sim::plans::statement;
+use samyama_sim::platform::time::sleep;
+use samyama_sim::run::{Options, begin, run_scenario, run_seed, run_setup};
+use samyama_sim::sessions::run_write;
 use samyama_sim::setup::{Fault, Setup};
 
 fn assert_no_violations(setup: &Setup, seeds: std::ops::RangeInclusive<u64>) {
@@ -91,4 +98,49 @@ fn a_kill_before_sync_followed_by_power_loss() {
 fn a_read_error_during_a_history_transfer() {
     let report = run_seed(5_800_751, Options::default());
     assert!(report.violations.is_empty(), "{:#?}", report.violations);
+}
+
+/// A write that changed nothing waited for an earlier entry, and took its commit as proof that the node still led.
+/// But the next leader had committed that entry, and others after it.
+#[test]
+fn a_deposed_leader_does_not_fail_a_compare_and_set_on_stale_data() {
+    for seed in 1..=8 {
+        let report = run_scenario(seed, false, move |world| async move {
+            let workload = begin(&world, Setup::fixed(3)).await.unwrap();
+            let (cluster, plans) = (&workload.cluster, &workload.plans);
+            let send = |node, plan, values: &[(&str, i64)]| {
+                let values = values.iter().map(|(name, value)| (*name, Value::Integer(*value)));
+                let parameters: Vec<_> = values.chain([("key", Value::from("r"))]).collect();
+                let (cluster, (statement, _)) = (Arc::clone(cluster), statement(plan, &parameters));
+                async move {
+                    cluster.client_call(node, 0.0, |running| run_write(running, statement)).await.ok()?.ok()
+                }
+            };
+            let old = cluster.leader().unwrap();
+            let process = cluster.process(old).unwrap();
+            // Its entry reaches the followers, but their responses are lost.
+            cluster.ids().into_iter().for_each(|other| cluster.network.block(other, old));
+            let in_flight = send(old, &plans.put, &[("value", 1)]);
+            world.spawn(async { drop(in_flight.await) });
+            sleep(Duration::from_millis(10)).await;
+            process.pause();
+            let new = || {
+                let mut others = cluster.all_running().into_iter().filter(|(id, _)| *id != old);
+                others.find(|(_, running)| ready_leadership(running).is_some()).map(|(id, _)| id)
+            };
+            assert!(wait_until(Duration::from_secs(5), || new().is_some()).await);
+            assert!(send(new().unwrap(), &plans.put, &[("value", 2)]).await.is_some());
+
+            let stale = send(old, &plans.compare_and_set, &[("old", 2), ("new", 3)]);
+            let (response, ()) = join(stale, async {
+                sleep(Duration::from_millis(10)).await;
+                process.resume();
+                sleep(Duration::from_millis(1)).await;
+                cluster.network.unblock_all();
+            })
+            .await;
+            assert!(response.is_none_or(|done| !done.rows.is_empty()), "the value was 2");
+        });
+        assert!(report.violations.is_empty(), "seed {seed}: {:#?}", report.violations);
+    }
 }

@@ -77,7 +77,7 @@ pub fn peer() -> Vec<Vec<u8>> {
     let entries = vec![LogEntry { id, kind: EntryKind::Membership, payload: data.clone() }];
     let requests = [
         Request::Append { vote, previous: Some(id), committed: None, entries, requests_promise: true },
-        Request::Vote { vote, last: Some(id), transfer: false },
+        Request::Vote { vote, last: Some(id), transfer: None },
         Request::SnapshotChunk(SnapshotChunk { vote, name: "name".into(), offset: 0, total: 24, data }),
     ];
     let responses = [Response::Rejected("why".into()), Response::AppendHigherVote(vote)];
