@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import re
 from itertools import groupby
 
 from samyama._cypher.procedures.signature import Procedure
+from samyama._engine.gds.procedures import ALGORITHMS
 from samyama._engine.procedures.defined import built_in
 
 __all__ = ["render"]
@@ -16,9 +16,11 @@ These are the signatures that `SHOW PROCEDURES` reports. APOC procedures match A
 unsupported options. See also [custom procedures](custom_procedures.md) and [graph algorithms](algorithms.md).
 This page is generated from the procedure declarations.
 """
-_ALGORITHM_PATTERN = re.compile(
-    r"gds\.(?!graph\.|dag\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
-)
+
+
+def _is_on_algorithms_page(procedure: Procedure) -> bool:
+    algorithm, _, _mode = procedure.name.removesuffix(".estimate").rpartition(".")
+    return any(algorithm == f"gds.{kind.NAME}" for kind in ALGORITHMS)
 
 
 def render() -> str:
@@ -28,11 +30,7 @@ def render() -> str:
         return procedure.name.split(".")[0]
 
     parts = [INTRODUCTION]
-    listed = (
-        procedure
-        for procedure in built_in().all()
-        if not _ALGORITHM_PATTERN.fullmatch(procedure.name)
-    )
+    listed = (procedure for procedure in built_in().all() if not _is_on_algorithms_page(procedure))
     for name, procedures in groupby(sorted(listed, key=family), family):
         parts.append(
             f"\n## {name}\n\n| signature | mode | privileges besides `execute` | |\n| --- | --- | --- | --- |\n"

@@ -35,9 +35,7 @@ pub struct Computation<'a> {
     steps: Cell<usize>,
     /// The current round and the maximum number of rounds.
     round: Cell<(usize, usize)>,
-    reserved: RefCell<Vec<Reservation>>,
-    /// The part of `reserved` that is not used yet.
-    spare_bytes: Cell<usize>,
+    reserved: RefCell<Reservation>,
     /// This thread's net allocation at the start of the operation.
     balance_before_bytes: isize,
 }
@@ -49,14 +47,14 @@ impl<'a> Computation<'a> {
         threads_max: usize,
     ) -> Self {
         progress.0.store(0, Ordering::Relaxed);
+        let budget = context.caller().resources.memory.clone().map(|memory| memory as _);
         Self {
             context,
             progress,
             threads_max,
             steps: Cell::new(0),
             round: Cell::new((0, 1)),
-            reserved: RefCell::default(),
-            spare_bytes: Cell::new(0),
+            reserved: RefCell::new(Reservation::in_steps(budget, Consumer::Query, 0, GROWTH_STEP_BYTES)),
             balance_before_bytes: balance_bytes(),
         }
     }
@@ -92,14 +90,13 @@ impl<'a> Computation<'a> {
     /// # Errors
     /// The node or user memory budget is exhausted.
     pub fn grow_by(&self, bytes: usize) -> Result<(), ExecError> {
-        let bytes = bytes.min(isize::MAX as usize / 4);
-        let missing = bytes.saturating_sub(self.spare_bytes.get());
-        let step = missing.next_multiple_of(GROWTH_STEP_BYTES);
-        if let Some(memory) = self.context.caller().resources.memory.as_ref().filter(|_| step > 0) {
-            self.reserved.borrow_mut().push(memory.reserve(Consumer::Query, step)?);
+        let reserved = &mut *self.reserved.borrow_mut();
+        match &self.context.caller().resources.memory {
+            Some(memory) if !reserved.try_resize(reserved.bytes().saturating_add(bytes)) => {
+                Err(memory.rejection())
+            }
+            _ => Ok(()),
         }
-        self.spare_bytes.set(self.spare_bytes.get() + step - bytes);
-        Ok(())
     }
 
     pub(crate) fn begin_round(&self, round: usize, rounds: usize) -> Result<(), ExecError> {

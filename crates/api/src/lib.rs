@@ -15,10 +15,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 pub use failure::Failure;
-pub use input_memory::{InputMemory, ReceiveMemory};
+pub use input_memory::input_memory;
 pub use output_memory::{OutOfMemory, OutputMemory};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
+use samyama_memory::Budget;
 
 /// Client information available at the start of a session.
 #[derive(Clone, Debug)]
@@ -148,13 +149,8 @@ pub trait Backend: Send + Sync + 'static {
 
     fn connect(&self, info: ConnectionInfo) -> Self::Session;
 
-    /// Returns the memory in which the connection encodes records.
-    fn output_memory(&self) -> OutputMemory {
-        OutputMemory::default()
-    }
-
-    /// Returns None if that memory has no limit.
-    fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {
+    /// Returns the budget of the connection's current user, or None if there is no limit.
+    fn memory(&self) -> Option<Arc<dyn Budget>> {
         None
     }
 }

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use samyama_memory::Reservation;
+use samyama_memory::{Budget, Consumer, Reservation};
 
 use crate::Failure;
 
@@ -13,8 +13,6 @@ use crate::Failure;
 const UNCHARGED_BYTES: usize = 256 << 10;
 /// Spare capacity for the messages that follow a large row, which would otherwise double its buffer.
 const SPARE_BYTES: usize = 4 << 10;
-
-type Reserve = Arc<dyn Fn(usize) -> Option<Reservation> + Send + Sync>;
 
 /// No memory is left to encode a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,26 +28,16 @@ impl From<OutOfMemory> for Failure {
 /// The memory of one output buffer, and of the temporary values from which a row is encoded. The default is unlimited.
 #[derive(Default)]
 pub struct OutputMemory {
-    reserve: Option<Reserve>,
-    buffer: Option<Reservation>,
-    temporaries: Vec<Reservation>,
-    temporary_bytes: usize,
-    /// The bytes covered by `temporaries`.
-    reserved_bytes: usize,
+    buffer: Reservation,
+    temporaries: Reservation,
     is_exhausted: bool,
 }
 
 impl OutputMemory {
-    /// `reserve` returns a guard for a number of bytes, or None if they are not available.
-    pub fn new(reserve: impl Fn(usize) -> Option<Reservation> + Send + Sync + 'static) -> Self {
-        Self { reserve: Some(Arc::new(reserve)), ..Self::default() }
-    }
-
-    fn take(&mut self, bytes: usize) -> Result<Option<Reservation>, OutOfMemory> {
-        let Some(reserve) = &self.reserve else { return Ok(None) };
-        let guard = if self.is_exhausted { None } else { reserve(bytes) };
-        self.is_exhausted = guard.is_none();
-        guard.map(Some).ok_or(OutOfMemory)
+    pub fn new(budget: Option<Arc<dyn Budget>>) -> Self {
+        let empty =
+            |step_bytes| Reservation::in_steps(budget.clone(), Consumer::Result, UNCHARGED_BYTES, step_bytes);
+        Self { buffer: empty(1), temporaries: empty(UNCHARGED_BYTES), is_exhausted: false }
     }
 
     /// Ensures that `bytes` can be appended to the buffer without another allocation.
@@ -61,23 +49,18 @@ impl OutputMemory {
     #[cold]
     fn reallocate(&mut self, buffer: &mut Vec<u8>, bytes: usize) -> Result<(), OutOfMemory> {
         let capacity = (buffer.len() + bytes + SPARE_BYTES).max(buffer.capacity() / 2 * 3);
-        // The old guard is kept until its allocation has been copied.
-        let guard = if capacity > UNCHARGED_BYTES { self.take(capacity)? } else { None };
+        // The old allocation is kept until it has been copied.
+        if capacity > UNCHARGED_BYTES {
+            require_more(&mut self.buffer, capacity, &mut self.is_exhausted)?;
+        }
         buffer.reserve_exact(capacity - buffer.len());
-        self.buffer = guard;
+        self.buffer.resize(capacity);
         Ok(())
     }
 
     /// Charges temporary values until [`OutputMemory::end_row`].
     pub fn charge(&mut self, bytes: usize) -> Result<(), OutOfMemory> {
-        self.temporary_bytes += bytes;
-        if let missing @ 1.. = self.temporary_bytes.saturating_sub(UNCHARGED_BYTES + self.reserved_bytes) {
-            let step = missing.next_multiple_of(UNCHARGED_BYTES);
-            let guard = self.take(step)?;
-            self.temporaries.extend(guard);
-            self.reserved_bytes += step;
-        }
-        Ok(())
+        require_more(&mut self.temporaries, bytes, &mut self.is_exhausted)
     }
 
     /// Returns whether a charge has failed since the end of the last row.
@@ -87,13 +70,18 @@ impl OutputMemory {
 
     /// Releases the temporary values of a row. Fails if any charge for the row has failed.
     pub fn end_row(&mut self) -> Result<(), OutOfMemory> {
-        self.temporaries.clear();
-        (self.temporary_bytes, self.reserved_bytes) = (0, 0);
+        self.temporaries.resize(0);
         if std::mem::take(&mut self.is_exhausted) { Err(OutOfMemory) } else { Ok(()) }
     }
 
     /// Releases everything, after the buffer was freed.
     pub fn release(&mut self) {
-        *self = Self { reserve: self.reserve.take(), ..Self::default() };
+        self.buffer.resize(0);
+        _ = self.end_row();
     }
+}
+
+fn require_more(held: &mut Reservation, bytes: usize, is_exhausted: &mut bool) -> Result<(), OutOfMemory> {
+    *is_exhausted = *is_exhausted || !held.require(held.bytes() + bytes);
+    if *is_exhausted { Err(OutOfMemory) } else { Ok(()) }
 }

@@ -1,8 +1,9 @@
 //! The purposes for which memory is reserved.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Consumer {
     /// A running statement, its thread, and the entry that commits it.
+    #[default]
     Query,
     Compilation,
     /// Messages that have not been processed.

@@ -6,8 +6,8 @@
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{PoisonError, RwLock};
 
+use parking_lot::RwLock;
 use samyama_base::os_memory::{ProcessMemory, machine_memory};
 
 /// The names of the files of one version of cgroups.
@@ -70,16 +70,12 @@ pub(crate) fn exceeded_limit(bytes: u64) -> Option<MemoryLimit> {
 /// Returns the limits of the machine and of every cgroup containing this process.
 pub fn memory_limits() -> Vec<MemoryLimit> {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-    machine().into_iter().chain(limited_groups(&groups)).collect()
-}
-
-fn machine() -> Option<MemoryLimit> {
-    let machine = machine_memory()?;
-    Some(MemoryLimit {
+    let machine = machine_memory().map(|machine| MemoryLimit {
         name: "this machine".into(),
         bytes: machine.total_bytes,
         available_bytes: machine.available_bytes,
-    })
+    });
+    machine.into_iter().chain(limited_groups(&groups)).collect()
 }
 
 /// Returns the number after a name in lines such as `file 24576`.
@@ -126,36 +122,18 @@ static WORKERS: RwLock<Vec<ProcessMemory>> = RwLock::new(Vec::new());
 
 /// Adds the memory of a child process to all measurements, until it ends.
 pub fn include_process(pid: u32) {
-    let mut workers = WORKERS.write().unwrap_or_else(PoisonError::into_inner);
+    let mut workers = WORKERS.write();
     workers.retain(|worker| worker.read().is_some());
     workers.push(ProcessMemory::open(Some(pid)));
 }
 
-fn anonymous_bytes(process: &ProcessMemory) -> u64 {
+/// Returns the unreclaimable memory of a process, excluding file-backed pages, or 0 if unknown.
+pub(crate) fn anonymous_bytes(process: &ProcessMemory) -> u64 {
     process.read().unwrap_or_default().anonymous_bytes
 }
 
-/// Reads how much memory this process and its compiler workers use.
-pub struct Meter(ProcessMemory);
-
-impl Meter {
-    pub(super) fn new() -> Self {
-        Self(ProcessMemory::open(None))
-    }
-
-    /// Returns the process's unreclaimable memory, excluding file-backed pages, or 0 if unknown.
-    pub fn bytes(&self) -> u64 {
-        self.own_bytes() + self.worker_bytes()
-    }
-
-    pub(crate) fn own_bytes(&self) -> u64 {
-        anonymous_bytes(&self.0)
-    }
-
-    pub(crate) fn worker_bytes(&self) -> u64 {
-        let workers = WORKERS.read().unwrap_or_else(PoisonError::into_inner);
-        workers.iter().map(anonymous_bytes).sum()
-    }
+pub(crate) fn worker_bytes() -> u64 {
+    WORKERS.read().iter().map(anonymous_bytes).sum()
 }
 
 #[cfg(test)]
@@ -164,7 +142,7 @@ mod tests {
 
     #[test]
     fn machine_memory_exceeds_process_usage() {
-        let used = Meter::new().bytes();
+        let used = anonymous_bytes(&ProcessMemory::open(None));
         let memory_limits = memory_limits();
         assert!(
             used > 100_000 && memory_limits[0].bytes > used && memory_limits[0].available_bytes > 0,

@@ -13,8 +13,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_base::allocator;
+use samyama_base::os_memory::ProcessMemory;
 
-use crate::meter::Meter;
+use crate::meter::{anonymous_bytes, worker_bytes};
 use crate::{Allocation, Budget, Consumer, MemoryWaiters, Thresholds, limit_bytes};
 
 /// A statement that has added less than this to the graph relies on the last measurement.
@@ -26,8 +27,9 @@ const MEASUREMENTS_PER_PURGE: u64 = 12;
 /// Under memory pressure, freed memory is returned at most this often.
 const PURGE_INTERVAL: Duration = Duration::from_millis(10);
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 struct Accounting {
+    holdings: BTreeMap<Holder, u64>,
     /// The last measured usage.
     resident: u64,
     /// Outstanding reservations.
@@ -38,6 +40,13 @@ struct Accounting {
     released: u64,
     /// An estimate of unreserved usage: the graph, log, caches and program.
     unreserved: u64,
+    purged_at: Option<Instant>,
+    /// The peak number of nodes and relationships since memory pressure began.
+    entities_peak: u64,
+    /// Whether there are fewer now.
+    may_refill: bool,
+    rejected: u64,
+    growth_rejected: u64,
 }
 
 impl Accounting {
@@ -57,8 +66,8 @@ impl Accounting {
         self.unreserved + self.reserved + self.promised
     }
 
-    fn adjust(&mut self, consumer: Consumer, change_bytes: i64) {
-        match consumer.allocation() {
+    fn adjust(&mut self, holder: Holder, change_bytes: i64) {
+        match holder.1.allocation() {
             Allocation::Before => {}
             Allocation::Permanently if change_bytes < 0 => {
                 self.reserved = self.reserved.saturating_add_signed(change_bytes);
@@ -70,6 +79,10 @@ impl Accounting {
             }
             Allocation::AfterRelease => self.promised = self.promised.saturating_add_signed(change_bytes),
         }
+        match self.holdings.get(&holder).unwrap_or(&0).saturating_add_signed(change_bytes) {
+            0 => self.holdings.remove(&holder),
+            bytes => self.holdings.insert(holder, bytes),
+        };
     }
 }
 
@@ -79,28 +92,20 @@ type Holder = (Option<Arc<str>>, Consumer);
 /// The memory budget of the process.
 pub struct MemoryPool {
     pub thresholds: Thresholds,
-    holdings: Mutex<BTreeMap<Holder, u64>>,
-    meter: Meter,
+    process: ProcessMemory,
     /// The usage of the process before it loaded any data.
     initial_bytes: u64,
     stats: Mutex<Accounting>,
-    purged_at: Mutex<Instant>,
     /// See [`MemoryPool::headroom`].
     headroom: AtomicI64,
     /// See [`MemoryPool::idle_headroom`].
     idle_headroom: AtomicU64,
-    /// The peak number of nodes and relationships since memory pressure began.
-    entities_peak: AtomicU64,
-    /// Whether there are fewer now.
-    may_refill: AtomicBool,
     pub waiters: MemoryWaiters,
     is_started: AtomicBool,
     pub(crate) are_indexes_postponed: AtomicBool,
     pub(crate) claimed_bytes: AtomicU64,
     /// The number of measurements by all loads, and the time of the last one.
     pub(crate) load_checks: Mutex<(u64, Option<Instant>)>,
-    rejected: AtomicU64,
-    growth_rejected: AtomicU64,
 }
 
 /// The values for `/metrics`.
@@ -115,25 +120,19 @@ pub struct MemoryStats {
 impl MemoryPool {
     /// A `bytes_max` of 0 derives the limit from the machine or container.
     pub fn new(bytes_max: u64) -> Arc<Self> {
-        let meter = Meter::new();
+        let process = ProcessMemory::open(None);
         let pool = Self {
             thresholds: Thresholds::new(limit_bytes(bytes_max)),
-            holdings: Mutex::default(),
-            initial_bytes: meter.own_bytes(),
-            meter,
+            initial_bytes: anonymous_bytes(&process),
+            process,
             stats: Mutex::default(),
-            purged_at: Mutex::new(Instant::now()),
             headroom: AtomicI64::new(0),
             idle_headroom: AtomicU64::new(0),
-            entities_peak: AtomicU64::new(0),
-            may_refill: AtomicBool::new(false),
             waiters: MemoryWaiters::default(),
             is_started: AtomicBool::new(false),
             are_indexes_postponed: AtomicBool::new(false),
             claimed_bytes: AtomicU64::new(0),
             load_checks: Mutex::default(),
-            rejected: AtomicU64::new(0),
-            growth_rejected: AtomicU64::new(0),
         };
         pool.with_measurement(|_| ());
         Arc::new(pool)
@@ -142,64 +141,45 @@ impl MemoryPool {
     /// Takes a measurement, then gives access to the accounting state.
     fn with_measurement<T>(&self, read: impl FnOnce(&mut Accounting) -> T) -> T {
         let mut stats = self.stats.lock();
-        let mut resident = self.meter.bytes();
-        if resident + stats.reserved + stats.promised > self.thresholds.pressure
-            && self.purged_at.lock().elapsed() >= PURGE_INTERVAL
+        let resident = || anonymous_bytes(&self.process) + worker_bytes();
+        let mut resident_bytes = resident();
+        if resident_bytes + stats.reserved + stats.promised > self.thresholds.pressure
+            && stats.purged_at.is_none_or(|at| at.elapsed() >= PURGE_INTERVAL)
         {
             allocator::purge();
-            (*self.purged_at.lock(), resident) = (Instant::now(), self.meter.bytes());
-            stats.released = 0;
+            (stats.purged_at, stats.released, resident_bytes) = (Some(Instant::now()), 0, resident());
         }
-        stats.measure(resident);
+        stats.measure(resident_bytes);
         let result = read(&mut stats);
-        let headroom = self.growth_bytes_max().checked_signed_diff(stats.used()).unwrap_or(i64::MAX);
-        self.idle_headroom.store(
-            self.growth_bytes_max().saturating_sub(stats.unreserved + stats.promised),
-            Ordering::Relaxed,
-        );
-        self.headroom.store(headroom, Ordering::Relaxed);
+        let bytes_max = if stats.may_refill { self.thresholds.refill } else { self.thresholds.growth };
+        let idle_headroom = bytes_max.saturating_sub(stats.unreserved + stats.promised);
+        self.idle_headroom.store(idle_headroom, Ordering::Relaxed);
+        self.headroom
+            .store(bytes_max.checked_signed_diff(stats.used()).unwrap_or(i64::MAX), Ordering::Relaxed);
         result
-    }
-
-    /// Returns the usage above which graphs may not grow.
-    fn growth_bytes_max(&self) -> u64 {
-        if self.may_refill.load(Ordering::Relaxed) { self.thresholds.refill } else { self.thresholds.growth }
     }
 
     /// Records the total number of nodes and relationships. `count` is only called under memory pressure.
     fn record_entity_count(&self, count: impl FnOnce() -> u64) {
         let is_tracked = self.stats.lock().unreserved > self.thresholds.pressure;
-        let (count, peak) =
-            if is_tracked { (count(), self.entities_peak.load(Ordering::Relaxed)) } else { (0, 0) };
-        self.entities_peak.store(peak.max(count), Ordering::Relaxed);
-        self.may_refill.store(count < peak, Ordering::Relaxed);
+        let count = is_tracked.then(count);
+        let mut stats = self.stats.lock();
+        stats.may_refill = count.is_some_and(|count| count < stats.entities_peak);
+        stats.entities_peak = count.map_or(0, |count| count.max(stats.entities_peak));
     }
 
     /// Like [`Budget::take`], on behalf of a database.
     pub fn take_for(&self, database: Option<&Arc<str>>, consumer: Consumer, bytes: usize) -> bool {
-        let fits = self.with_measurement(|stats| {
+        self.with_measurement(|stats| {
             let fits = stats.used().saturating_add(bytes as u64) <= self.thresholds.limit;
-            stats.adjust(consumer, if fits { bytes as i64 } else { 0 });
+            stats.adjust((database.cloned(), consumer), if fits { bytes as i64 } else { 0 });
             fits
-        });
-        if fits {
-            self.record(database, consumer, bytes as i64);
-        }
-        fits
+        })
     }
 
     /// Like [`Budget::adjust`], on behalf of a database.
     pub fn adjust_for(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: isize) {
-        self.stats.lock().adjust(consumer, change_bytes as i64);
-        self.record(database, consumer, change_bytes as i64);
-    }
-
-    fn record(&self, database: Option<&Arc<str>>, consumer: Consumer, change_bytes: i64) {
-        let (mut holdings, holder) = (self.holdings.lock(), (database.cloned(), consumer));
-        match holdings.get(&holder).unwrap_or(&0).saturating_add_signed(change_bytes) {
-            0 => holdings.remove(&holder),
-            bytes => holdings.insert(holder, bytes),
-        };
+        self.stats.lock().adjust((database.cloned(), consumer), change_bytes as i64);
     }
 
     /// Returns whether the databases have loaded at startup. Until then, caches must leave the memory to them.
@@ -214,12 +194,12 @@ impl MemoryPool {
 
     /// Returns the memory of the interpreter and the engine, and of the worker processes.
     pub fn program_bytes(&self) -> u64 {
-        self.initial_bytes + self.meter.worker_bytes()
+        self.initial_bytes + worker_bytes()
     }
 
     /// Returns the bytes that each consumer holds.
     pub fn holdings(&self) -> Vec<(Holder, u64)> {
-        self.holdings.lock().clone().into_iter().collect()
+        self.stats.lock().holdings.clone().into_iter().collect()
     }
 
     /// Returns the usage without reservations, which are short-lived.
@@ -259,20 +239,13 @@ impl MemoryPool {
 
     /// Returns whether a graph may grow. `bytes` is what the statement has added so far.
     pub fn may_grow(&self, bytes: usize) -> bool {
-        if bytes < GROWTH_UNMEASURED_BYTES && !self.is_full() {
-            return true;
-        }
         // The added data is already in use. Logging it needs the same amount again.
-        self.with_measurement(|stats| stats.used().saturating_add(bytes as u64) <= self.growth_bytes_max())
+        bytes < GROWTH_UNMEASURED_BYTES && !self.is_full()
+            || u64::try_from(self.measure_headroom()).is_ok_and(|headroom| bytes as u64 <= headroom)
     }
 
     pub fn record_growth_rejection(&self) {
-        self.growth_rejected.fetch_add(1, Ordering::Relaxed);
-    }
-
-    /// Counts a request that failed for lack of memory.
-    pub fn record_rejection(&self) {
-        self.rejected.fetch_add(1, Ordering::Relaxed);
+        self.stats.lock().growth_rejected += 1;
     }
 
     pub fn stats(&self) -> MemoryStats {
@@ -282,12 +255,12 @@ impl MemoryPool {
 
     /// Like [`MemoryPool::stats`], as of the last measurement.
     pub fn last_stats(&self) -> MemoryStats {
-        let stats = *self.stats.lock();
+        let stats = self.stats.lock();
         MemoryStats {
             used_bytes: stats.used(),
             reserved_bytes: stats.reserved + stats.promised,
-            rejected: self.rejected.load(Ordering::Relaxed),
-            growth_rejected: self.growth_rejected.load(Ordering::Relaxed),
+            rejected: stats.rejected,
+            growth_rejected: stats.growth_rejected,
         }
     }
 }
@@ -299,6 +272,10 @@ impl Budget for MemoryPool {
 
     fn adjust(&self, consumer: Consumer, change_bytes: isize) {
         self.adjust_for(None, consumer, change_bytes);
+    }
+
+    fn record_rejection(&self) {
+        self.stats.lock().rejected += 1;
     }
 }
 
@@ -325,7 +302,7 @@ mod tests {
         let mut stats = Accounting::default();
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_000);
-        stats.adjust(Consumer::Query, 250);
+        stats.adjust((None, Consumer::Query), 250);
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_250, "the reservation is still unused");
         stats.measure(1_250);
@@ -338,15 +315,15 @@ mod tests {
     fn memory_held_by_the_allocator_is_available() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.adjust(Consumer::Query, 500);
+        stats.adjust((None, Consumer::Query), 500);
         stats.measure(1_500);
-        stats.adjust(Consumer::Query, -500);
+        stats.adjust((None, Consumer::Query), -500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_000, "the allocator has not returned it yet");
-        stats.adjust(Consumer::Query, 500);
+        stats.adjust((None, Consumer::Query), 500);
         stats.measure(1_500);
         assert_eq!(stats.used(), 1_500);
-        stats.adjust(Consumer::Query, -500);
+        stats.adjust((None, Consumer::Query), -500);
         stats.measure(1_000);
         assert_eq!((stats.used(), stats.released), (1_000, 0), "it has been returned");
     }
@@ -355,8 +332,8 @@ mod tests {
     fn unused_reservations_do_not_hide_growth() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.adjust(Consumer::Query, 500);
-        stats.adjust(Consumer::Query, -500);
+        stats.adjust((None, Consumer::Query), 500);
+        stats.adjust((None, Consumer::Query), -500);
         stats.measure(1_000);
         stats.measure(1_300);
         assert_eq!(stats.used(), 1_300);
@@ -366,10 +343,10 @@ mod tests {
     fn the_next_reservation_does_not_hide_a_finished_index() {
         let mut stats = Accounting::default();
         stats.measure(1_000);
-        stats.adjust(Consumer::IndexBuild, 800);
+        stats.adjust((None, Consumer::IndexBuild), 800);
         stats.measure(1_400);
-        stats.adjust(Consumer::IndexBuild, -800);
-        stats.adjust(Consumer::IndexBuild, 400);
+        stats.adjust((None, Consumer::IndexBuild), -800);
+        stats.adjust((None, Consumer::IndexBuild), 400);
         stats.measure(1_400);
         assert_eq!(stats.used(), 1_800);
     }
@@ -377,7 +354,7 @@ mod tests {
     #[test]
     fn a_promise_does_not_hide_growth() {
         let mut stats = Accounting::default();
-        stats.adjust(Consumer::VectorBuild, 500);
+        stats.adjust((None, Consumer::VectorBuild), 500);
         stats.measure(1_000);
         assert_eq!(stats.used(), 1_500);
     }

@@ -15,14 +15,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use samyama_api::{
-    Auth, Backend, CommitReply, ConnectionInfo, Failure, OutputMemory, PipelinedStatement, PullReply,
-    ReceiveMemory, RecordSink, RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
+    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, RecordSink,
+    RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
 };
 use samyama_base::clock::now_ns;
 use samyama_base::histogram::Histogram;
 use samyama_base::shards::{SHARDS, current_shard};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
+use samyama_memory::Budget;
 use samyama_session::admit::is_from_session;
 use samyama_session::admit::options::TransactionSettings;
 use samyama_session::compile::plan_cache::PlanSource;
@@ -128,12 +129,8 @@ pub struct ConnectionBackend {
 impl Backend for ConnectionBackend {
     type Session = MeteredSession;
 
-    fn output_memory(&self) -> OutputMemory {
-        self.connection.output_memory()
-    }
-
-    fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {
-        Some(Arc::<ClientConnection>::clone(&self.connection))
+    fn memory(&self) -> Option<Arc<dyn Budget>> {
+        Some(self.connection.memory())
     }
 
     fn connect(&self, info: ConnectionInfo) -> MeteredSession {

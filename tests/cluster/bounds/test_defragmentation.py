@@ -110,21 +110,30 @@ def test_memory_returns_after_a_scattered_purge_of_indexed_vectors() -> None:
         assert run(node, nearest) == [[5]]
 
 
+def has_huge_pages(pid: int | str | None) -> bool:
+    return "THP_enabled:\t1" in Path(f"/proc/{pid}/status").read_text()
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux has transparent huge pages")
 def test_a_large_node_stops_using_huge_pages_once_its_graph_shrinks() -> None:
+    if not has_huge_pages("self"):
+        pytest.skip("huge pages are off for this process and its children")
     with Cluster(1, settings={"limits": {"memory_bytes_max": 8_192 * MIB}}) as cluster:
         [node] = cluster.nodes
-        status = Path(f"/proc/{node.pid}/status")
-        with BoltConnection(node.bolt) as connection:
-            connection.run(GROW, {"rows": 40_000, "text": "x" * 900})
-        wait_until("the graph to be measured", lambda: graph_bytes(node) > 30 * MIB, TIMEOUT_S)
-        assert ("THP_enabled:\t1" in status.read_text()) == (
-            "THP_enabled:\t1" in Path("/proc/self/status").read_text()
-        )
-        run(node, "MATCH (n:Text) CALL (n) { DELETE n } IN TRANSACTIONS OF 100 ROWS")
-        wait_until(
-            "huge pages to be off", lambda: "THP_enabled:\t1" not in status.read_text(), TIMEOUT_S
-        )
+
+        def grow() -> None:
+            with BoltConnection(node.bolt) as connection:
+                connection.run(GROW, {"rows": 40_000, "text": "x" * 900})
+
+        def are_off_after_shrinking() -> bool:
+            run(node, "MATCH (n:Text) CALL (n) { DELETE n } IN TRANSACTIONS OF 100 ROWS")
+            # The node samples the size of its graphs, so it may have missed the peak.
+            grow()
+            return not has_huge_pages(node.pid)
+
+        grow()
+        assert has_huge_pages(node.pid)
+        wait_until("huge pages to be off", are_off_after_shrinking, TIMEOUT_S)
 
 
 def count_in_transactions(node: Node, stop: Event) -> int:

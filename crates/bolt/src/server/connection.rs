@@ -84,12 +84,8 @@ where
     B: Backend,
 {
     let (reader, writer) = split(stream);
-    let mut input = InputBuffer::new(
-        reader,
-        Arc::clone(&config),
-        backend.receive_memory(),
-        origin.forwarded_by.is_some(),
-    );
+    let mut input =
+        InputBuffer::new(reader, Arc::clone(&config), backend.memory(), origin.forwarded_by.is_some());
     input.version = negotiated.version;
     let mut connection = Connection::new(input, writer, origin, backend, config, negotiated);
     let result = connection.serve().await;
@@ -172,7 +168,7 @@ where
             input,
             output: Mutex::new(Output::new(writer)),
             messages: Vec::new(),
-            output_memory: backend.output_memory(),
+            output_memory: OutputMemory::new(backend.memory()),
             origin,
             backend,
             has_authenticated: false,

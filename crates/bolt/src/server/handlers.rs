@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_api::{
-    Auth, Backend, ConnectionInfo, Failure, OutOfMemory, PullReply, RouteRequest, RoutingTable, RunReply,
-    Session, TransactionOptions, codes, gql,
+    Auth, Backend, ConnectionInfo, Failure, OutOfMemory, OutputMemory, PullReply, RouteRequest, RoutingTable,
+    RunReply, Session, TransactionOptions, codes, gql,
 };
 use samyama_graph::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -127,8 +127,7 @@ where
         let interrupter = session.interrupter();
         self.attached = Some(Attached { session, interrupter });
         if !version.has_logon() {
-            let auth = auth(&fields)?;
-            call!(self, |session| session.authenticate(auth))?;
+            self.authenticate(&fields).await?;
         }
         self.reply_to_hello(grants_utc)?;
         Ok(())
@@ -160,9 +159,16 @@ where
         Ok(())
     }
 
-    async fn logon(&mut self, fields: Map) -> Result<(), Failure> {
-        let auth = auth(&fields)?;
+    async fn authenticate(&mut self, fields: &Map) -> Result<(), Failure> {
+        let auth = auth(fields)?;
         call!(self, |session| session.authenticate(auth))?;
+        self.input.charge_to(self.backend.memory());
+        self.output_memory = OutputMemory::new(self.backend.memory());
+        Ok(())
+    }
+
+    async fn logon(&mut self, fields: Map) -> Result<(), Failure> {
+        self.authenticate(&fields).await?;
         let config = Arc::clone(&self.config);
         let mut summary = Summary::begin(&mut self.messages, tag::SUCCESS, self.dialect);
         if let Some(address) =

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use samyama_api::{Failure, InputMemory, PipelinedStatement, ReceiveMemory};
+use samyama_api::{Failure, PipelinedStatement, input_memory};
+use samyama_memory::{Budget, Reservation};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::Sleep;
 
@@ -60,7 +61,7 @@ pub(super) struct InputBuffer<R> {
     /// The size of a large response that the client has not read yet.
     unsent_bytes: usize,
     /// Accounts for queued requests and partial messages.
-    memory: InputMemory,
+    memory: Reservation,
     resets_queued: usize,
     end: Option<End>,
     /// Wakes the task during slow backend calls. Reused because timers are expensive to create.
@@ -88,14 +89,14 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     pub fn new(
         reader: R,
         config: Arc<ServerConfig>,
-        memory: Option<Arc<dyn ReceiveMemory>>,
+        budget: Option<Arc<dyn Budget>>,
         from_member: bool,
     ) -> Self {
         Self {
             reader,
             dechunker: Dechunker::new(),
             interner: Interner::new(),
-            memory: InputMemory::new(memory),
+            memory: input_memory(budget),
             received: Instant::now(),
             config,
             version: Version::new(0, 0),
@@ -193,7 +194,13 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     /// Charges an unsent response to the connection. Returns false if the budget is exhausted.
     pub fn reserve_unsent(&mut self, bytes: usize) -> bool {
         self.unsent_bytes = bytes;
-        self.memory.hold(self.held_bytes())
+        self.memory.require(self.held_bytes())
+    }
+
+    /// Moves the buffered input to the budget of the user who has logged in.
+    pub fn charge_to(&mut self, budget: Option<Arc<dyn Budget>>) {
+        self.memory = input_memory(budget);
+        self.account_memory();
     }
 
     fn held_bytes(&self) -> usize {
@@ -202,7 +209,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
 
     /// Accounts for buffered input, and closes the connection if the budget is exhausted.
     fn account_memory(&mut self) {
-        if !self.memory.hold(self.held_bytes()) && self.end.is_none() {
+        if !self.memory.require(self.held_bytes()) && self.end.is_none() {
             self.end = Some(End::OutOfMemory);
         }
     }
@@ -283,7 +290,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                 }
             };
             let bytes = message.len();
-            let mut reserve = |decoded| self.authenticated && self.memory.hold(held + decoded);
+            let mut reserve = |decoded| self.authenticated && self.memory.require(held + decoded);
             let decoder =
                 Decoder::new(message, limits.nesting_depth_max, &mut self.interner, &*self.config.zones);
             let mut decoder = decoder.with_memory(&mut reserve);

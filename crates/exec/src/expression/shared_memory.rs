@@ -39,36 +39,35 @@ pub struct StatementBudget<'a> {
 
 #[derive(Default)]
 struct Holdings {
-    reserved: Option<Reservation>,
+    reserved: Reservation,
     /// An estimate of what the statement has added to the graph.
     growth: usize,
     /// Further growth allowed before the next check.
     growth_allowed: usize,
     /// Memory reserved for that growth, so concurrent statements cannot overcommit.
-    growth_reserved: Option<Reservation>,
+    growth_reserved: Reservation,
     /// Signals to other waiters that this memory is about to be freed.
     timed_out: Option<MemoryWaiter>,
 }
 
 impl<'a> StatementBudget<'a> {
     pub(crate) fn new(memory: &'a Arc<dyn SharedMemory>, wait_limits: WaitLimits, can_offload: bool) -> Self {
-        Self { memory, wait_limits, can_offload, holdings: RefCell::default() }
+        let budget = || Arc::clone(memory) as _;
+        let holdings = Holdings {
+            reserved: Reservation::in_steps(Some(budget()), Consumer::Query, UNTRACKED_BYTES, STEP_BYTES),
+            growth_reserved: Reservation::empty(budget(), Consumer::Query),
+            ..Holdings::default()
+        };
+        Self { memory, wait_limits, can_offload, holdings: RefCell::new(holdings) }
     }
 
-    fn try_grow(&self, slot: &mut Option<Reservation>, bytes: usize) -> bool {
-        Reservation::try_grow(slot, bytes, || {
-            Reservation::empty(Arc::clone(self.memory) as _, Consumer::Query)
-        })
-    }
-
-    /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
+    /// Grows the reservation to cover `bytes`. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
         let held = &mut *self.holdings.borrow_mut();
-        let needed = bytes.saturating_sub(UNTRACKED_BYTES).next_multiple_of(STEP_BYTES);
-        if !self.try_grow(&mut held.reserved, needed) {
-            self.wait_for(held, needed)?;
+        if !held.reserved.try_cover(bytes) {
+            self.wait_for(held, bytes)?;
         }
-        Ok(UNTRACKED_BYTES + held.reserved.as_ref().map_or(0, Reservation::bytes))
+        Ok(UNTRACKED_BYTES + held.reserved.charged_bytes())
     }
 
     fn wait_for(&self, held: &mut Holdings, bytes: usize) -> Result<(), ExecError> {
@@ -81,7 +80,7 @@ impl<'a> StatementBudget<'a> {
         }
         held.timed_out = None;
         let (waiters, started) = (self.memory.waiters(), Instant::now());
-        let mut waiter = waiters.join(held.reserved.as_ref().map_or(0, Reservation::bytes));
+        let mut waiter = waiters.join(held.reserved.charged_bytes());
         let mut until = started + TIMEOUT / waiters.count() as u32;
         loop {
             self.wait_limits.wait(POLL_INTERVAL)?;
@@ -89,7 +88,7 @@ impl<'a> StatementBudget<'a> {
             if waiter.should_keep_waiting() {
                 until = (now + TIMEOUT).min(started + WAIT_MAX);
             }
-            if self.try_grow(&mut held.reserved, bytes) {
+            if held.reserved.try_cover(bytes) {
                 return Ok(());
             }
             if now >= until {
@@ -111,7 +110,7 @@ impl<'a> StatementBudget<'a> {
                 let step = (2 * growth).clamp(UNTRACKED_BYTES, GROWTH_STEP_BYTES);
                 let next = index_bytes.max(step - UNTRACKED_BYTES);
                 self.memory.check_growth(Growth { graph, statement_bytes: growth + next, next_bytes })?;
-                if next > UNTRACKED_BYTES && !self.try_grow(&mut held.growth_reserved, next) {
+                if next > UNTRACKED_BYTES && !held.growth_reserved.try_cover(next) {
                     return Err(self.memory.rejection());
                 }
                 step / 2
@@ -125,7 +124,9 @@ impl<'a> StatementBudget<'a> {
     pub(crate) fn release_growth(&mut self) -> usize {
         let held = self.holdings.get_mut();
         held.growth_allowed = 0;
-        held.growth_reserved.take().map_or(0, |reservation| reservation.bytes())
+        let bytes = held.growth_reserved.bytes();
+        held.growth_reserved.resize(0);
+        bytes
     }
 
     /// Subtracts `bytes` from the growth counted by [`StatementBudget::grow`].

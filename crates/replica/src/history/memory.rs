@@ -12,7 +12,7 @@ use crate::limits::{DESCRIPTION_BYTES_MAX, TRANSACTION_BYTES_MAX};
 const COMMIT_COPIES: usize = 3;
 /// The undo log also needs a growing buffer, and must leave room for the changes derived from it.
 const UNDO_HEADROOM_DIVISOR: usize = 8;
-const UNRESERVED_READ_BYTES: usize = 1 << 20;
+const STEP_BYTES: usize = 1 << 20;
 
 #[derive(Clone)]
 pub struct RecordMemory {
@@ -37,20 +37,20 @@ impl RecordMemory {
         limit.min(self.undo_bytes_max).min(TRANSACTION_BYTES_MAX)
     }
 
-    /// Extends a reservation to an undo log and changes of this total size. Returns false if they do not fit.
-    pub fn admit(&self, bytes: usize, reservation: &mut Option<Reservation>) -> bool {
-        let excess = bytes.saturating_sub(2 * self.unreserved_bytes);
-        // Each reservation measures the process, so it grows in steps.
-        bytes <= DESCRIPTION_BYTES_MAX
-            && self.grow(COMMIT_COPIES * excess.next_multiple_of(1 << 20), reservation)
+    /// Returns an empty reservation for [`RecordMemory::admit`].
+    pub fn reservation(&self) -> Reservation {
+        self.in_steps(COMMIT_COPIES * 2 * self.unreserved_bytes)
     }
 
-    pub(super) fn reserve_for_reading(&self, bytes: usize) -> Result<Option<Reservation>, ExecError> {
-        let mut reservation = None;
-        if bytes <= UNRESERVED_READ_BYTES || self.grow(bytes, &mut reservation) {
-            return Ok(reservation);
-        }
-        Err(out_of_memory("read a large transaction from the history"))
+    /// Extends a reservation to an undo log and changes of this total size. Returns false if they do not fit.
+    pub fn admit(bytes: usize, reservation: &mut Reservation) -> bool {
+        bytes <= DESCRIPTION_BYTES_MAX && reservation.try_cover(COMMIT_COPIES * bytes)
+    }
+
+    pub(super) fn reserve_for_reading(&self, bytes: usize) -> Result<Reservation, ExecError> {
+        let mut reservation = self.in_steps(STEP_BYTES);
+        let fits = reservation.try_resize(bytes);
+        fits.then_some(reservation).ok_or_else(|| out_of_memory("read a large transaction from the history"))
     }
 
     /// Returns a retryable error if a size that was not admitted would easily fit on an idle node.
@@ -60,12 +60,13 @@ impl RecordMemory {
         would_fit.then(|| out_of_memory("capture the changes of this transaction"))
     }
 
-    fn grow(&self, bytes: usize, reservation: &mut Option<Reservation>) -> bool {
-        self.node.iter().all(|node| {
-            Reservation::try_grow(reservation, bytes, || {
-                Reservation::empty(Arc::clone(node) as _, Consumer::History)
-            })
-        })
+    fn in_steps(&self, free_bytes: usize) -> Reservation {
+        Reservation::in_steps(
+            self.node.clone().map(|node| node as _),
+            Consumer::History,
+            free_bytes,
+            STEP_BYTES,
+        )
     }
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use samyama_base::clock::{microseconds, rival_ns};
 use samyama_exec::ExecError;
-use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
+use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View, encode_effect};
 use samyama_memory::Reservation;
 
 use super::history::Effects;
@@ -32,7 +32,7 @@ pub struct Head {
     record_memory: Option<RecordMemory>,
     undo_bytes_max: usize,
     /// For the description of the last transaction, until its entry is sealed.
-    reservation: Option<Reservation>,
+    reservation: Reservation,
     /// It keeps an undo log, and so do its clones.
     draft: Draft,
     /// The graph as of the last sealed entry.
@@ -66,10 +66,6 @@ pub enum HeadError {
 /// A savepoint taken before a statement. Without a copy, rollback rebuilds the head.
 pub struct Savepoint(pub(super) Option<Draft>);
 
-fn enable_undo_log(draft: &mut Draft, bytes_max: usize) {
-    draft.enable_undo_log(bytes_max, samyama_graph::encode_effect);
-}
-
 impl Drop for Head {
     fn drop(&mut self) {
         self.replica.set_accepted(0);
@@ -82,7 +78,7 @@ impl Head {
             (replica.history.last().commit_us, replica.history.record_memory());
         let undo_bytes_max = record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         let mut draft = Draft::new(view);
-        enable_undo_log(&mut draft, undo_bytes_max);
+        draft.enable_undo_log(undo_bytes_max, encode_effect);
         let builder = EntryBuilder::new(epoch, draft.transaction_number() + 1, replica.version.active());
         Self {
             epoch,
@@ -90,7 +86,7 @@ impl Head {
             last_commit_us,
             record_memory,
             undo_bytes_max,
-            reservation: None,
+            reservation: Reservation::default(),
             sealed: view.clone(),
             batch: Vec::new(),
             builder,
@@ -104,7 +100,7 @@ impl Head {
     pub fn update_undo_limit(&mut self) {
         let limit = self.record_memory.as_ref().map_or(0, RecordMemory::undo_limit_bytes);
         if std::mem::replace(&mut self.undo_bytes_max, limit) != limit {
-            enable_undo_log(&mut self.draft, limit);
+            self.draft.enable_undo_log(limit, encode_effect);
         }
     }
 
@@ -129,7 +125,7 @@ impl Head {
     pub fn rearrange(&mut self, view: &View) {
         assert!(self.draft.is_rearranged_in(view), "only a copy of the head can replace it");
         self.draft = Draft::new(view);
-        enable_undo_log(&mut self.draft, self.undo_bytes_max);
+        self.draft.enable_undo_log(self.undo_bytes_max, encode_effect);
         if self.batch_is_empty() {
             self.sealed = view.clone();
         }
@@ -183,7 +179,7 @@ impl Head {
             }
             draft.finish_transaction(number);
         }
-        enable_undo_log(&mut draft, self.undo_bytes_max);
+        draft.enable_undo_log(self.undo_bytes_max, encode_effect);
         draft
     }
 
@@ -201,10 +197,11 @@ impl Head {
         let clock_us = microseconds(self.replica.host().now_ns());
         let rival_us = rival_ns().map(microseconds);
         let commit_us = clock_us.max(self.last_commit_us + 1);
-        let (mut reservation, mut transient_error) = (None, None);
+        let mut reservation = self.record_memory.as_ref().map(RecordMemory::reservation).unwrap_or_default();
+        let mut transient_error = None;
         let mut admit = |bytes| {
             let Some(memory) = &self.record_memory else { return false };
-            let is_admitted = memory.admit(bytes, &mut reservation);
+            let is_admitted = RecordMemory::admit(bytes, &mut reservation);
             if !is_admitted {
                 transient_error = memory.transient_error(bytes);
             }
@@ -289,7 +286,7 @@ impl Head {
         let next = EntryBuilder::new(self.epoch, self.number() + 1, self.replica.version.active());
         let builder = std::mem::replace(&mut self.builder, next);
         let (header, payloads) = builder.finish();
-        self.reservation = None;
+        self.reservation.resize(0);
         assert!(
             header.last() == self.number(),
             "the entry ends at {}, the head at {}",

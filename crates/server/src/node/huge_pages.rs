@@ -14,14 +14,21 @@ const INTERVAL: Duration = Duration::from_millis(200);
 /// The graphs have shrunk once they are this much, and a tenth, below their peak.
 const SHRINK_BYTES_MIN: u64 = 16 << 20;
 
+fn is_small(memory: &MemoryPool) -> bool {
+    memory.thresholds.limit < LIMIT_BYTES_MIN
+}
+
 pub(super) fn disable_if_small(memory: &MemoryPool) {
-    if memory.thresholds.limit < LIMIT_BYTES_MIN {
+    if is_small(memory) {
         disable_huge_pages();
     }
 }
 
 /// The kernel would refill the memory that a deletion has freed, in order to form huge pages.
 pub(super) async fn disable_after_shrinking(node_context: Arc<NodeContext>) {
+    if is_small(&node_context.memory) {
+        return;
+    }
     let mut peak_bytes = 0;
     loop {
         let graph_bytes = node_context.graph_bytes();

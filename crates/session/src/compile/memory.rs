@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
-use samyama_memory::Reservation;
+use samyama_memory::{Consumer, Reservation};
 
 use super::frontend::CompileError;
 use crate::limits::{COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN};
 use crate::shares::memory::TenantMemory;
 
+/// A step that needs no more than this reserves nothing, so that a full node can be repaired. Only a few run at a time.
+const STEP_BYTES_FREE: usize = 1 << 20;
 /// A worker may allocate this much more than is reserved, so that short statements compile on a full node.
 const WORKER_BYTES_FREE: usize = 8 << 20;
 /// A limit that has reached this size is not raised again.
@@ -65,7 +67,9 @@ pub(super) fn reserve(
     tenant: Option<&Arc<TenantMemory>>,
     bytes: usize,
 ) -> Result<Option<Reservation>, CompileError> {
+    let Some(tenant) = tenant.filter(|_| bytes > STEP_BYTES_FREE) else { return Ok(None) };
     tenant
-        .map_or(Ok(None), |tenant| tenant.reserve_if_large(bytes))
+        .reserve(Consumer::Compilation, bytes)
+        .map(Some)
         .map_err(|error| CompileError::from_limit_error(&error))
 }

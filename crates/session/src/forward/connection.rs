@@ -9,7 +9,7 @@ use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
-use samyama_memory::Consumer;
+use samyama_memory::{Consumer, Reservation};
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardMetadata;
 use tokio::time::timeout;
@@ -194,16 +194,12 @@ impl ForwardConnection {
         self.client.send_pull(qid, n.map(|n| n.saturating_add(skip_count)), discard);
         self.send().await?;
         let mut relay = RecordRelay::new(records, *seen, delivered);
+        let budget = Some(Arc::clone(&self.memory) as _);
+        let mut reserved =
+            Reservation::in_steps(budget, Consumer::Result, RESERVED_STEP_BYTES, RESERVED_STEP_BYTES);
         loop {
-            let mut reserved = Vec::new();
-            let try_reserve = |bytes: usize| {
-                (reserved.len()..bytes * RECORD_COPIES / RESERVED_STEP_BYTES).all(|_| {
-                    self.memory
-                        .reserve(Consumer::Result, RESERVED_STEP_BYTES)
-                        .map(|step| reserved.push(step))
-                        .is_ok()
-                })
-            };
+            reserved.resize(0);
+            let try_reserve = |bytes: usize| reserved.try_cover(bytes * RECORD_COPIES);
             let response =
                 await_response(self.client.response_within(try_reserve), &mut self.leader, self.key.node)
                     .await;

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use samyama_base::panics;
 use samyama_graph::{Census, Defragmentation, Occupancy};
-use samyama_raft::GroupId;
 use samyama_replica::defragment::rearrange;
 
 use super::NodeContext;
@@ -99,12 +98,8 @@ pub async fn defragment_graphs(node_context: Arc<NodeContext>, bytes_min: u64) {
 }
 
 impl Defragmenter {
-    fn databases(&self) -> Vec<Arc<Database>> {
-        self.node_context.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM).collect()
-    }
-
     fn sample(&self) -> NodeSample {
-        let (memory, databases) = (self.node_context.memory.last_stats(), self.databases());
+        let (memory, databases) = (self.node_context.memory.last_stats(), self.node_context.user_databases());
         NodeSample {
             stored_bytes: memory.used_bytes - memory.reserved_bytes,
             graph_bytes: self.node_context.graph_bytes(),
@@ -181,7 +176,7 @@ impl Defragmenter {
 
     fn census(&mut self) -> Occupancy {
         let mut occupancy = Occupancy::default();
-        for database in self.databases().into_iter().map(|open| Arc::downgrade(&open)) {
+        for database in self.node_context.user_databases().into_iter().map(|open| Arc::downgrade(&open)) {
             let mut census = Some(Census::default());
             while let Some(rest) = census.filter(|_| self.running.strong_count() > 0) {
                 let began = Instant::now();
@@ -203,7 +198,7 @@ impl Defragmenter {
         occupancy.choose_drained_slices(self.node_context.memory.thresholds.forwarding);
         let (occupancy, repeat_below_bytes) =
             (Arc::new(occupancy), hole_bytes - threshold_bytes / CHANGE_DIVISOR);
-        for database in self.databases().iter().map(Arc::downgrade) {
+        for database in self.node_context.user_databases().iter().map(Arc::downgrade) {
             match self.passes.iter_mut().find(|pass| pass.database.ptr_eq(&database)) {
                 // It misses the new holes.
                 Some(running) => running.repeat_below_bytes = u64::MAX,

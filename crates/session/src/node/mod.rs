@@ -279,6 +279,11 @@ impl NodeContext {
         self.databases.all()
     }
 
+    /// Returns the open databases without `system`.
+    fn user_databases(&self) -> Vec<Arc<Database>> {
+        self.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM).collect()
+    }
+
     /// Returns the number of nodes and relationships in all open databases.
     pub fn entity_count(&self) -> u64 {
         let views = self.databases().into_iter().map(|database| database.published());
@@ -287,8 +292,7 @@ impl NodeContext {
 
     /// Estimates the size of the users' graphs, with their indexes and the deleted vectors that those still keep.
     pub fn graph_bytes(&self) -> u64 {
-        let databases = self.databases().into_iter().filter(|open| open.group != GroupId::SYSTEM);
-        let views = databases.map(|database| database.replica.published());
+        let views = self.user_databases().into_iter().map(|database| database.replica.published());
         views.map(|published| published.view.total_bytes() + published.view.tombstone_bytes()).sum()
     }
 

@@ -12,6 +12,7 @@ use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
 use samyama_replica::history::Io;
 use samyama_replica::history::changes::{self, CaptureMode};
+use samyama_replica::history::memory::RecordMemory;
 use samyama_replica::history::record::Record;
 
 use super::number;
@@ -181,9 +182,10 @@ fn transaction_changes(
             let after = time_travel::graph_at(session, target, &current, &limits)?;
             // The index of the undo log takes 24 bytes for an effect of at least 2, and the result is copied once.
             context.ensure_memory(12 * undo_log.len())?;
-            let (memory, mut reservation) = (history.record_memory().unwrap_or_default(), None);
+            let memory = history.record_memory().unwrap_or_default();
+            let mut reservation = memory.reservation();
             let bytes_max = session.node_context.settings.query_memory_bytes_max / 4;
-            let mut admit = |bytes| bytes <= bytes_max && memory.admit(bytes, &mut reservation);
+            let mut admit = |bytes| bytes <= bytes_max && RecordMemory::admit(bytes, &mut reservation);
             changes::encode(&after.view, undo_log, CaptureMode::Full, &mut admit)
                 .ok_or_else(too_large)?
                 .into()

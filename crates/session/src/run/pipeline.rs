@@ -106,7 +106,8 @@ impl ClientSession {
         }
         if self.pipeline.submitted.is_empty() && !self.pipeline.announced.is_empty() {
             self.pipeline.charge = None;
-            self.pipeline.charge = database.memory.try_reserve(
+            self.pipeline.charge = Reservation::new(
+                Arc::clone(&database.memory) as _,
                 Consumer::Transaction,
                 (queued.len() + self.pipeline.announced.len()) * UNRESERVED_ROWS_BYTES,
             );

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use samyama_api::{Failure, OutputMemory, ReceiveMemory, codes, gql};
+use samyama_api::{Failure, codes, gql};
 use samyama_base::log_throttle::LogThrottle;
-use samyama_memory::{Consumer, Reservation};
+use samyama_memory::Budget;
 use samyama_replica::host::Boxed;
 
 use super::Shares;
@@ -48,7 +48,6 @@ pub struct ClientConnection {
 struct ConnectionUsage {
     permit: Option<Permit>,
     memory: Arc<TenantMemory>,
-    received: Reservation,
     is_revoked: Box<dyn Fn() -> bool + Send>,
 }
 
@@ -77,14 +76,12 @@ impl Connections {
         if slot.has_evicted {
             self.record_rejection(self.limit_reason);
         }
-        let memory = TenantMemory::new(&self.shares, &Arc::default());
         Arc::new(ClientConnection {
             connections: Arc::clone(self),
             slot,
             usage: Mutex::new(ConnectionUsage {
                 permit: None,
-                received: Reservation::empty(Arc::<TenantMemory>::clone(&memory), Consumer::Request),
-                memory,
+                memory: TenantMemory::new(&self.shares, &Arc::default()),
                 is_revoked: Box::new(|| false),
             }),
         })
@@ -142,16 +139,15 @@ impl ClientConnection {
         self.slot.unless_closed(isolation.supervise(move || connection.class(), task)).await
     }
 
-    /// Returns memory for encoding results. It is charged to the current user.
-    pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
-        let connection = Arc::clone(self);
-        OutputMemory::new(move |bytes| connection.usage.lock().memory.reserve(Consumer::Result, bytes).ok())
+    /// Returns the budget of the current user.
+    pub fn memory(&self) -> Arc<dyn Budget> {
+        Arc::<TenantMemory>::clone(&self.usage.lock().memory)
     }
 
     /// Assigns the connection to its authenticated user.
     ///
     /// # Errors
-    /// The node or the user has too many connections, or no memory for pipelined requests.
+    /// The node or the user has too many connections.
     pub fn assign(
         &self,
         tenant: &Arc<Tenant>,
@@ -167,20 +163,8 @@ impl ClientConnection {
         );
         usage.is_revoked = is_revoked;
         self.slot.release();
-        let memory = TenantMemory::new(&self.connections.shares, tenant);
-        let received = memory.reserve(Consumer::Request, usage.received.bytes());
-        (usage.received, usage.memory) = (received.map_err(|_| Failure::out_of_memory())?, memory);
+        usage.memory = TenantMemory::new(&self.connections.shares, tenant);
         Ok(())
-    }
-}
-
-impl ReceiveMemory for ClientConnection {
-    fn hold(&self, bytes: usize) -> bool {
-        let fits = self.usage.lock().received.try_resize(bytes);
-        if !fits {
-            self.connections.shares.memory.record_rejection();
-        }
-        fits
     }
 }
 

@@ -19,8 +19,6 @@ use super::tenant::{Tenant, Usage};
 
 /// The memory of open transactions is rounded down to a multiple of this, so that small statements avoid a contended counter.
 const STEP_BYTES: usize = 64 << 10;
-/// A compilation that needs no more than this reserves nothing. Only a few run at a time.
-const COMPILE_BYTES_FREE: usize = 1 << 20;
 /// What it takes to free memory. Projections and open transactions cannot take this much from a tenant's share,
 /// and an administrator may reserve it even beyond the limit.
 const REPAIR_RESERVE_BYTES: u64 = 8 << 20;
@@ -88,25 +86,10 @@ impl TenantMemory {
         Some(&self.tenant.user.as_ref().filter(|_| !self.tenant.is_administrator)?.name)
     }
 
-    /// Acquires a planner slot for the tenant and reserves compilation memory.
-    ///
-    /// # Errors
-    /// There is not enough memory for a long query. Short queries always succeed, so that a full node can be
-    /// repaired.
-    pub async fn reserve_compilation(
-        self: &Arc<Self>,
-        bytes: usize,
-    ) -> Result<(Option<Permit>, Option<Reservation>), ExecError> {
-        let permit = match self.limited_user() {
-            Some(_) => Some(self.shares.compilations.acquire(&self.tenant).await),
-            None => None,
-        };
-        Ok((permit, self.reserve_if_large(bytes)?))
-    }
-
-    /// Reserves further memory for a compilation, as [`TenantMemory::reserve_compilation`] does.
-    pub fn reserve_if_large(self: &Arc<Self>, bytes: usize) -> Result<Option<Reservation>, ExecError> {
-        (bytes > COMPILE_BYTES_FREE).then(|| self.reserve(Consumer::Compilation, bytes)).transpose()
+    /// Waits for a planner slot, if a share limits the user.
+    pub async fn acquire_planner(&self) -> Option<Permit> {
+        self.limited_user()?;
+        Some(self.shares.compilations.acquire(&self.tenant).await)
     }
 
     /// # Errors
@@ -115,15 +98,9 @@ impl TenantMemory {
         (Arc::<Self>::clone(self) as Arc<dyn SharedMemory>).reserve(consumer, bytes)
     }
 
-    /// Like [`TenantMemory::reserve`], for optional memory.
-    pub fn try_reserve(self: &Arc<Self>, consumer: Consumer, bytes: usize) -> Option<Reservation> {
-        Reservation::new(Arc::<Self>::clone(self), consumer, bytes)
-    }
-
     /// Returns memory for encoding or copying rows.
     pub fn for_output(self: &Arc<Self>) -> OutputMemory {
-        let memory = Arc::clone(self);
-        OutputMemory::new(move |bytes| memory.reserve(Consumer::Result, bytes).ok())
+        OutputMemory::new(Some(Arc::<Self>::clone(self)))
     }
 
     fn database(&self) -> Option<&Arc<str>> {
@@ -252,6 +229,10 @@ impl Budget for TenantMemory {
     fn adjust(&self, consumer: Consumer, change_bytes: isize) {
         self.change(consumer, change_bytes);
     }
+
+    fn record_rejection(&self) {
+        self.shares.memory.record_rejection();
+    }
 }
 
 impl SharedMemory for TenantMemory {
@@ -300,7 +281,7 @@ impl SharedMemory for TenantMemory {
     }
 
     fn rejection(&self) -> ExecError {
-        self.shares.memory.record_rejection();
+        self.record_rejection();
         let mut error = ExecError::shared_memory_exhausted(self.shares.memory.thresholds.limit);
         error.message.extend(self.tenant.describe_shares());
         error

@@ -37,13 +37,14 @@ def purge(run: Run) -> None:
     """Three of every four new batches are deleted. On a quiet cluster, every host then defragments."""
     database, before = run.pick(run.model.writable()), {}
     extra = {"db": database.name}
-    if _expects_pass(run):
-        with suppress(SamyamaError):
-            before = _passes(run, database)
+    expects_pass = _expects_pass(run)
     writes = [new_batch(run, database, BATCH, ("", extra)) for _ in range(BATCHES)]
     run.write_pipelined(writes)
     known = database.known_batches()
     purged = [write.batch for i, write in enumerate(writes) if i % 4 and write.batch in known]
+    if expects_pass:
+        with suppress(SamyamaError):
+            before = _passes(run, database)
     run.write_pipelined(
         [Write(database, batch, BATCH, None, DELETE, {"batch": batch}, extra) for batch in purged]
     )

@@ -36,18 +36,18 @@ impl Graph {
     pub(crate) fn relocate_vectors(&mut self, relocator: &mut Relocator) {
         let spaces: Vec<_> =
             self.vector_spaces().map(|(position, _, space)| (position, space.clone())).collect();
-        relocator.each(2 * spaces.len(), |relocator, at| match &spaces[at / 2] {
-            (position, space) if at % 2 == 0 => {
-                let ids_from = |first| space.vectors.range(first as u64..).map(|(id, _)| *id as usize);
-                relocator.each_key(ids_from, |relocator, id| {
-                    self.relocate_vector(*position, id as u64, relocator)
-                });
-            }
-            (_, space) => {
-                if let Some(built) = space.cache.built().filter(|_| !relocator.is_moving()) {
+        relocator.each(spaces.len(), |relocator, at| {
+            let (position, space) = &spaces[at];
+            let ids_from = |first| space.vectors.range(first as u64..).map(|(id, _)| *id as usize);
+            relocator.each(2, |relocator, part| {
+                if part == 0 {
+                    relocator.each_key(ids_from, |relocator, id| {
+                        self.relocate_vector(*position, id as u64, relocator)
+                    });
+                } else if let Some(built) = space.cache.built().filter(|_| !relocator.is_moving()) {
                     built.hnsw.count_tombstones(relocator);
                 }
-            }
+            });
         });
     }
 

@@ -29,7 +29,7 @@ use hyper::http::request::Parts;
 use hyper::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
-use samyama_api::{Auth, Backend, ConnectionInfo, Failure, InputMemory, Session, codes, gql};
+use samyama_api::{Auth, Backend, ConnectionInfo, Failure, OutputMemory, Session, codes, gql, input_memory};
 use samyama_bolt::Version;
 use samyama_session::limits::CLOSE_GRACE;
 use samyama_session::shares::address_slots::AddressSlot;
@@ -188,14 +188,14 @@ async fn begin(
         api: endpoint.api,
     };
 
-    let mut memory = InputMemory::new(Some(Arc::clone(&login.connection) as _));
+    let budget = Some(login.connection.memory());
+    let mut memory = input_memory(budget.clone());
     let body = request::read_body(body, queries.body_bytes_max, &mut memory).await?;
     let mut request = QueryRequest::parse(endpoint, format, &head.headers, &body)?;
-    if format.is_arrow() && !memory.add(arrow::PENDING_BYTES) {
+    if format.is_arrow() && !memory.require(memory.bytes() + arrow::PENDING_BYTES) {
         return Err(Failure::out_of_memory().into());
     }
     request.options.database = Some(name);
-    let output_memory = login.connection.output_memory();
     let (session, transaction) = match endpoint.step {
         TransactionStep::AutoCommit => (login, None),
         TransactionStep::Begin => (login, Some(queries.transactions.add(owner))),
@@ -205,7 +205,7 @@ async fn begin(
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
     let mut document = ResponseDocument::new(format, endpoint.step, url);
-    document.memory = output_memory;
+    document.memory = OutputMemory::new(budget);
     let (output, response) = ResponseStream::new(document, memory);
     Arc::clone(&session.connection)
         .spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));

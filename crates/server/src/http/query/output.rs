@@ -10,11 +10,12 @@ use http_body_util::{BodyExt, Either, Full, StreamBody};
 use hyper::body::Frame;
 use hyper::header::{CONTENT_TYPE, HeaderValue, LOCATION, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode};
-use samyama_api::{Failure, InputMemory, RecordSink, codes, gql};
+use samyama_api::{Failure, RecordSink, codes, gql};
 use samyama_bolt::client::RecordReader;
 use samyama_bolt::limits::{FLUSH_BYTES, WRITE_STALL_TIMEOUT};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
+use samyama_memory::Reservation;
 use samyama_session::forward::zones::BundledZones;
 use samyama_session::run::copy_row;
 use tokio::sync::{mpsc, oneshot};
@@ -34,7 +35,7 @@ pub struct ResponseStream {
     head: Option<oneshot::Sender<Head>>,
     /// The chunks, and then None.
     chunks: mpsc::Sender<Option<Bytes>>,
-    _request_memory: InputMemory,
+    _request_memory: Reservation,
     reader: RecordReader,
     /// Whether output was lost, in which case the response must not be completed.
     is_broken: bool,
@@ -71,7 +72,7 @@ impl ResponseStream {
     /// Returns the stream for the request task, and the corresponding response.
     pub fn new(
         document: ResponseDocument,
-        memory: InputMemory,
+        memory: Reservation,
     ) -> (Self, impl Future<Output = HttpResponse>) {
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;

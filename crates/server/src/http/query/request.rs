@@ -8,10 +8,11 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::header::HeaderName;
 use hyper::{HeaderMap, StatusCode};
-use samyama_api::{Failure, InputMemory, TransactionOptions, codes, gql};
+use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
 use samyama_exec::expression::functions::json::parsed_bytes;
 use samyama_graph::Map;
+use samyama_memory::Reservation;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -89,7 +90,7 @@ struct StatementBody {
 pub(super) async fn read_body(
     mut body: Incoming,
     bytes_max: usize,
-    memory: &mut InputMemory,
+    memory: &mut Reservation,
 ) -> Result<Vec<u8>, Rejection> {
     let mut bytes = Vec::new();
     loop {
@@ -113,7 +114,7 @@ pub(super) async fn read_body(
             );
             return Err(Rejection::invalid(StatusCode::PAYLOAD_TOO_LARGE, reason));
         }
-        if !memory.add(data.len() + parsed_bytes(data)) {
+        if !memory.require(memory.bytes() + data.len() + parsed_bytes(data)) {
             return Err(Failure::out_of_memory().into());
         }
         bytes.extend_from_slice(data);

@@ -262,10 +262,8 @@ impl PlanCache {
         let bytes = CompileMemory::estimate(text, &stripped.tokens, &key.environment.parameter_types);
         let compiling = self.compile_once(key, stripped_key, graph, stripped, tenant);
         let Some(tenant) = tenant else { return compiling.await };
-        let _reserved = tenant
-            .reserve_compilation(bytes)
-            .await
-            .map_err(|error| CompileError::from_limit_error(&error))?;
+        let _slot = tenant.acquire_planner().await;
+        let _reserved = reserve(Some(tenant), bytes)?;
         compiling.await
     }
 
