@@ -20,7 +20,7 @@ HERE = Path(__file__).parent
 #: Not committed; ``make clean`` removes it.
 TARGET = ROOT / "target" / "neo4j"
 #: The LTS release is the oracle for Cypher 5 and APOC; the current one for Cypher 25, speed and search.
-LTS, CURRENT = "5.26.30", "2026.08.1"
+LTS, CURRENT = "5.26.30", "2026.10.2"
 _JAVA_MIN = {LTS: 17, CURRENT: 21}
 #: Maven Central has no APOC for the current release.
 _APOC = {LTS: "5.26.19"}
