@@ -35,7 +35,7 @@ RUN apt-get update \
     && rm -rf /var/lib/apt/lists/*
 RUN python3 -m venv /opt/samyama
 COPY --from=wheel / /wheels/
-RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile "$(ls /wheels/samyama_db-*.whl)[s3]" \
+RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile "$(ls /wheels/samyama_db-*.whl)[arrow,s3]" \
     && /opt/samyama/bin/pip uninstall --yes pip
 
 FROM debian:${DEBIAN}-slim

@@ -45,12 +45,22 @@ Provides: samyama
 Conflicts: samyama
 Replaces: samyama"""
 
+#: A running node starts workers from the installed files. Restarting it here could cost the cluster its quorum.
+PREINST = """\
+#!/bin/sh
+for unit in samyama samyama-archive; do
+    if [ "$1" = upgrade ] && systemctl is-active --quiet $unit; then
+        echo "$unit is running. Stop it first, one node at a time (samyama cluster can-stop; systemctl stop $unit)." >&2
+        exit 1
+    fi
+done
+"""
+
 POSTINST = """\
 #!/bin/sh
 set -e
 if [ "$1" = configure ]; then
     systemd-sysusers samyama.conf
-    # A running node keeps the old version. Restart the nodes of a cluster one at a time.
     if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
 fi
 """
@@ -94,6 +104,7 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
             ),
         )
         _write(root / "DEBIAN/conffiles", "/etc/samyama/samyama.toml\n/etc/samyama/tools.env\n")
+        _write(root / "DEBIAN/preinst", PREINST, mode=0o755)
         _write(root / "DEBIAN/postinst", POSTINST, mode=0o755)
         _write(root / "DEBIAN/prerm", PRERM, mode=0o755)
         target.mkdir(parents=True, exist_ok=True)
@@ -108,7 +119,7 @@ def _install_program(root: Path, wheel: Path) -> None:
     program = root / PROGRAM
     _output(sys.executable, "-m", "venv", "--symlinks", str(program))
     pip = (str(program / "bin/python3"), "-m", "pip", "--disable-pip-version-check")
-    _output(*pip, "install", "--no-compile", str(wheel))
+    _output(*pip, "install", "--no-compile", f"{wheel}[arrow,s3]")
     _output(*pip, "uninstall", "--yes", "setuptools", "pip")
     # The scripts name the temporary directory in which the package is built.
     for script in (program / "bin").iterdir():

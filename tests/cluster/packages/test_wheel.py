@@ -181,3 +181,15 @@ def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: 
     )
     assert "accepted" in accepted
     assert (root / "usr/bin/samyama").readlink() == Path("../lib/samyama/bin/samyama")
+    run(program / "python3", "-c", "import obstore, pyarrow", cwd=tmp_path)
+    run("dpkg-deb", "--control", package, tmp_path / "scripts", cwd=tmp_path)
+    # In place of systemctl, `true` reports a running service.
+    for systemctl, action, code in [
+        ("true", "upgrade", 1),
+        ("true", "install", 0),
+        ("false", "upgrade", 0),
+    ]:
+        (path := tmp_path / systemctl / action).mkdir(parents=True)
+        (path / "systemctl").symlink_to(f"/bin/{systemctl}")
+        preinst = subprocess.run([tmp_path / "scripts/preinst", action], env={"PATH": path})
+        assert preinst.returncode == code
