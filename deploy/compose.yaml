@@ -77,7 +77,7 @@ services:
   verification:
     <<: *tool
     init: true
-    entrypoint: [sh, -c, "while sleep 86400; do samyama cluster verify node1:7474; done"]
+    entrypoint: [sh, -c, "while sleep 86400; do samyama cluster verify node1:7474 node2:7474 node3:7474; done"]
 
 volumes:
   archive:

@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: be015751ae452a53b6628860f95eceb908bd56c211398dc9b26ece1cb3877fab
+# Checksum of the chart: 8bc8a1625eed660cca5ea973f490f7c0cb0bacb9bc3d7cb7a8cf8a6ef97705ca
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -99,6 +99,7 @@ data:
     secret_file = "/etc/samyama/secret/secret"
     # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
     rejoin = [
+      "samyama-1.samyama-nodes.samyama.svc.cluster.local:7474",
       "samyama-2.samyama-nodes.samyama.svc.cluster.local:7474",
       "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474",
     ]
@@ -146,6 +147,7 @@ data:
     # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
     rejoin = [
       "samyama-1.samyama-nodes.samyama.svc.cluster.local:7474",
+      "samyama-2.samyama-nodes.samyama.svc.cluster.local:7474",
       "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474",
     ]
 
@@ -193,6 +195,7 @@ data:
     rejoin = [
       "samyama-1.samyama-nodes.samyama.svc.cluster.local:7474",
       "samyama-2.samyama-nodes.samyama.svc.cluster.local:7474",
+      "samyama-3.samyama-nodes.samyama.svc.cluster.local:7474",
     ]
 
     [[cluster.members]]
@@ -550,6 +553,8 @@ spec:
                 - --user=neo4j
                 - --password-file=/etc/samyama/secret/password
                 - samyama-1.samyama-nodes.samyama.svc.cluster.local:7474
+                - samyama-2.samyama-nodes.samyama.svc.cluster.local:7474
+                - samyama-3.samyama-nodes.samyama.svc.cluster.local:7474
               volumeMounts:
                 - {name: temporary, mountPath: /tmp}
                 - {name: secret, mountPath: /etc/samyama/secret, readOnly: true}

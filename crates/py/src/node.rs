@@ -98,6 +98,12 @@ impl Node {
         self.inner.node_context().lifecycle.liveness_failure().is_none()
     }
 
+    /// Whether the log of `system` has no more than the initial membership, so that the node has no data.
+    #[getter]
+    fn is_empty(&self) -> bool {
+        self.inner.node_context().cluster_status().last_log_index == 0
+    }
+
     /// Stops the node. With `drain`, first lets open transactions finish and transfers leadership.
     fn stop(&self, py: Python<'_>, drain: bool) -> PyResult<()> {
         self.check_process()?;

@@ -14,7 +14,8 @@ replicas: 3
 # How many of them form the cluster at its first start: 1, 3, 5 or 7. Never change this later. Further pods wait until
 # they are added with `samyama cluster add`.
 initialMembers: 3
-# Lets a single pod create a cluster on an empty volume. Set it to false if you scale down to one pod.
+# Lets a single pod create a cluster on an empty volume. Set it to false after the first start, so that the pod
+# does not serve an empty database if it loses its volume, and before you scale down to one pod.
 bootstrap: true
 
 # Additional settings in TOML, the same for all nodes. The sections [node], [listen], [advertise], [cluster],

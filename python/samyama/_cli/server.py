@@ -13,6 +13,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from types import FrameType
 
@@ -29,7 +30,13 @@ from samyama._engine.node import start_node
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
-from samyama._ops.cluster.joining import check_bootstrap, resolve_join, resolve_rejoin
+from samyama._ops.cluster.joining import (
+    check_bootstrap,
+    discard_identity,
+    resolve_identity,
+    watch_identity,
+)
+from samyama.errors import Rejected
 
 __all__ = ["command"]
 
@@ -116,7 +123,9 @@ def command(
         "cluster.join": list(join) or None,
         "security.initial_password_file": initial_password_file,
     }
-    settings = resolve_join(resolve_rejoin(load(config_file, flags=flags).settings))
+    # Process 1 of a container ignores the signal unless it has a handler.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(Exit.OK))
+    settings = resolve_identity(load(config_file, flags=flags).settings, partial(echo, err=True))
     settings = with_absolute_paths(settings)
     check_bootstrap(settings, is_requested=bootstrap)
     # Importing this loads the engine, which most commands do not need.
@@ -205,7 +214,10 @@ def _exit_on_signal() -> Iterator[None]:
 
 
 def run(settings: Settings, procedures: Definitions) -> None:
-    """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed."""
+    """Run a node until it stops. Raises: ConfigError, OSError: it cannot start. DiskFailed, NodeFailed.
+
+    Rejected: it must be restarted, to take a new id.
+    """
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
     from samyama._core import meter_process
@@ -228,7 +240,7 @@ def run(settings: Settings, procedures: Definitions) -> None:
         node = start_node(settings, procedures, compilers)
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
-    trimmed_at = time.monotonic()
+    trimmed_at, is_rejected = time.monotonic(), watch_identity(settings, lambda: node.is_empty)
     try:
         while not node.wait(POLL_INTERVAL_S):
             if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
@@ -237,10 +249,16 @@ def run(settings: Settings, procedures: Definitions) -> None:
                 compilers.end_idle_workers()
                 _call_glibc("malloc_trim", 0)
                 trimmed_at = time.monotonic()
-            if stop_requested:
+            if stop_requested or is_rejected.is_set():
                 # Blocks until the node has stopped; further signals have no effect.
                 node.stop(True)
     except OSError as error:
         raise DiskFailed(f"the node's disk failed: {error}\n{DISK_FAILED}") from None
     except RuntimeError as error:
         raise NodeFailed(f"the node failed: {error}") from None
+    if is_rejected.is_set():
+        discard_identity(Path(settings.node.data_directory))
+        raise Rejected(
+            f"the cluster no longer accepts the id {settings.node.id}, and this node has no data:"
+            " start it again, and it takes a new id (cluster.rejoin)"
+        )

@@ -146,6 +146,14 @@ def check_commands(pods: Pods, chart: str, first: Node) -> None:
         wait_until("the archiver", is_archived, 120)
 
 
+def await_id(node: Node) -> int:
+    return wait_until("the node to respond", node.try_status).id
+
+
+def await_question(node: Node) -> None:
+    wait_until("the node to wait", lambda: "whether the cluster exists" in node.log_text())
+
+
 @pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
 def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     pods: Pods, monkeypatch: pytest.MonkeyPatch
@@ -158,13 +166,50 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
         node.wait_ready()
     assert count(nodes[0]) == 1
 
-    nodes[1].kill()
+    # After a power failure, the pod without data starts first, before anybody can tell it that the cluster exists.
+    for node in nodes:
+        node.kill()
     shutil.rmtree(nodes[1].directory)
     new = pods.start(chart, 2)
-    assert wait_until("the new node to respond", new.try_status).id == 102
+    await_question(new)
+    assert [Admin(new.http_url).get(f"/health/{probe}")[0] for probe in ("live", "ready")] == [
+        200,
+        503,
+    ]
+    for node in nodes[::2]:
+        node.start()
+    assert await_id(new) == 102
+    assert "give the address of a member" in run(
+        "cluster", "replace", "--ca", ca, new.http_url, new.http_url, password=PASSWORD, code=3
+    )
     assert "node 2 was removed" in run(
         "cluster", "replace", "--ca", ca, new.http_url, nodes[0].http_url, password=PASSWORD
     )
     new.restart()
     assert (count(new), new.status().id) == (2, 102)
     check_commands(pods, chart, nodes[0])
+
+
+@pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
+def test_empty_initial_pods_do_not_form_a_cluster_while_a_later_one_has_data(pods: Pods) -> None:
+    chart = render("--set", "replicas=5")
+    *initial, fourth, fifth = [pods.start(chart, pod) for pod in range(1, 6)]
+    for node in initial:
+        node.wait_ready()
+    assert (count(initial[0]), await_id(fourth), await_id(fifth)) == (1, 4, 5)
+
+    # Adding the higher id makes the lower one unusable.
+    run("cluster", "add", fifth.http, initial[0].http, password=PASSWORD)
+    wait_until("the node to give up its id", lambda: not fourth.alive)
+    fourth.start()
+    assert await_id(fourth) == 104
+
+    for node in (*initial, fifth):
+        node.kill()
+    for node in initial:
+        shutil.rmtree(node.directory)
+    initial = [pods.start(chart, pod) for pod in (1, 2, 3)]
+    for node in initial:
+        await_question(node)
+    fifth.start()
+    assert [await_id(node) for node in initial] == [101, 102, 103]

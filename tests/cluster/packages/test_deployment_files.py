@@ -249,6 +249,7 @@ antiAffinity: preferred
     assert objects(render()) == objects(RENDERED.read_text("utf-8"))
     for invalid, message in {
         "initialMembers=2": "initialMembers",
+        "initialMembers=1": "replicas=1",
         "replicas=2": "replicas",
         "antiAffinity=never": "antiAffinity",
         "tlsPeers=required": "tlsPeers",

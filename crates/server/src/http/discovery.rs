@@ -15,8 +15,11 @@ pub fn document(handlers: &Handlers, host: &str) -> Response<Full<Bytes>> {
     let bolt = console::bolt_address(handlers, host);
     let status = handlers.node_context.cluster_status();
     // A node with an empty directory needs this before it can log in.
-    let cluster = (handlers.node_context.catalog().is_initialized())
-        .then(|| json!({ "id": status.cluster_id, "next_node_id": status.next_id }));
+    let cluster = handlers.node_context.catalog().is_initialized().then(|| {
+        let members = status.members.iter().map(|member| member.id);
+        let usable: Vec<_> = members.filter(|id| !handlers.node_context.has_other_disk(*id)).collect();
+        json!({ "id": status.cluster_id, "next_node_id": status.next_id, "usable_node_ids": usable })
+    });
     let address = status.address.http;
     let http = format!("{}://{}", handlers.scheme(), if host.is_empty() { &address } else { host });
     let document = json!({

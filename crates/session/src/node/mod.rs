@@ -344,16 +344,21 @@ impl NodeContext {
     pub fn not_a_member(&self) -> Option<String> {
         match self.raft.as_ref()?.membership_state() {
             MembershipState::Member => None,
-            MembershipState::Waiting => {
-                Some("this node is waiting to be added to its cluster: `samyama cluster add`".into())
-            }
+            MembershipState::Waiting => Some(
+                "this node is waiting to be added to its cluster: `samyama cluster add` or `replace`".into(),
+            ),
             MembershipState::Removed(reason) => Some(reason),
         }
     }
 
+    /// Returns whether a node with a different disk has responded at the address of a member.
+    pub fn has_other_disk(&self, member: MemberId) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member))
+    }
+
     /// Returns whether another member is stalled, or has a different or rolled-back disk.
     pub fn is_unfit(&self, member: MemberId) -> bool {
-        self.raft.as_ref().is_some_and(|raft| raft.is_rejected(member) || raft.health().is_unfit(member))
+        self.has_other_disk(member) || self.raft.as_ref().is_some_and(|raft| raft.health().is_unfit(member))
     }
 
     /// Returns the log fsync latencies, or None for an in-memory node.

@@ -4,6 +4,9 @@
 {{- if lt (int .Values.replicas) (int .Values.initialMembers) }}
 {{- fail "replicas is below initialMembers: the cluster would start with missing members" }}
 {{- end }}
+{{- if and .Release.IsInstall .Values.bootstrap (eq (int .Values.initialMembers) 1) (gt (int .Values.replicas) 1) }}
+{{- fail "a cluster with initialMembers=1 must start with one pod: install it with replicas=1, and raise that afterwards" }}
+{{- end }}
 {{- if and (ne .Values.tlsPeers "off") (not .Values.tlsSecret) }}
 {{- fail "tlsPeers needs a certificate: set tlsSecret" }}
 {{- end }}
@@ -55,9 +58,7 @@ data:
     # On an empty volume, the node asks these whether it is new, or has lost its data and needs a new id.
     rejoin = [
       {{- range $other := untilStep 1 (int (add1 $.Values.replicas)) 1 }}
-      {{- if ne $other $pod }}
       "{{ include "samyama.host" (dict "root" $ "pod" $other) }}:7474",
-      {{- end }}
       {{- end }}
     ]
     {{- if gt $pod (int $.Values.initialMembers) }}

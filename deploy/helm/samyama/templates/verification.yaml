@@ -24,7 +24,9 @@ spec:
                 - cluster
                 - verify
                 {{- include "samyama.login" $ | nindent 16 }}
-                - {{ if $.Values.tlsSecret }}https://{{ end }}{{ include "samyama.host" (dict "root" $ "pod" 1) }}:7474
+                {{- range $pod := untilStep 1 (int (add1 $.Values.replicas)) 1 }}
+                - {{ if $.Values.tlsSecret }}https://{{ end }}{{ include "samyama.host" (dict "root" $ "pod" $pod) }}:7474
+                {{- end }}
               volumeMounts: {{- include "samyama.mounts" $ | nindent 16 }}
           volumes: {{- include "samyama.volumes" $ | nindent 12 }}
 {{- end }}

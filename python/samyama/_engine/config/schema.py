@@ -167,8 +167,9 @@ class Cluster(_Section, frozen=True):
     rejoin: Annotated[
         list[Address],
         Meta(
-            description="HTTP addresses of the other nodes. If the data directory is empty and they report a"
-            " running cluster, the node waits to be added, and raises node.id in steps of 100 until it is unused."
+            description="HTTP addresses of all other nodes. On an empty data directory, the node waits until all"
+            " report no cluster, or one reports it. It then raises node.id in steps of 100 until that is unused,"
+            " and waits to be added."
         ),
     ] = []
     id: Annotated[

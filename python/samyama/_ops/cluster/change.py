@@ -151,6 +151,7 @@ def predecessor(members: Members, new: str) -> int | None:
     Raises: Unreachable, Rejected, TimeoutError.
     """
     node = Admin(new, members.login).status()
+    fetch_state(members.addresses, members.login).require_response()
     current = members.wait_for(lambda _, leader: leader.members)
     same = [member.id for member in current if member.peer == node.peer]
     if not same:

@@ -196,10 +196,13 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
 def _membership(state: ClusterState) -> Iterator[Finding]:
     for status in state.statuses:
         if status.membership_state == "waiting":
+            members = state.newest.members if state.newest else []
             yield Finding(
                 severity="note",
                 text=f"node {status.id} is waiting to be added to the cluster",
-                advice=f"samyama cluster add {status.http} or samyama cluster replace OLD {status.http}",
+                advice=f"it has the address of a member: samyama cluster replace {status.http}"
+                if any(member.peer == status.peer for member in members)
+                else f"samyama cluster add {status.http} or samyama cluster replace OLD {status.http}",
             )
         elif status.membership_state == "removed":
             yield Finding(
@@ -212,9 +215,11 @@ def _membership(state: ClusterState) -> Iterator[Finding]:
     leader = state.leader
     learners = [m for m in leader.members if not m.voter] if leader is not None else []
     for learner in learners:
+        is_down = bool(learner.http) and learner.id not in state.addresses
         yield Finding(
-            severity="note",
-            text=f"node {learner.id} is a learner: it replicates but does not vote",
+            severity="warning" if is_down else "note",
+            text=f"node {learner.id} is a learner: "
+            + ("it is unreachable" if is_down else "it replicates but does not vote"),
             advice=f"finish with `samyama cluster add {learner.http}`, or run `samyama cluster remove {learner.id}`",
         )
 

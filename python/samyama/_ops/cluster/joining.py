@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shutil
+import threading
+import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -15,23 +18,32 @@ from samyama._client.login import Login
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
 from samyama._engine.config.schema import Settings
+from samyama._ops.cluster.empty_node import serving_as_empty
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
 
-__all__ = ["check_bootstrap", "resolve_join", "resolve_rejoin"]
+__all__ = ["check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
 
 #: A node's later ids differ from its configured one by multiples of this, so that two nodes never pick the same.
 ID_STEP = 100
+_ASK_INTERVAL_S = 0.5
+#: What a node writes before it has data, in the order of their removal (``docs/format/identity.md``).
+_IDENTITY_FILES = ("PEERS", "GENERATIONS", "REPLICAS", "PROMISES", "CLOCK", "VERSION", "IDENTITY")
 
 
 class _RunningCluster(msgspec.Struct):
     id: str
     next_node_id: int
+    #: The members, without those that are known to have lost their disks.
+    usable_node_ids: list[int]
+
+    def rejects(self, id: int) -> bool:
+        return id < self.next_node_id and id not in self.usable_node_ids
 
 
 class _Discovery(msgspec.Struct):
-    samyama_cluster: _RunningCluster | None = None
+    samyama_cluster: _RunningCluster | None
 
 
 def check_bootstrap(settings: Settings, *, is_requested: bool) -> None:
@@ -53,7 +65,22 @@ def check_bootstrap(settings: Settings, *, is_requested: bool) -> None:
         )
 
 
-def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
+def resolve_identity(settings: Settings, on_wait: Callable[[str], None]) -> Settings:
+    """Apply ``cluster.rejoin`` and ``cluster.join``. With ``rejoin``, a first start waits for the other nodes.
+
+    Raises: Rejected: the node cannot join. OSError: it cannot listen.
+    """
+    directory = Path(settings.node.data_directory)
+    if not settings.cluster.rejoin:
+        return _resolve_join(settings)
+    if (directory / "IDENTITY").exists():
+        return _with_stored_id(settings, directory)
+    with serving_as_empty(settings):
+        clusters = _await_clusters(settings, on_wait)
+        return _with_new_id(settings, clusters) if clusters else _resolve_join(settings)
+
+
+def _resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
     """Fill in ``cluster.id`` on a joining node's first start. Later starts read it from the data directory.
 
     Raises: Rejected: no member responds, or the node id has been used before.
@@ -70,20 +97,34 @@ def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
     return replace(settings, cluster=found)
 
 
-def resolve_rejoin(settings: Settings) -> Settings:
-    """Apply ``cluster.rejoin``: give a node that has lost its directory a new id, and keep that id afterwards."""
-    id, directory = settings.node.id, Path(settings.node.data_directory)
-    if not settings.cluster.rejoin:
-        return settings
-    if (directory / "IDENTITY").exists():
-        # The engine reports a directory that is corrupt, or that belongs to another node.
-        with suppress(Corruption):
-            found = read_identity(directory)
-            if not found.initial_member and (found.node - id) % ID_STEP == 0:
-                return _as_joining(settings, found.node, found.cluster_id)
-        return settings
-    if not (clusters := _running_clusters(settings)):
-        return settings
+def _with_stored_id(settings: Settings, directory: Path) -> Settings:
+    # The engine reports a directory that is corrupt, or that belongs to another node.
+    with suppress(Corruption):
+        found = read_identity(directory)
+        if not found.initial_member and (found.node - settings.node.id) % ID_STEP == 0:
+            return _as_joining(settings, found.node, found.cluster_id)
+    return settings
+
+
+def _await_clusters(settings: Settings, on_wait: Callable[[str], None]) -> list[_RunningCluster]:
+    """Wait until a node reports a cluster, or all have reported none. A silent one may have the only data."""
+    silent, reported = list(settings.cluster.rejoin), None
+    while True:
+        answers = _ask(settings)
+        silent = [address for address in silent if address not in answers]
+        if (clusters := [cluster for cluster in answers.values() if cluster]) or not silent:
+            return clusters
+        if silent != reported:
+            names = ", ".join(silent)
+            on_wait(
+                f"this node has no data: waiting for {names} to report whether the cluster exists"
+            )
+            reported = silent
+        time.sleep(_ASK_INTERVAL_S)
+
+
+def _with_new_id(settings: Settings, clusters: list[_RunningCluster]) -> Settings:
+    id = settings.node.id
     if len({cluster.id for cluster in clusters}) > 1:
         raise Rejected("cluster.rejoin: these nodes belong to different clusters")
     while id < max(cluster.next_node_id for cluster in clusters):
@@ -91,14 +132,44 @@ def resolve_rejoin(settings: Settings) -> Settings:
     return _as_joining(settings, id, clusters[0].id)
 
 
-def _running_clusters(settings: Settings) -> list[_RunningCluster]:
-    """The answers need no trust: a node can only be added if it has the secret of that cluster."""
-    scheme, found = "https+ssc://" if settings.tls.certificate_file else "", []
+def watch_identity(settings: Settings, is_empty: Callable[[], bool]) -> threading.Event:
+    """Return an event that is set if the node has no data, and its cluster will never accept its id.
+
+    The id of a waiting node expires when a higher one is added.
+    """
+    is_rejected = threading.Event()
+
+    def watch() -> None:
+        while is_empty():
+            clusters = filter(None, _ask(settings).values())
+            # A removed node is rejected too, so this node must still be empty after the answer.
+            if any(cluster.rejects(settings.node.id) for cluster in clusters) and is_empty():
+                return is_rejected.set()
+            time.sleep(_ASK_INTERVAL_S)
+
+    directory = settings.node.data_directory
+    if settings.cluster.rejoin and directory and not any(Path(directory).glob("groups/*")):
+        threading.Thread(target=watch, name="identity watch", daemon=True).start()
+    return is_rejected
+
+
+def discard_identity(directory: Path) -> None:
+    """Reset the directory of a stopped node that has no data, so that it takes a new id at its next start."""
+    for name in ("log", "snapshots", "history"):
+        # It may be a mount point.
+        shutil.rmtree(directory / name, ignore_errors=True)
+    for name in _IDENTITY_FILES:
+        (directory / name).unlink(missing_ok=True)
+
+
+def _ask(settings: Settings) -> dict[str, _RunningCluster | None]:
+    """Return the cluster that each responding node reports. Only one with the secret can add this node."""
+    scheme, answers = "https+ssc://" if settings.tls.certificate_file else "", {}
     for address in settings.cluster.rejoin:
         with suppress(SamyamaError, msgspec.DecodeError):
             _, page = Admin(scheme + address.rpartition("://")[2], Login()).get("/")
-            found.append(msgspec.json.decode(page, type=_Discovery).samyama_cluster)
-    return [cluster for cluster in found if cluster is not None]
+            answers[address] = msgspec.json.decode(page, type=_Discovery).samyama_cluster
+    return answers
 
 
 def _as_joining(settings: Settings, id: int, cluster_id: str) -> Settings:

@@ -33,11 +33,15 @@ class ClusterState(msgspec.Struct, frozen=True, kw_only=True):
     responses: list[NodeResponse]
 
     def require_response(self) -> NodeStatus:
-        """Return :attr:`newest`. Raises: Unreachable: no node responded."""
+        """Return :attr:`newest`. Raises: Unreachable: no node responded that knows the cluster."""
         if self.newest is None:
             hint = "no node responds; expected HTTP addresses (listen.http)"
             raise Unreachable(
                 "\n".join([*(str(response.error) for response in self.responses), hint])
+            )
+        if not self.newest.members:
+            raise Unreachable(
+                f"node {self.newest.id} is waiting to be added to its cluster: give the address of a member"
             )
         return self.newest
 
