@@ -24,8 +24,11 @@ pub enum FinalizeError {
 /// Raises the cluster version to that of this build, on the leader of `system`. Returns it.
 ///
 /// # Errors
-/// A member does not respond or runs an older build, or the transaction failed.
-pub async fn finalize(node_context: &Arc<NodeContext>) -> Result<ClusterVersion, FinalizeError> {
+/// A member does not respond, it or the archiver runs an older build, or the transaction failed.
+pub async fn finalize(
+    node_context: &Arc<NodeContext>,
+    has_old_archiver: bool,
+) -> Result<ClusterVersion, FinalizeError> {
     let reports = member_reports(node_context).await.into_iter();
     let supported: BTreeMap<_, _> =
         reports.map(|(id, report)| (id, report.map(|report| report.newest_version))).collect();
@@ -38,12 +41,17 @@ pub async fn finalize(node_context: &Arc<NodeContext>) -> Result<ClusterVersion,
             .join(", ")
     };
     match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
+        // A refusal would suggest that a rollback is still possible.
+        _ if node_context.version().active() >= target => Ok(target),
         (silent, _) if !silent.is_empty() => Err(FinalizeError::Refused(format!(
             "no response from {silent}: every member must be running, or be removed from the cluster"
         ))),
         (_, old) if !old.is_empty() => Err(FinalizeError::Refused(format!(
             "cluster version {target} is too new for {old}: upgrade every node first"
         ))),
+        _ if has_old_archiver => Err(FinalizeError::Refused(
+            "the archiver runs an older release, and could not continue: upgrade it first".into(),
+        )),
         _ => {
             let committed =
                 run_command(node_context, "admin.raiseVersion", vec![Value::Integer(target.into())]);

@@ -35,7 +35,7 @@ def open_graph(
         server = connect(uri, scans=True)
     else:
         check_local()
-        server = open_lost_member(path) if rescue else Database(path)
+        server = open_lost_member(path) if rescue else Database(path, read_only=True)
     with server, server.session(database=database, default_access_mode="READ") as session:
         yield GraphSource(session.begin_transaction())
 

@@ -14,6 +14,7 @@ from urllib.parse import quote
 import msgspec
 
 from samyama._base import codes
+from samyama._base.cluster_version import CLUSTER_VERSION_MAX
 from samyama._base.database_names import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._client.client import Client
 from samyama._client.login import PASSWORD_VARIABLE, Login
@@ -210,6 +211,7 @@ class Admin:
     ) -> Iterator[http.client.HTTPResponse]:
         # CSRF protection: a web page cannot send this header to another site.
         headers = {"X-Samyama-Request": "1"} if method == "POST" else {}
+        headers["X-Samyama-Version-Max"] = str(CLUSTER_VERSION_MAX)
         if size_bytes is not None:
             headers["Content-Length"] = str(size_bytes)
         if self.login.auth:

@@ -217,5 +217,5 @@ def open_lost_member(path: str | Path) -> Database:
     """
     settings = {"reads.level": "stale"}
     database = Database.__new__(Database)
-    database._engine = acquire(Options(path, settings, False, "off"), database)
+    database._engine = acquire(Options(path, settings, True, "off"), database)
     return database

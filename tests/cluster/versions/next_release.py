@@ -24,7 +24,7 @@ CHANGES = {
     "crates/raft/src/version.rs": {
         "NEWEST_VERSION: ClusterVersion = 1;": "NEWEST_VERSION: ClusterVersion = 2;"
     },
-    "python/samyama/_ops/inspect/identity.py": {
+    "python/samyama/_base/cluster_version.py": {
         "CLUSTER_VERSION_MAX = 1": "CLUSTER_VERSION_MAX = 2"
     },
     # The first two fields of the header change places.
@@ -39,7 +39,22 @@ CHANGES = {
             _ => fields.take_borsh().map(|(first, epoch, sizes)| (epoch, first, sizes))?,
         };""",
     },
+    "python/samyama/_ops/inspect/entry.py": {
+        "if payload[4] != VERSION:": "if payload[4] not in (5, 6):",
+        "    epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())\n    first, count": """\
+    moved = cursor.take(8) if payload[4] == 6 else b""
+    epoch = Epoch(Leader(cursor.u64(), cursor.u64()), cursor.u64())
+    first, count""",
+        '"<Q4I", cursor.take(24))': '"<Q4I", moved + cursor.take(24 - len(moved)))',
+    },
     # It gets another block.
+    "python/samyama/_ops/inspect/snapshot.py": {
+        "if fixed[4] != STATE_VERSION:": "if fixed[4] not in (6, 7):",
+        '        cursor = self._read_block("the state before': """\
+        if fixed[4] == 7:
+            self._read_block("the version", HEADER_BYTES_MAX)
+        cursor = self._read_block("the state before""",
+    },
     "crates/replica/src/state_machine/snapshot.rs": {
         "&[(1, 6)]": "&[(1, 6), (2, 7)]",
         "    let partial = state": """if REVISIONS.at(version) >= 7 { write_block(&version, out)?; }

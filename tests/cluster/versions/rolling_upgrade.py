@@ -118,6 +118,11 @@ class Upgrade:
         self.kill_leader()
         self.send_snapshot(first, second)
         assert all(all(self.has_new_formats(node)) for node in self.cluster)
+        third.stop()
+        run("log", "verify", third.directory / "data")
+        assert "is committed, but not yet" in self.command("finalize", "--timeout-s=5", code=1)
+        third.restart()
+        self.command("wait")
 
     def reject_old_builds(self) -> None:
         node = self.cluster.nodes[0]
@@ -129,6 +134,8 @@ class Upgrade:
         assert "cannot be rolled back" in failure
         node.environment["PYTHONPATH"] = str(self.next_build)
         node.restart()
+        with tempfile.TemporaryDirectory() as work, _using(Path(_own_path())):
+            assert "upgrade it" in run("backup", self.cluster.uri, "--to", f"{work}/old", code=4)
         old_build = {"PYTHONPATH": _own_path(), "SAMYAMA_PASSWORD": PASSWORD}
         self.cluster.spares[0].environment |= old_build
         spare = self.cluster.start_spare()
@@ -145,11 +152,11 @@ def _own_path() -> str:
 @contextmanager
 def _using(build: Path) -> Iterator[None]:
     """Run commands with another build."""
-    os.environ["PYTHONPATH"] = str(build)
+    before, os.environ["PYTHONPATH"] = os.environ.get("PYTHONPATH", _own_path()), str(build)
     try:
         yield
     finally:
-        os.environ["PYTHONPATH"] = _own_path()
+        os.environ["PYTHONPATH"] = before
 
 
 def _step(step: Callable[[], None], upgrade: Upgrade, clients: list[Client]) -> None:
@@ -177,6 +184,24 @@ def _feed_keys(file: Path) -> list[str]:
     return [e["state"]["after"]["properties"]["key"] for e in events if "Fact" in e["labels"]]
 
 
+def _await_status(archive: Path) -> None:
+    """Wait for a whole round of the archiver, which includes a report to each member."""
+
+    def written_ns() -> list[int]:
+        return [file.stat().st_mtime_ns for file in archive.glob("STATUS")]
+
+    for _ in range(2):
+        before = written_ns()
+        wait_until("the archiver", lambda before=before: written_ns() != before, TIMEOUT_S)
+
+
+@contextmanager
+def _archiver(cluster: Cluster, archive: Path) -> Iterator[subprocess.Popen[bytes]]:
+    with background("archive", cluster.uri, "--to", archive) as process:
+        _await_status(archive)
+        yield process
+
+
 def _upgrade_cluster(work: Path, next_build: Path) -> None:
     os.environ["SAMYAMA_USER"], os.environ["SAMYAMA_PASSWORD"] = "neo4j", PASSWORD
     facts, archive, feed = "MATCH (f:Fact) RETURN f.key", work / "archive", work / "feed"
@@ -189,17 +214,20 @@ def _upgrade_cluster(work: Path, next_build: Path) -> None:
         consumer = stack.enter_context(
             background("changes", cluster.uri, "--from=earliest", out=out)
         )
-        archiver = stack.enter_context(background("archive", cluster.uri, "--to", archive))
+        archiver = stack.enter_context(_archiver(cluster, archive))
         driver = stack.enter_context(cluster.driver(auth=("neo4j", PASSWORD)))
         with running_clients(driver) as clients:
+            # The commands learn the other members from the first, which must not stop before.
+            wait_until("the feed to start", lambda: _feed_keys(feed), TIMEOUT_S)
             for step in (upgrade.mix, upgrade.roll_back, upgrade.upgrade):
                 _step(step, upgrade, clients)
             # The archiver decodes snapshots, so it is upgraded like a node.
-            assert archiver.poll() is None
+            _await_status(archive)
+            assert "the archiver runs an older release" in upgrade.command("finalize", code=4)
             archiver.terminate()
             archiver.wait()
             stack.enter_context(_using(next_build))
-            archiver = stack.enter_context(background("archive", cluster.uri, "--to", archive))
+            archiver = stack.enter_context(_archiver(cluster, archive))
             for step in (upgrade.finalize, upgrade.reject_old_builds):
                 _step(step, upgrade, clients)
         keys = sorted(f"{c.number}-{number}" for c in clients for number in range(c.acknowledged))
@@ -232,6 +260,10 @@ def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
         with samyama.open(data := work / f"embedded-{number}") as db:
             db.execute("UNWIND range(1, 1000) AS i CREATE (:Old)").consume()
         command = [sys.executable, "-c", _OPEN, data]
+        if not number:
+            with _using(next_build):
+                run("backup", "--path", data, "--logical", "--to", work / "logical")
+            assert not (data / "VERSION").exists(), "a backup has upgraded its source"
         with _using(next_build), subprocess.Popen(command, stdout=subprocess.PIPE) as process:
             assert process.stdout
             process.stdout.readline()

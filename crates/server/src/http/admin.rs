@@ -41,6 +41,10 @@ pub async fn respond(
         let reason = "this request changes the cluster: send the header X-Samyama-Request: 1 to confirm\n";
         return text(StatusCode::FORBIDDEN, reason.into()).map(Either::Left);
     }
+    let version = handlers.node_context.version().active();
+    if let Err(reason) = handlers.tool_versions.admit(route, request.headers(), version) {
+        return error_response(StatusCode::BAD_REQUEST, &reason, None).map(Either::Left);
+    }
     let response = match route {
         Some(PostRoute::Backup) => match backup::respond(handlers, permission, parameter).await {
             Ok(download) => {
@@ -90,7 +94,8 @@ async fn scrub(handlers: &Handlers, database: Option<Arc<Database>>) -> Response
 }
 
 async fn finalize(handlers: &Handlers) -> Response<Full<Bytes>> {
-    match upgrade::finalize(&handlers.node_context).await {
+    let _no_additions = handlers.finalization.write().await;
+    match upgrade::finalize(&handlers.node_context, handlers.tool_versions.has_old_archiver()).await {
         Ok(version) => json(json!({ "cluster_version": version }).to_string()),
         Err(FinalizeError::Refused(reason)) => error_response(StatusCode::BAD_REQUEST, &reason, None),
         Err(FinalizeError::Retryable(reason)) => backup::unavailable(&reason),

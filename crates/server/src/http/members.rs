@@ -80,6 +80,7 @@ pub async fn respond(
             );
         }
     };
+    let _no_finalization = handlers.finalization.read().await;
     let raft = &handlers.node_context.system().raft;
     let applying = match handlers.node_context.replicas() {
         Some(replicas) => replicas.change_cluster(change),

@@ -14,6 +14,7 @@ mod query;
 mod routes;
 mod seed;
 mod status;
+mod tool_versions;
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -61,6 +62,7 @@ use self::exposition::Exposition;
 use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
+pub use self::tool_versions::ToolVersions;
 use crate::encryption::{AcceptError, AcceptedStream, Encryption, respond_and_close};
 use crate::keepalive::enable_keepalive;
 use crate::limits::HTTP_CONNECTIONS_MAX;
@@ -100,6 +102,9 @@ pub struct Handlers {
     /// The groups that existed at the first readiness probe, and on which the node has yet to catch up.
     pub recovering: OnceLock<Mutex<BTreeSet<GroupId>>>,
     pub audited: AuditedRequests,
+    pub tool_versions: ToolVersions,
+    /// Keeps an older build from being added after a finalization has checked the members.
+    pub finalization: tokio::sync::RwLock<()>,
     pub scrubber: Arc<Scrubber>,
     pub queries: Queries,
 }

@@ -435,6 +435,8 @@ async fn serve(
         downloads,
         recovering: OnceLock::new(),
         audited: http::AuditedRequests::default(),
+        tool_versions: http::ToolVersions::default(),
+        finalization: Default::default(),
         queries,
     });
     Ok((node_context, backend, bolt_listener, address))

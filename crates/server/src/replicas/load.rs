@@ -34,7 +34,7 @@ pub async fn early_service(node_context: &NodeContext) {
 async fn finalize_when_leading(node_context: &Arc<NodeContext>) -> io::Result<()> {
     let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
     loop {
-        match finalize(node_context).await {
+        match finalize(node_context, false).await {
             Ok(_) => return Ok(()),
             Err(FinalizeError::Retryable(_)) if Instant::now() < deadline => sleep(START_POLL_INTERVAL).await,
             Err(FinalizeError::Retryable(reason) | FinalizeError::Refused(reason)) => {

@@ -10,6 +10,7 @@ from uuid import UUID
 
 import msgspec
 
+from samyama._base.cluster_version import CLUSTER_VERSION_MAX
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption, UnsupportedVersion
 from samyama._ops.inspect.cursor import Cursor
@@ -24,8 +25,6 @@ __all__ = [
 ]
 
 IDENTITY_VERSION = 8
-#: The newest cluster version whose files this package decodes.
-CLUSTER_VERSION_MAX = 1
 _TOMBSTONE_BYTES = 40
 _PHASES = ("initial_member", "member", "removed", "quarantined", "discarded", "sole_copy", "closed")
 
