@@ -120,7 +120,7 @@ class Upgrade:
         assert all(all(self.has_new_formats(node)) for node in self.cluster)
         third.stop()
         run("log", "verify", third.directory / "data")
-        assert "is committed, but not yet" in self.command("finalize", "--timeout-s=5", code=1)
+        assert "already has version 2" in self.command("finalize")
         third.restart()
         self.command("wait")
 

@@ -31,4 +31,7 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
                 version = Admin(state.addresses[state.leader.id], login).finalize_upgrade(timeout_s)
             except (Unavailable, Unreachable) as error:
                 obstacle = str(error)
+            if version is not None and version == state.version:
+                # It was active before. A member that is down stores it when it returns.
+                return version
     raise TimeoutError(f"{obstacle}; run the command again")
