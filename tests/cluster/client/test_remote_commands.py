@@ -80,7 +80,7 @@ CASES = [
     Case("cluster wait --leader {http}"),
     Case("cluster verify --timeout-s 0 {http}", 1, midway="leader /fingerprints"),
     Case("cluster can-stop {follower.id} {http}", 1),
-    Case("cluster finalize {http}", 4, interrupted=(0,)),
+    Case("cluster finalize {http}"),
     Case("cluster rebuild neo4j {follower.id} {http}", 4),
     Case("cluster promote neo4j {http}", 4),
     Case("cluster add {follower.http} {http}"),
