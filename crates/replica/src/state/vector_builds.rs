@@ -40,11 +40,10 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&Me
     while memory.is_some_and(|memory| !memory.is_started()) && builder.is_unbuilt() {
         std::thread::sleep(BATCH_DELAY);
     }
-    wait_for_memory(&mut builder);
+    wait_for_memory(&mut builder, memory);
     files.inspect(|files| files.load(&mut builder));
     loop {
-        wait_for_memory(&mut builder);
-        builder.headroom_bytes = memory.map_or(usize::MAX, |memory| memory.headroom().max(0) as usize);
+        wait_for_memory(&mut builder, memory);
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));
         match progress {
@@ -55,15 +54,16 @@ fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>, memory: Option<&Me
     }
 }
 
-fn wait_for_memory(builder: &mut HnswBuilder) {
-    if builder.reserve() {
+fn wait_for_memory(builder: &mut HnswBuilder, memory: Option<&MemoryPool>) {
+    let headroom = || memory.map_or(i64::MAX, MemoryPool::measure_headroom);
+    if builder.reserve(headroom) {
         return;
     }
     tracing::warn!(
         "a vector index does not fit in memory (limits.memory_bytes_max), so its build is paused. Searches scan the \
          vectors that it lacks. Add memory, or delete data"
     );
-    while !builder.reserve() {
+    while !builder.reserve(headroom) {
         std::thread::sleep(MEMORY_POLL_INTERVAL);
         builder.adopt_copies();
     }

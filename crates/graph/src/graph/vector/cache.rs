@@ -90,8 +90,8 @@ struct CacheState {
     has_builder: bool,
     /// `BuiltGraph::changes` when the graph was last saved or loaded.
     saved_changes: usize,
-    /// The number of vectors in the builder's replacement for `built`.
-    replaced: usize,
+    /// The number of vectors that a replacement for `built` lacked when memory was last reserved for it.
+    unreplaced: usize,
     /// The copies that a defragmentation has made, and that the builder has yet to adopt.
     copies: Vec<(u64, Vector)>,
 }
@@ -118,11 +118,8 @@ impl Cache {
     /// Returns the memory that it takes to catch up. Writes are far faster than the builder, so this can be most of the index.
     fn unbuilt_bytes(&self, options: VectorOptions, dimension: usize) -> usize {
         let state = self.lock();
-        let missing = |len: usize| state.target.len().saturating_sub(len);
-        let vectors = state.built.as_ref().map_or(missing(0), |built| {
-            missing(built.vectors.len())
-                + if built.hnsw.needs_rebuild() { missing(state.replaced) } else { 0 }
-        });
+        let built = state.built.as_ref().map_or(0, |built| built.vectors.len());
+        let vectors = state.target.len().saturating_sub(built) + state.unreplaced;
         vectors * point_bytes(options, dimension) / RESERVATION_STEP_BYTES * RESERVATION_STEP_BYTES
     }
 
@@ -210,7 +207,7 @@ pub struct HnswBuilder {
     /// A new HNSW graph, which replaces one with many tombstones when it is complete.
     replacement: Option<BuiltGraph>,
     /// The memory that is left for writes. If it is low, a rebuild frees the deleted vectors early.
-    pub headroom_bytes: usize,
+    headroom_bytes: usize,
 }
 
 impl HnswBuilder {
@@ -220,20 +217,45 @@ impl HnswBuilder {
         self.cache.upgrade().inspect(|cache| *cache.reservation() = Some(Box::new(resize)));
     }
 
-    /// Returns whether the remaining work fits in memory. If it does not, nothing stays reserved, and a graph that is
-    /// due for a rebuild is dropped, because its tombstones keep the deleted vectors.
-    pub fn reserve(&mut self) -> bool {
+    /// Returns whether the remaining work fits in memory. If it does not, nothing stays reserved. `headroom` measures
+    /// the bytes that are left for writes.
+    ///
+    /// A graph that is due for a rebuild keeps the deleted vectors. It is dropped before its replacement is complete if
+    /// the two do not fit, or if writes would be rejected only because of that.
+    pub fn reserve(&mut self, headroom: impl Fn() -> i64) -> bool {
         let Some(cache) = self.cache.upgrade() else { return true };
+        let mut reservation = cache.reservation();
+        let mut resize = |bytes| reservation.as_mut().is_none_or(|resize| resize(bytes));
         // What fitted when it was reserved may not fit now, because a loading database ignores reservations.
-        let fits = (cache.reservation().as_mut())
-            .is_none_or(|resize| resize(0) && resize(cache.unbuilt_bytes(self.options, self.space.1)));
+        resize(0);
         let mut state = cache.lock();
-        if let Some(dropped) = state.built.take_if(|built| !fits && built.hnsw.needs_rebuild()) {
-            state.behind_since = state.behind_since.or(Some(state.target_at));
-            drop(state);
-            drop((dropped, self.replacement.take()));
+        let due = state.built.as_ref().filter(|built| built.hnsw.needs_rebuild());
+        let deleted_bytes = due.map(|built| (built.hnsw.tombstones() * self.vector_bytes()) as i64);
+        let replaced = self.replacement.as_ref().map_or(0, |replacement| replacement.vectors.len());
+        state.unreplaced = deleted_bytes.map_or(0, |_| state.target.len().saturating_sub(replaced));
+        drop(state);
+        let (bytes, left) = (cache.unbuilt_bytes(self.options, self.space.1), headroom());
+        self.headroom_bytes = usize::try_from(left).unwrap_or(0).saturating_sub(bytes);
+        let blocks_writes = deleted_bytes.is_some_and(|deleted| (-deleted..bytes as i64).contains(&left));
+        let fits = !blocks_writes && resize(bytes);
+        drop(reservation);
+        if fits || deleted_bytes.is_none() {
+            return fits;
         }
-        fits
+        self.replace_early(&cache);
+        self.reserve(headroom)
+    }
+
+    /// Publishes the incomplete replacement. Searches scan the vectors that it lacks.
+    fn replace_early(&mut self, cache: &Cache) {
+        let mut state = cache.lock();
+        let _dropped = std::mem::replace(&mut state.built, self.replacement.take().map(Arc::new));
+        state.behind_since = state.behind_since.or(Some(state.target_at));
+        drop(state);
+    }
+
+    fn vector_bytes(&self) -> usize {
+        self.space.1 * size_of::<f32>()
     }
 
     /// Returns whether nothing has been built or loaded yet.
@@ -297,7 +319,6 @@ impl HnswBuilder {
         let built = Arc::new(built);
         let mut state = cache.lock();
         state.built = Some(built);
-        state.replaced = self.replacement.as_ref().map_or(0, |replacement| replacement.vectors.len());
         if is_complete {
             state.behind_since = (!state.target.ptr_eq(&target)).then_some(target_at + 1);
         }
@@ -312,7 +333,7 @@ impl HnswBuilder {
         let empty = || BuiltGraph::new(self.options);
         let mut built = before.filter(|_| !target.is_empty()).cloned().unwrap_or_else(empty);
         let is_complete = built.advance(target);
-        built.hnsw.record_headroom(self.headroom_bytes / (self.space.1 * size_of::<f32>()));
+        built.hnsw.record_headroom(self.headroom_bytes / self.vector_bytes());
         let replacement = self.replacement.take();
         if built.hnsw.needs_rebuild() {
             let mut replacement = replacement.unwrap_or_else(empty);
@@ -358,27 +379,39 @@ mod tests {
             let cache = Arc::new(Cache::default());
             for len in [6_000, 5_000] {
                 let mut builder = cache.request(&vectors(len), (IndexId(0), 1), 1, options()).unwrap();
-                builder.headroom_bytes = headroom_bytes;
+                assert!(builder.reserve(|| headroom_bytes));
                 while builder.step() != BuildProgress::Finished {}
             }
             assert_eq!(cache.built().unwrap().hnsw.tombstones(), tombstones);
         }
     }
 
-    #[test]
-    fn a_graph_is_dropped_if_its_replacement_does_not_fit() {
-        let options = options();
-        let cache = Arc::new(Cache::default());
-        let mut builder = cache.request(&vectors(6_000), (IndexId(0), 1), 1, options).unwrap();
+    /// Returns a builder that has just started to replace a graph of which half is being deleted.
+    fn rebuilding(cache: &Arc<Cache>) -> HnswBuilder {
+        let mut builder = cache.request(&vectors(6_000), (IndexId(0), 1), 1, options()).unwrap();
         while builder.step() == BuildProgress::Behind {}
-        cache.request(&vectors(3_000), (IndexId(0), 1), 2, options);
-        builder.set_reservation(|_| false);
-        while !cache.built().unwrap().hnsw.needs_rebuild() {
-            assert!(!builder.reserve());
+        cache.request(&vectors(3_000), (IndexId(0), 1), 2, options());
+        while builder.replacement.is_none() {
             builder.step();
         }
-        assert!(!builder.reserve() && cache.built().is_none());
-        while builder.step() == BuildProgress::Behind {}
-        assert_eq!(cache.built().unwrap().vectors.len(), 3_000);
+        builder
+    }
+
+    #[test]
+    fn a_graph_is_dropped_early_only_if_that_makes_room() {
+        let roomy = i64::MAX;
+        // The last node would be full even without the deleted vectors.
+        for (is_available, headroom, is_dropped) in
+            [(true, roomy, false), (false, roomy, true), (true, -8_000, true), (true, -13_000, false)]
+        {
+            let cache = Arc::new(Cache::default());
+            let mut builder = rebuilding(&cache);
+            builder.set_reservation(move |_| is_available);
+            assert_eq!(builder.reserve(|| headroom), is_available);
+            let built = cache.built().unwrap();
+            assert_eq!(built.hnsw.tombstones() == 0, is_dropped, "{is_available}, {headroom}");
+            while builder.step() == BuildProgress::Behind {}
+            assert_eq!(cache.built().unwrap().vectors.len(), 3_000);
+        }
     }
 }
