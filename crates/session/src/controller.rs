@@ -139,7 +139,7 @@ pub async fn run_command(
         waits: CompletedWaits::default(),
         origin: None,
     });
-    match interpret(system.writer.run(JobKind::Write { statement }).await) {
+    match interpret(system.writer.run(JobKind::Write { statement }).await, false) {
         Ok(Completion::Executed(response)) => response.outcome.map(drop).map_err(|error| error.message),
         Ok(Completion::Duplicate(_)) => Ok(()),
         Err(error) => Err(error.into_failure().message),

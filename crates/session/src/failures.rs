@@ -18,7 +18,7 @@ use samyama_replica::limits::STORED_ROWS_BYTES_MAX;
 use crate::compile::frontend::CompileError;
 
 pub use samyama_replica::writer::failures::{
-    from_rejection, no_leader, panicked, read_only_database, timed_out, timed_out_waiting, unknown,
+    from_rejection, no_leader, panicked, read_only_database, timed_out, unknown,
 };
 
 /// Adds a string to a diagnostic record, unless it is empty.

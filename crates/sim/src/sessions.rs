@@ -64,7 +64,7 @@ pub async fn run_write(running: Running, statement: Arc<Statement>) -> Attempt {
 }
 
 async fn run_job(running: &Running, job: JobKind) -> Result<Completion, AttemptError<ClientOutcome>> {
-    interpret(running.writer.run(job).await).map_err(|error| match error {
+    interpret(running.writer.run(job).await, false).map_err(|error| match error {
         AttemptError::NoEffect => AttemptError::NoEffect,
         AttemptError::Unknown => AttemptError::Unknown,
         AttemptError::StaleKey => AttemptError::StaleKey,

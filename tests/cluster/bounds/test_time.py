@@ -31,10 +31,6 @@ NAMES = "[i IN range(1, 60000) | toString(i)]"
 )
 def test_a_client_can_only_lower_the_limit(text: str, timeout_s: float | None, code: str) -> None:
     with samyama.open(settings=Settings(limits=Limits(query_timeout_ms=200))) as db:
-        for _ in range(50):
-            with pytest.raises(SamyamaError) as failed:
-                db.execute(samyama.Query(text, timeout=timeout_s)).consume()
-            # On a busy machine, the timeout can expire in the writer's queue, before the statement runs.
-            if failed.value.code != "Neo.ClientError.Transaction.LockClientStopped":
-                break
+        with pytest.raises(SamyamaError) as failed:
+            db.execute(samyama.Query(text, timeout=timeout_s)).consume()
         assert failed.value.code == code

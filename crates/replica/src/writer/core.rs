@@ -378,5 +378,7 @@ pub(super) fn abort_reason(job: &Job, host: &dyn Host) -> Option<Rejection> {
     if cancel.is_raised() {
         return Some(Rejection::Cancelled);
     }
-    deadline.is_some_and(|deadline| deadline <= host.now()).then_some(Rejection::TimedOut)
+    let is_blocked = job.attempts.blocked_since.is_some() || job.attempts.is_merge_queued;
+    let rejection = if is_blocked { Rejection::TimedOutWaiting } else { Rejection::TimedOut };
+    deadline.is_some_and(|deadline| deadline <= host.now()).then_some(rejection)
 }

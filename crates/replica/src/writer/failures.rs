@@ -37,7 +37,13 @@ pub fn from_rejection(rejection: &Rejection) -> Failure {
              another one waited for its locks. Run it again, and do slow work outside of transactions.",
         ),
         Rejection::Failed(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
-        Rejection::TimedOut => timed_out_waiting(),
+        Rejection::TimedOut => timed_out(false),
+        Rejection::TimedOutWaiting => Failure::new(
+            codes::LOCK_CLIENT_STOPPED,
+            gql::TERMINATED,
+            "The transaction timed out while waiting for another transaction. Nothing was committed: run it again, or \
+             increase its timeout.",
+        ),
         Rejection::Cancelled => Failure::terminated(),
         Rejection::Overloaded => Failure::new(
             codes::NO_THREADS_AVAILABLE,
@@ -105,16 +111,6 @@ pub fn read_only_database(name: Option<&str>) -> Failure {
         "The database{name} is read-only. ALTER DATABASE ... SET ACCESS READ WRITE makes it writable."
     );
     Failure::new(codes::WRITE_ON_READ_ONLY_ACCESS_DATABASE, gql::DATABASE_READ_ONLY, message)
-}
-
-/// The transaction timed out while waiting for others. Neo4j has a separate code for this.
-pub fn timed_out_waiting() -> Failure {
-    Failure::new(
-        codes::LOCK_CLIENT_STOPPED,
-        gql::TERMINATED,
-        "The transaction timed out while waiting for another transaction. Nothing was committed: run it again, or \
-         increase its timeout.",
-    )
 }
 
 /// The transaction timed out. `by_client` is true if the client, rather than the configuration, set the

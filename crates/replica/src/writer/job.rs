@@ -255,6 +255,8 @@ pub enum Rejection {
     IdleTimeout,
     /// The deadline of the statement has passed.
     TimedOut,
+    /// It has passed during a wait for another transaction.
+    TimedOutWaiting,
     /// The client cancelled the statement or disconnected.
     Cancelled,
     /// The queue is full.

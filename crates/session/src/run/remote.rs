@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions, codes};
+use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
 use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::MemberId;
 use samyama_replica::submit::{self, AttemptError, Completion, interpret};
-use samyama_replica::writer::{HeldTransaction, JobKind};
+use samyama_replica::writer::{HeldTransaction, JobKind, Rejection, Reply};
 
 use super::ClientSession;
 use super::leader::WriteTarget;
@@ -278,12 +278,13 @@ impl ClientSession {
         for recorded in transcript.statements.values() {
             let statement = self.build_statement(&recorded.admitted, self.new_cancel_flag(), open.started_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
-            let response = match interpret(writer.run(JobKind::Run { statement, transaction }).await) {
+            let reply = writer.run(JobKind::Run { statement, transaction }).await;
+            let is_timeout =
+                matches!(reply, Reply::Rejected(Rejection::TimedOut | Rejection::TimedOutWaiting));
+            let response = match interpret(reply, open.settings.client_timeout) {
                 Ok(Completion::Executed(response)) => *response,
                 Err(AttemptError::NoEffect) => return Err(AttemptError::NoEffect),
-                Err(AttemptError::Failed(failure)) if failure.code == codes::LOCK_CLIENT_STOPPED => {
-                    return Err(failure.into());
-                }
+                Err(AttemptError::Failed(failure)) if is_timeout => return Err(failure.into()),
                 _ => return Err(failures::replay_mismatch().into()),
             };
             held = HeldTransaction::new(response.transaction, writer.clone());

@@ -246,7 +246,7 @@ impl ClientSession {
                 if !database.published().is_closed {
                     self.client.require_running(&database).await?;
                 }
-                commit_locally(&database, held, forwarding.map(|forwarding| forwarding.key)).await?
+                commit_locally(&open.settings, held, forwarding.map(|forwarding| forwarding.key)).await?
             }
             Mode::Composite(_) | Mode::Proxied(..) => {
                 return Err(failures::invalid("The database has no log on this node."));
@@ -385,7 +385,7 @@ impl ClientSession {
         let is_first = matches!(writing, Writing::NotStarted);
         let statement = Arc::new(self.statement(pending, open.started_ns));
         let reply = database.writer.run(JobKind::Run { statement, transaction });
-        match interpret(self.client.interrupt.guard(reply).await?) {
+        match interpret(self.client.interrupt.guard(reply).await?, pending.admitted.settings.client_timeout) {
             Ok(Completion::Executed(response)) => {
                 if response.outcome.as_ref().is_ok_and(|result| result.counters != Counters::default()) {
                     self.client.registration.transaction_handle().mark_written();
@@ -420,15 +420,16 @@ impl ClientSession {
 
 /// Commits a transaction on the local writer.
 async fn commit_locally(
-    database: &SessionDatabase,
+    settings: &TransactionSettings,
     held: &mut HeldTransaction,
     forward: Option<ForwardKey>,
 ) -> Result<LogIndex, Failure> {
+    let database = &settings.database;
     let reserved = held.reserve_commit(&(Arc::clone(&database.memory) as _));
     let _reserved = reserved.map_err(|error| from_exec_error(&error, false))?;
     let Some(transaction) = held.take() else { return Ok(database.published().index) };
     let reply = database.writer.run(JobKind::Commit { transaction, forward }).await;
-    match interpret(reply).map_err(AttemptError::into_failure)? {
+    match interpret(reply, settings.client_timeout).map_err(AttemptError::into_failure)? {
         Completion::Executed(response) => database
             .confirm(&response)
             .await
@@ -510,7 +511,7 @@ impl submit::Transaction for OpenTransaction<'_> {
             },
             // The transaction was replayed locally because this node became leader.
             Mode::Writing(Writing::Local(mut held)) => {
-                Ok(commit_locally(&self.open.settings.database, &mut held, None).await?)
+                Ok(commit_locally(&self.open.settings, &mut held, None).await?)
             }
             lost => {
                 self.open.mode = lost;

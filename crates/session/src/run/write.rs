@@ -85,7 +85,7 @@ impl ClientSession {
     }
 
     async fn handle_reply(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
-        let mut running = match interpret(reply) {
+        let mut running = match interpret(reply, pending.admitted.settings.client_timeout) {
             Ok(Completion::Executed(response)) => self.confirm_response(pending, *response).await?,
             Ok(Completion::Duplicate(applied)) => self.replay_stored(pending, &applied)?,
             // Only the forwarding member can allocate another key.

@@ -258,6 +258,7 @@ fn retryable_rejections_never_commit() {
         Rejection::LockTimeout,
         Rejection::IdleTimeout,
         Rejection::TimedOut,
+        Rejection::TimedOutWaiting,
         Rejection::Cancelled,
         Rejection::Overloaded,
         Rejection::QueueTimeout,
@@ -291,6 +292,7 @@ fn retryable_rejections_never_commit() {
             // These also commit nothing, but a limit, cancellation or bug would recur, and only other members
             // see a stale key.
             Rejection::TimedOut
+            | Rejection::TimedOutWaiting
             | Rejection::Cancelled
             | Rejection::TooLarge { .. }
             | Rejection::StaleKey

@@ -354,7 +354,7 @@ impl ClientSession {
         self.client.throttle(&pending.admitted.settings.database).await?;
         self.client.require_running(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
-        let outcome = match interpret(reply) {
+        let outcome = match interpret(reply, pending.admitted.settings.client_timeout) {
             Ok(Completion::Executed(response)) => {
                 self.outcome(pending, *response).await?.ok_or(AttemptError::NoEffect)?
             }
