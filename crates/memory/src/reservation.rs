@@ -23,7 +23,7 @@ pub struct Reservation {
     budget: Option<Arc<dyn Budget>>,
     consumer: Consumer,
     free_bytes: usize,
-    step_bytes: usize,
+    step_mask: usize,
     bytes: usize,
 }
 
@@ -32,15 +32,15 @@ impl Reservation {
         Self::in_steps(Some(budget), consumer, 0, 1)
     }
 
-    /// Returns an empty reservation that charges only what exceeds `free_bytes`, in multiples of `step_bytes`. Each
-    /// charge measures the process, which small requests cannot afford.
+    /// Returns an empty reservation that charges only what exceeds `free_bytes`, in multiples of `step_bytes`, which is
+    /// rounded up to a power of two. Each charge measures the process, which small requests cannot afford.
     pub fn in_steps(
         budget: Option<Arc<dyn Budget>>,
         consumer: Consumer,
         free_bytes: usize,
         step_bytes: usize,
     ) -> Self {
-        Self { budget, consumer, free_bytes, step_bytes, bytes: 0 }
+        Self { budget, consumer, free_bytes, step_mask: step_bytes.next_power_of_two() - 1, bytes: 0 }
     }
 
     /// Returns None if the memory is not available.
@@ -59,7 +59,7 @@ impl Reservation {
     }
 
     fn charge_for(&self, bytes: usize) -> usize {
-        bytes.saturating_sub(self.free_bytes).min(BYTES_MAX).next_multiple_of(self.step_bytes.max(1))
+        (bytes.saturating_sub(self.free_bytes).min(BYTES_MAX) + self.step_mask) & !self.step_mask
     }
 
     /// Returns false and changes nothing if the additional memory is not available.
