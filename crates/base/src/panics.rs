@@ -229,6 +229,9 @@ pub enum Fatal {
     /// The disk has failed, or its content cannot be used.
     #[error("{0}")]
     Disk(String),
+    /// The cluster uses formats that this release does not know.
+    #[error("{0}")]
+    Outdated(String),
     /// Any other reason. It is a bug in the program.
     #[error("{0}")]
     Internal(String),

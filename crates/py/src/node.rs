@@ -80,7 +80,7 @@ impl Node {
     }
 
     /// Waits up to `timeout_s` for the node to stop. Returns False if it is still running. Raises OSError
-    /// after a disk failure and RuntimeError after any other failure.
+    /// after a disk failure, ValueError if the cluster version is too new, and RuntimeError after any other failure.
     fn wait(&self, py: Python<'_>, timeout_s: f64) -> PyResult<bool> {
         let timeout = Duration::try_from_secs_f64(timeout_s)
             .map_err(|error| PyValueError::new_err(error.to_string()))?;
@@ -88,6 +88,7 @@ impl Node {
             None => Ok(false),
             Some(Ok(())) => Ok(true),
             Some(Err(Fatal::Disk(reason))) => Err(PyOSError::new_err(reason)),
+            Some(Err(Fatal::Outdated(reason))) => Err(PyValueError::new_err(reason)),
             Some(Err(Fatal::Internal(reason))) => Err(PyRuntimeError::new_err(reason)),
         }
     }

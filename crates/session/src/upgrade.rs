@@ -70,7 +70,7 @@ pub async fn follow_cluster_version(node_context: Arc<NodeContext>) {
         changes.mark_seen();
         let committed = node_context.catalog().cluster_version;
         if let Err(reason) = version.check(committed) {
-            return node_context.lifecycle.end(Err(Fatal::Disk(reason)));
+            return node_context.lifecycle.end(Err(Fatal::Outdated(reason)));
         }
         if let Err(error) = version.raise(committed).await {
             warnings.due().inspect(|_| tracing::warn!("could not store the cluster version yet: {error}"));

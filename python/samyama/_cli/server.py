@@ -254,6 +254,8 @@ def run(settings: Settings, procedures: Definitions) -> None:
                 node.stop(True)
     except OSError as error:
         raise DiskFailed(f"the node's disk failed: {error}\n{DISK_FAILED}") from None
+    except ValueError as error:
+        raise Rejected(str(error)) from None
     except RuntimeError as error:
         raise NodeFailed(f"the node failed: {error}") from None
     if is_rejected.is_set():

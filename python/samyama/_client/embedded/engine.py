@@ -72,7 +72,7 @@ class Engine:
     def is_running(self) -> bool:
         try:
             return not (self._is_stopped or self.node.wait(0))
-        except (OSError, RuntimeError):
+        except (OSError, RuntimeError, ValueError):
             return False
 
     def serve(self, bolt_port: int, http_port: int) -> Endpoints:
