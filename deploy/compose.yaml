@@ -20,6 +20,8 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
+  # This name resolves to every running node. Containers cannot route, because the nodes advertise the published ports.
+  networks: {default: {aliases: [nodes]}}
 
 x-environment: &environment
   # Nothing is encrypted. The ports are therefore published on this machine only, and the nodes have a network of
@@ -42,6 +44,7 @@ x-environment: &environment
 x-tool: &tool
   <<: *node
   depends_on: [node1, node2, node3]
+  networks: [default]
   environment:
     SAMYAMA_PASSWORD: ${SAMYAMA_PASSWORD}
   healthcheck: {disable: true}
@@ -71,7 +74,7 @@ services:
   # For point-in-time recovery. It also restores each database as a test, once per hour.
   archiver:
     <<: *tool
-    command: [archive, "bolt://node1:7687", --to=/data/archive]
+    command: [archive, "bolt://nodes:7687", --to=/data/archive]
     volumes: ["archive:/data"]
   # Checks and compares all replicas once per day.
   verification:
