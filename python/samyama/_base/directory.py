@@ -23,6 +23,7 @@ __all__ = [
     "create_durable",
     "staged_directory",
     "staged_file",
+    "engine_entries",
     "is_data_directory",
     "make_private_directory",
     "node_id_of",
@@ -201,11 +202,17 @@ def check_not_foreign(directory: Path) -> None:
     # The engine itself validates a directory that it has used before.
     if is_data_directory(directory):
         return
-    for folder in ENGINE_DIRECTORIES:
-        if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:
-            raise OSError(
-                f"{directory} is not a database, but contains {folder}/{min(names)}: specify a new or empty directory"
-            )
+    if entries := engine_entries(directory):
+        raise OSError(
+            f"{directory} is not a database, but contains {entries[0].relative_to(directory)}:"
+            " specify a new or empty directory"
+        )
+
+
+def engine_entries(directory: Path) -> list[Path]:
+    """Return the contents of the subdirectories that belong to the engine."""
+    entries = (path for name in ENGINE_DIRECTORIES for path in sorted(directory.glob(f"{name}/*")))
+    return [path for path in entries if path.name != "lost+found"]
 
 
 def node_id_of(directory: Path) -> int | None:

@@ -12,6 +12,7 @@ from typing import Protocol, TypeVar
 from weakref import ref
 
 from samyama import _core
+from samyama._base.sockets import socket_address
 from samyama._client.retry import Poll
 
 __all__ = ["NETWORK_ERRORS", "Connection", "watch"]
@@ -125,9 +126,8 @@ def _check_server(pool: _Pool, server: str, sent_before: float) -> None:
 
 def _responds(server: str, timeout_s: float) -> bool:
     """The kernel accepts connections for a frozen process, but only a running one closes them. Needs no login."""
-    host, _, port = server.rpartition(":")
     try:
-        with socket.create_connection((host.strip("[]"), int(port)), timeout_s) as probe:
+        with socket.create_connection(socket_address(server), timeout_s) as probe:
             probe.shutdown(socket.SHUT_WR)
             probe.recv(1)
     except (TimeoutError, socket.gaierror):

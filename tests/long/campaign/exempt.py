@@ -25,7 +25,7 @@ SETTINGS = {
     "advertise.*": _ADDRESSES,
     "cluster.members": _ADDRESSES,
     "cluster.join": _ADDRESSES,
-    "cluster.rejoin": _ADDRESSES,
+    "cluster.rejoin": "It takes addresses, so `wipe_rejoining_member` sets it.",
     "cluster.id": _ADDRESSES,
     "cluster.dial": _ADDRESSES,
     "cluster.secret_file": "`samyama.testing.Cluster` gives all nodes one secret.",

@@ -74,6 +74,11 @@ class Members:
             raise Unavailable("there is no leader: a majority of the voters must be reachable")
         return state, state.leader
 
+    def leader(self) -> NodeStatus:
+        """Wait for a leader, unless no member responds. Raises: Unreachable, TimeoutError."""
+        fetch_state(self.addresses, self.login).require_response()
+        return self.wait_for(lambda _, leader: leader)
+
     def step(self, name: str, body: dict[str, object]) -> None:
         """Apply one membership step. Raises: Rejected, TimeoutError."""
 
@@ -122,8 +127,7 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     Raises: Unreachable, Rejected, TimeoutError.
     """
     node = Admin(new, members.login).status()
-    fetch_state(members.addresses, members.login).require_response()
-    leader = members.wait_for(lambda _, leader: leader)
+    leader = members.leader()
     _check_new(node, leader, new)
     ids = [member.id for member in leader.members]
     # If the new node is a member and the old one is not, an earlier command has already done this.
@@ -151,9 +155,7 @@ def predecessor(members: Members, new: str) -> int | None:
     Raises: Unreachable, Rejected, TimeoutError.
     """
     node = Admin(new, members.login).status()
-    fetch_state(members.addresses, members.login).require_response()
-    current = members.wait_for(lambda _, leader: leader.members)
-    same = [member.id for member in current if member.peer == node.peer]
+    same = [member.id for member in members.leader().members if member.peer == node.peer]
     if not same:
         raise Rejected(f"no member has the peer address {node.peer}: give the id of the old member")
     return next((id for id in same if id != node.id), None)

@@ -20,6 +20,7 @@ from typing import Any
 import msgspec
 
 from samyama._base.directory import create_private, staged_directory
+from samyama._base.sockets import socket_address
 from samyama._core import make_ca, make_certificate
 from samyama._engine.config.schema import Settings
 from samyama._engine.config.validation import find_violations
@@ -111,7 +112,7 @@ def _identity(file: Path) -> tuple[int, str]:
         raise Rejected(f"{file}: {error}") from None
     except StopIteration:
         raise Rejected(f"{file}: cluster.members does not contain this node") from None
-    return member.id, member.bolt.rpartition(":")[0].strip("[]")
+    return member.id, socket_address(member.bolt)[0]
 
 
 def _configure(id: int, hosts: Sequence[str]) -> str:

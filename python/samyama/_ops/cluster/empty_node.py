@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 
+from samyama._base.sockets import socket_address
 from samyama._engine.config.schema import Settings
 
 __all__ = ["serving_as_empty"]
@@ -37,9 +38,9 @@ class _Server(socketserver.ThreadingTCPServer):
     allow_reuse_address = daemon_threads = True
 
     def __init__(self, settings: Settings) -> None:
-        host, _, port = settings.listen.http.rpartition(":")
-        self.address_family = socket.AF_INET6 if host.startswith("[") else socket.AF_INET
-        super().__init__((host.strip("[]"), int(port)), _Handler)
+        host, port = socket_address(settings.listen.http)
+        self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        super().__init__((host, port), _Handler)
         if settings.tls.certificate_file:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(settings.tls.certificate_file, settings.tls.key_file)

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from samyama._base.directory import is_data_directory
+from samyama._base.directory import engine_entries, is_data_directory
 from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
@@ -23,7 +23,7 @@ from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
 
-__all__ = ["check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
+__all__ = ["ID_STEP", "check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
 
 #: A node's later ids differ from its configured one by multiples of this, so that two nodes never pick the same.
 ID_STEP = 100
@@ -155,9 +155,12 @@ def watch_identity(settings: Settings, is_empty: Callable[[], bool]) -> threadin
 
 def discard_identity(directory: Path) -> None:
     """Reset the directory of a stopped node that has no data, so that it takes a new id at its next start."""
-    for name in ("log", "snapshots", "history"):
-        # It may be a mount point.
-        shutil.rmtree(directory / name, ignore_errors=True)
+    # The directories themselves stay, because they may be mount points.
+    for entry in engine_entries(directory):
+        if entry.is_dir():
+            shutil.rmtree(entry)
+        else:
+            entry.unlink()
     for name in _IDENTITY_FILES:
         (directory / name).unlink(missing_ok=True)
 

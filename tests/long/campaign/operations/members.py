@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 
 from tests.cluster.recovery.helpers import could_detect_rollback
@@ -10,6 +11,8 @@ from tests.long.campaign.operations.faults import stopped
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
+from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._ops.cluster.joining import ID_STEP
 from samyama.testing import Node
 from samyama.testing.faults import RolledBackDisk
 
@@ -118,14 +121,36 @@ def roll_back_a_disk(run: Run) -> None:
     _replace_lost(run, old, new)
 
 
+def _wipe(run: Run, node: Node) -> None:
+    run.trace(f"the disk of node {node.id} is wiped")
+    run.may_be_down.add(node.id)
+    node.kill()
+    shutil.rmtree(node.directory / "data")
+
+
+@operation()
+def wipe_rejoining_member(run: Run) -> None:
+    """With ``cluster.rejoin``, the node must wait under a new id, and stay out while another one replaces it."""
+    old, new = _pick_replaceable(run)
+    _wipe(run, old)
+    old.environment["SAMYAMA_CLUSTER__REJOIN"] = json.dumps(addresses(run))
+    old.start()
+
+    def obstacle() -> str | None:
+        status = old.try_status(SYSTEM_DATABASE)
+        if status and status.membership_state == "member":
+            raise Finding("wiped node accepted", old.log_tail())
+        return None if status and status.id == old.id + ID_STEP else old.log_tail()
+
+    run.wait("no new id", obstacle)
+    _replace_lost(run, old, new)
+
+
 @operation()
 def wipe_member(run: Run) -> None:
     """The node is started under its old id on an empty disk. It must be rejected, and is then replaced."""
     old, new = _pick_replaceable(run)
-    run.trace(f"the disk of node {old.id} is wiped")
-    run.may_be_down.add(old.id)
-    old.kill()
-    shutil.rmtree(old.directory / "data")
+    _wipe(run, old)
     old.start()
     rejections = (
         f"node {old.id} previously connected with a different disk",
