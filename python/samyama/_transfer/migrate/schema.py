@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from samyama._base.escaping import quoted_name
@@ -16,6 +16,8 @@ __all__ = ["Definition", "read_schema", "schema_differences", "try_schema"]
 
 #: The index settings that affect results. The others only affect performance.
 _SEMANTIC_SETTINGS = ("fulltext.analyzer", "vector.dimensions", "vector.similarity_function")
+#: Binary quantization is Neo4j's default. Scalar quantization is more precise.
+_BINARY, _SCALAR = (f"`vector.quantization.type`: '{kind}'" for kind in ("BINARY", "SCALAR"))
 
 
 @dataclass(frozen=True)
@@ -58,6 +60,11 @@ def try_schema(
         if definition.name in skipped:
             findings.append(note(str(definition), "skipped (--skip)"))
             continue
+        if _BINARY in definition.statement:
+            findings.append(note(str(definition), "uses scalar instead of binary quantization"))
+            definition = replace(
+                definition, statement=definition.statement.replace(_BINARY, _SCALAR)
+            )
         if failure := _failure(definition, trial):
             failures[definition] = failure
         else:
