@@ -6,7 +6,9 @@ import json
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from typing import Any
 
 import click
 from tests.embedded.against_neo4j.neo4j import Neo4j
@@ -20,7 +22,7 @@ from tests.embedded.algorithms.planted import (
 from tests.embedded.algorithms.queries import RunQuery, differs, load, results
 
 from samyama.testing import Cluster
-from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt import BoltConnection, BoltFailure
 
 RECORDED = Path(__file__).with_name("gds.jsonl")
 #: The graph whose results ``test_algorithms.py`` compares without Java.
@@ -38,10 +40,19 @@ def query_functions() -> Iterator[tuple[RunQuery, RunQuery]]:
         BoltConnection(cluster.nodes[0].bolt, timeout_s=3_600) as ours,
         BoltConnection(neo4j.address, timeout_s=3_600) as theirs,
     ):
-        yield (
-            lambda query, parameters: ours.run(query, parameters).rows,
-            lambda query, parameters: theirs.run(query, parameters).rows,
-        )
+        yield partial(_rows, ours), partial(_rows, theirs)
+
+
+def _rows(connection: BoltConnection, query: str, parameters: dict[str, Any]) -> Any:
+    return connection.run(query, parameters).rows
+
+
+def _rows_or_error(run_query: RunQuery, query: str, parameters: dict[str, Any]) -> Any:
+    """Some statements are invalid for some graphs, and must then fail in both databases."""
+    try:
+        return run_query(query, parameters)
+    except BoltFailure as failure:
+        return failure.code
 
 
 @click.command()
@@ -54,7 +65,7 @@ def main(graphs: int, *, record: bool) -> None:
         for seed in range(RECORDED_SEED, RECORDED_SEED + graphs):
             for run_query in sides:
                 load(run_query, seed, RECORDED_NODES + 3 * (seed - RECORDED_SEED))
-            ours, theirs = (list(results(run_query)) for run_query in sides)
+            ours, theirs = (list(results(partial(_rows_or_error, side))) for side in sides)
             if record and seed == RECORDED_SEED:
                 RECORDED.write_text(
                     "".join(f"{json.dumps(rows, sort_keys=True)}\n" for _, rows in theirs), "utf-8"
