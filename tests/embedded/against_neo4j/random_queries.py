@@ -27,7 +27,8 @@ NODES_MAX = 6
 _BUG_TRIGGERS = {
     "(0.0 / 0.0)": "0.25",
     "rtrim(": "rtrim('x' + ",
-    **{f"range({start}, {start - 1}, 2)": f"range({start}, {start - 2}, 2)" for start in range(3)},
+    **{f"range({start}, {start - 1}, 2)": f"range({start}, {start - 2}, 2)" for start in range(4)},
+    "round(1e300)": "round(1e10)",
 }
 
 

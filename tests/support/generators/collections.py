@@ -10,6 +10,9 @@ __all__ = ["Collections"]
 
 
 class Collections(Writer):
+    #: Whether lists, and nulls in lists, may be converted to strings. Cypher 25 contradicts the TCK there.
+    converts_any_value = True
+
     def list_literal(self, kind: str, scope: Scope, depth: int) -> str:
         items = [self.of(kind, scope, depth) for _ in range(self.choices.between(0, 3))]
         return f"[{', '.join(items)}]"
@@ -45,6 +48,8 @@ class Collections(Writer):
 
     def converted(self, kind: str, scope: Scope, depth: int) -> str:
         other = "string" if kind == "integer" else "integer"
+        if kind == "string" and not self.converts_any_value:
+            return "toStringList([1, 2.5, true])"
         name = "toIntegerList" if kind == "integer" else "toStringList"
         return f"{name}({self.of(f'list of {other}', scope, depth)})"
 
@@ -123,6 +128,8 @@ class Collections(Writer):
 
     def to_string_or_null(self, scope: Scope, depth: int) -> str:
         kind = self.choices.pick(("integer", "string", "list of integer", "date"))
+        if kind == "list of integer" and not self.converts_any_value:
+            kind = "integer"
         return f"toStringOrNull({self.of(kind, scope, depth)})"
 
     def end_of(self, scope: Scope, _: int) -> str | None:

@@ -135,4 +135,6 @@ class Cypher25Queries(Queries):
 
 
 def generate_cypher25(choices: Choices) -> Query:
-    return Cypher25Queries(choices).query()
+    queries = Cypher25Queries(choices)
+    queries.expressions.converts_any_value = False
+    return queries.query()

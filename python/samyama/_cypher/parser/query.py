@@ -148,7 +148,7 @@ class Parser(Commands):
     def _conditional(self) -> ast.Query:
         """Parses ``WHEN a THEN x WHEN b THEN y ELSE z``.
 
-        The number of the branch is computed first, so that no condition sees what a branch has written::
+        Each row runs this subquery, whose conditions see the writes of earlier rows, but not those of its own branch::
 
             LET branch = CASE WHEN a THEN 0 WHEN b THEN 1 ELSE 2 END
             { FILTER branch = 0 { x } UNION ALL FILTER branch = 1 { y } UNION ALL FILTER branch = 2 { z } }
@@ -180,9 +180,9 @@ class Parser(Commands):
             start, start, False, False, True, [item], [], None, None, None, True
         )
         branches = ast.Query(start, end, parts, [True] * (len(parts) - 1))
-        return _query_from_clauses(
-            start, end, [choose, ast.Operand(start, end, branches, per_row=True)]
-        )
+        clauses = [choose, ast.Operand(start, end, branches, per_row=True)]
+        whole = ast.Operand(start, end, _query_from_clauses(start, end, clauses), per_row=True)
+        return _query_from_clauses(start, end, [whole])
 
     def _braces(self, use: ast.Use | None) -> ast.SingleQuery:
         start = self.start()

@@ -28,14 +28,8 @@ class Composition:
         self.queries, self.analyser = queries, queries.analyser
         self._name_count = 0
 
-    def next(
-        self, clause: ast.Next, before: ast.Clause, scope: Scope, checked: list[ast.Clause]
-    ) -> Scope:
-        """Returns the scope after NEXT. ``before`` is the clause before it, as parsed.
-
-        RETURN becomes WITH. A query without columns passes on one row. As in Neo4j, it passes on all its rows if it
-        ends with CALL or is a WHEN.
-        """
+    def next(self, clause: ast.Next, scope: Scope, checked: list[ast.Clause]) -> Scope:
+        """Returns the scope after NEXT. RETURN becomes WITH, and a query without columns passes on one row."""
         last = checked[-1]
         if isinstance(last, ast.Projection) and last.is_return:
             for item in last.items:
@@ -45,10 +39,8 @@ class Composition:
                     )
             last.is_return = False
             return scope
-        is_call = isinstance(before, ast.CallSubquery | ast.ProcedureCall)
-        if not (is_call or (isinstance(before, ast.Operand) and before.per_row)):
-            count = ast.Call(clause.start, clause.start, "count", [], star=True)
-            self._add(_with(clause.start, {self._new_name(): count}), scope, checked)
+        count = ast.Call(clause.start, clause.start, "count", [], star=True)
+        self._add(_with(clause.start, {self._new_name(): count}), scope, checked)
         return scope.after_projection({}, e.UNDEFINED_VARIABLE, _NOT_RETURNED)
 
     def operand(

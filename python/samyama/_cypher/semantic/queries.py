@@ -65,10 +65,7 @@ class Queries:
             if at == use_at:
                 self._graph(part, scope)
             if isinstance(clause, ast.Next):
-                scope, terminator = (
-                    self.composition.next(clause, part.clauses[at - 1], scope, checked),
-                    "",
-                )
+                scope, terminator = self.composition.next(clause, scope, checked), ""
                 continue
             if terminator:
                 message = f"No clause can follow {terminator}; use WITH to continue"
