@@ -102,10 +102,12 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
                 )
         return self._kind(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
 
-    def writer(self, schema: Any, overwrite: bool) -> _Writer:  # noqa: ARG002
+    def writer(self, schema: Any, overwrite: bool) -> _Writer:
         if overwrite or self._table is not None:
             raise ValueError('a write needs mode("append") and the option `statement`')
-        return _Writer(TableWriter(self._server, **self._arguments))
+        # A Spark timestamp is an instant, but arrives in the time zone of the session.
+        in_utc = to_arrow_schema(schema, timezone="UTC")
+        return _Writer(TableWriter(self._server, **self._arguments), in_utc)
 
     def _reader(self) -> TableReader:
         if self._table is None:
@@ -168,9 +170,10 @@ class _FilteringReader(_Reader):
 
 
 class _Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]
-    def __init__(self, writer: TableWriter) -> None:
-        self._writer = writer
+    def __init__(self, writer: TableWriter, schema: Any) -> None:
+        self._writer, self._schema = writer, schema
 
     def write(self, iterator: Iterator[Any]) -> Any:
-        self._writer.write(TaskContext.get().partitionId(), iterator)
+        batches = (batch.cast(self._schema) for batch in iterator)
+        self._writer.write(TaskContext.get().partitionId(), batches)
         return datasource.WriterCommitMessage()
