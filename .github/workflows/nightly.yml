@@ -41,6 +41,11 @@ jobs:
           distribution: temurin
           java-version: "21"
       - uses: mamba-org/setup-micromamba@v2
+      # For the suites applications, platforms and chart.
+      - run: sudo apt-get install --yes redis-server nats-server qemu-user libc6-arm64-cross
+      - run: |
+          micromamba create --yes --prefix "$RUNNER_TEMP/kubernetes" --channel conda-forge kubernetes-server etcd
+          echo "$RUNNER_TEMP/kubernetes/bin" >> "$GITHUB_PATH"
       - run: make ${{ matrix.make }}
       - if: failure()
         uses: actions/upload-artifact@v7

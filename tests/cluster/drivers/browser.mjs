@@ -81,6 +81,8 @@ const PROGRAMS = {
     await at('authenticationMethod').selectOption('NO_AUTH')
     await at('connect').click()
     await at('disconnectedBanner').waitFor({ state: 'detached' })
+    // Browser runs `:play start` some time after connecting, which must not interrupt the typing.
+    await page.getByText('Getting started with').waitFor()
     await at('activeEditor').click()
     await page.keyboard.type("MERGE p = (:Drawn {name: 'a'})-[:NEXT_TO]->(:Drawn {name: 'b'}) RETURN p")
     await at('editor-Run').click()

@@ -80,7 +80,7 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
     reaper = Reaper()
     addresses = (f"{host}:{port}" for port in (7687, 7688, 7474))
     node = Node(1, directory / "node-1", *addresses, reaper=reaper)
-    node.requires_tls = True
+    node.requires_tls = node.bootstraps = True
     node.environment |= {
         "SAMYAMA_SECURITY__AUTHENTICATION": "on",
         "SAMYAMA_INITIAL_PASSWORD": PASSWORD,
