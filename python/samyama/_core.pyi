@@ -6,6 +6,7 @@ from typing import Any, final
 
 from samyama._ops.inspect import Entry, Leader, LogId
 
+ID_STEP: int
 KEY_RETENTION_S: float
 PROJECTION_NAMES_MAX: int
 TRANSACTION_EFFECTS_MAX: int

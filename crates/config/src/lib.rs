@@ -404,6 +404,7 @@ impl Config {
             members,
             joins,
             dial,
+            fallback: self.cluster.members.iter().map(|member| (member.id, member.peer.clone())).collect(),
             is_offline: self.is_embedded(),
             secret_file: (!self.cluster.secret_file.is_empty())
                 .then(|| self.cluster.secret_file.clone().into()),

@@ -124,6 +124,8 @@ mod _core {
     #[pymodule_export]
     const PROJECTION_NAMES_MAX: usize = samyama_algorithms::NAMES_MAX;
     #[pymodule_export]
+    const ID_STEP: u64 = samyama_raft::ID_STEP;
+    #[pymodule_export]
     const TRANSACTION_EFFECTS_MAX: usize = samyama_replica::limits::TRANSACTION_EFFECTS_MAX;
 
     #[pymodule_export]

@@ -110,7 +110,7 @@ mod tests {
         channel: Channel,
         bytes: bytes::Bytes,
     ) -> impl AsyncFn(GroupId) -> Response {
-        let transport = TcpTransport::new(credentials(1), Some(BTreeMap::new()), &BTreeMap::new(), TIMEOUT);
+        let transport = TcpTransport::new(credentials(1), Some(BTreeMap::new()), BTreeMap::new(), TIMEOUT);
         transport.set_members(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
         async move |group| {
             let call = transport.call(2, channel, GroupRequest { group, bytes: bytes.clone() }, TIMEOUT);

@@ -47,7 +47,7 @@ mod threads;
 pub mod types;
 pub mod version;
 
-pub use config::{LogStore, NodeConfig};
+pub use config::{ID_STEP, LogStore, NodeConfig};
 pub use consensus::snapshots::FAILED_VERIFICATION;
 pub use disk::Disks;
 pub use election::history::{Election, Reason};

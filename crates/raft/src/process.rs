@@ -223,6 +223,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let records = disks.as_ref().map_or_else(|| Ok(RecordFile::in_memory()), RecordFile::load)?;
     let secrets = Arc::new(Secrets::load(&config)?);
     let listener = if expects_peers(&config, &identity) { Some(bind(&config).await?) } else { None };
+    config.version.preallocate()?;
     let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
     let reload_task = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
@@ -233,7 +234,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
         version: Arc::clone(&config.version),
     };
     let dial = (!config.is_offline).then(|| config.dial.clone());
-    let transport = TcpTransport::new(credentials.clone(), dial, &config.members, timeout);
+    let transport = TcpTransport::new(credentials.clone(), dial, config.fallback.clone(), timeout);
     let transport = Arc::new(transport);
     transport.set_members(GroupId::SYSTEM, &config.members);
     let inner = ProcessState {

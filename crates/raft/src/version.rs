@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use samyama_bytes::envelope;
 
 use crate::MemberId;
-use crate::disk::{Disk, read_value, write_atomically};
+use crate::disk::{Disk, is_no_space, read_value, replace_small_file};
 
 pub type ClusterVersion = u8;
 
@@ -94,6 +94,18 @@ impl NodeVersion {
         Ok(())
     }
 
+    /// Writes the active version, so that the file is durable, and can be overwritten once the disk is full.
+    ///
+    /// # Errors
+    /// Any I/O error, except that the disk is full already.
+    pub(crate) fn preallocate(&self) -> io::Result<()> {
+        let disk = self.disk.lock();
+        match disk.iter().try_for_each(|disk| write(&**disk, self.active())) {
+            Err(error) if is_no_space(&error) => Ok(()),
+            written => written,
+        }
+    }
+
     /// # Errors
     /// This build is too old for that version.
     pub fn check(&self, version: ClusterVersion) -> Result<(), String> {
@@ -142,8 +154,7 @@ impl NodeVersion {
         self.check(version).map_err(io::Error::other)?;
         let disk = self.disk.lock();
         if version > self.active() {
-            let content = envelope(MAGIC, FILE_FORMAT, &[version]);
-            disk.iter().try_for_each(|disk| write_atomically(&**disk, FILE, &content))?;
+            disk.iter().try_for_each(|disk| write(&**disk, version))?;
             self.active.store(version, Ordering::Release);
             tracing::info!(version, "the cluster version is now active on this node");
         }
@@ -151,10 +162,15 @@ impl NodeVersion {
     }
 }
 
+fn write(disk: &dyn Disk, version: ClusterVersion) -> io::Result<()> {
+    replace_small_file(disk, FILE, &envelope(MAGIC, FILE_FORMAT, &[version]))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::disk::RealDisk;
+    use crate::disk::memory_fs::MemoryFs;
 
     #[tokio::test]
     async fn a_raised_version_survives_a_restart_and_locks_out_older_builds() {
@@ -172,6 +188,21 @@ mod tests {
         }
         assert_eq!(open(3).expect("it is supported").range(), 2..=3);
         assert!(open(1).expect_err("it is too old").to_string().contains("cannot be rolled back"));
+    }
+
+    #[test]
+    fn the_version_can_be_raised_on_a_full_disk() -> io::Result<()> {
+        let memory_fs = MemoryFs::default();
+        let disk: Arc<dyn Disk> = memory_fs.disk("data");
+        let [version, restarted] = [(); 2].map(|()| NodeVersion::supporting(1..=2));
+        version.open(&disk)?;
+        version.preallocate()?;
+        memory_fs.set_capacity(Some(memory_fs.used()));
+        version.store(2)?;
+        restarted.open(&disk)?;
+        restarted.preallocate()?;
+        assert_eq!(restarted.active(), 2);
+        Ok(())
     }
 
     #[test]

@@ -40,9 +40,10 @@ pub async fn finalize(
             .map(|(id, _)| format!("node {id}"))
             .join(", ")
     };
+    let committed = node_context.version().active().max(node_context.catalog().cluster_version);
     match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
         // A refusal would suggest that a rollback is still possible.
-        _ if node_context.version().active() >= target => Ok(target),
+        _ if committed >= target => Ok(target),
         (silent, _) if !silent.is_empty() => Err(FinalizeError::Refused(format!(
             "no response from {silent}: every member must be running, or be removed from the cluster"
         ))),
@@ -53,9 +54,9 @@ pub async fn finalize(
             "the archiver runs an older release, and could not continue: upgrade it first".into(),
         )),
         _ => {
-            let committed =
+            let raising =
                 run_command(node_context, "admin.raiseVersion", vec![Value::Integer(target.into())]);
-            committed.await.map_err(FinalizeError::Retryable)?;
+            raising.await.map_err(FinalizeError::Retryable)?;
             let raised = node_context.version().raise(target).await;
             raised.map(|()| target).map_err(|error| FinalizeError::Retryable(error.to_string()))
         }

@@ -172,6 +172,7 @@ impl Cluster {
             members,
             joins: self.id.get().copied().filter(|_| self.is_spare(id)),
             dial: BTreeMap::new(),
+            fallback: BTreeMap::new(),
             is_offline: false,
             secret_file: None,
             allow_unauthenticated_peers: false,

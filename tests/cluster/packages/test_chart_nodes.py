@@ -41,12 +41,16 @@ def _container(owner: dict[str, Any]) -> Any:
     return owner["spec"]["template"]["spec"]["containers"][0]
 
 
+def _random_network() -> str:
+    first, second = random.SystemRandom().sample(range(1, 255), 2)
+    return f"127.{first}.{second}"
+
+
 class Pods:
     """Starts the pods of a rendered chart. All files of a pod are below ``directory``."""
 
     def __init__(self, directory: Path) -> None:
-        first, second = random.SystemRandom().sample(range(1, 255), 2)
-        self._network = f"127.{first}.{second}"
+        self._network = _random_network()
         self._directory = directory
         self._reaper = Reaper()
         self.running: dict[str, Node] = {}
@@ -93,6 +97,12 @@ class Pods:
         node.start()
         self.running[name] = node
         return node
+
+    def move(self) -> None:
+        """Kill all pods, and give them new addresses."""
+        for node in self.running.values():
+            node.kill()
+        self._network = _random_network()
 
     def close(self) -> None:
         for node in self.running.values():
@@ -188,6 +198,12 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     new.restart()
     assert (count(new), new.status().id) == (2, 102)
     check_commands(pods, chart, nodes[0])
+
+    # The volumes move to another namespace. Without the first pod, the quorum needs the one that rejoined.
+    pods.move()
+    pods.certify()
+    for node in [pods.start(chart, pod) for pod in (2, 3)]:
+        node.wait_ready()
 
 
 @pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")

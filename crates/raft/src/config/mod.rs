@@ -12,6 +12,9 @@ use self::tls::PeerTls;
 use crate::types::{ClusterId, MemberId, NodeAddress};
 use crate::version::NodeVersion;
 
+/// A node that rejoins after losing its disk adds a multiple of this to its id, so that two nodes never pick the same.
+pub const ID_STEP: MemberId = 100;
+
 /// The log backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStore {
@@ -80,6 +83,9 @@ pub struct NodeConfig {
     /// Addresses to dial instead of the members' own `peer` addresses, for tunnels and tests. They are never
     /// replicated.
     pub dial: BTreeMap<MemberId, String>,
+    /// Peer addresses to try if the recorded ones are unreachable. An entry also covers the successors of its node: see
+    /// [`ID_STEP`].
+    pub fallback: BTreeMap<MemberId, String>,
     /// Whether the node never contacts a peer, as when it runs on a copy of a member's directory.
     pub is_offline: bool,
     /// The file of shared secrets that authenticate peers, if any.

@@ -81,6 +81,28 @@ pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result
     disk.sync_directory()
 }
 
+/// A write of this size is atomic.
+pub(crate) const SECTOR_BYTES: usize = 512;
+
+/// Like [`write_atomically`]. On a full disk, where a node still appends to its preallocated log, it overwrites a file of
+/// the same size in place, if that fits into a sector.
+pub(crate) fn replace_small_file(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
+    let can_overwrite = || -> io::Result<bool> {
+        let exists = disk.list()?.iter().any(|listed| listed == name);
+        Ok(exists && bytes.len() <= SECTOR_BYTES && disk.open(name)?.len()? == bytes.len() as u64)
+    };
+    match write_atomically(disk, name, bytes) {
+        Err(error) if is_no_space(&error) && can_overwrite()? => {
+            let file = disk.open(name)?;
+            file.write_all_at(bytes, 0)?;
+            file.sync_data()?;
+            // An interrupted write may have renamed it.
+            disk.sync_directory()
+        }
+        written => written,
+    }
+}
+
 /// Returns the size of all files of a directory.
 pub(crate) fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
     disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()

@@ -11,13 +11,11 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{envelope, to_borsh};
 
 use crate::MemberId;
-use crate::disk::{Disk, is_no_space, read_value, write_atomically};
+use crate::disk::{Disk, SECTOR_BYTES, read_value, replace_small_file};
 
 const NAME: &str = "GENERATIONS";
 const MAGIC: &[u8; 8] = b"SAMYGENS";
 const VERSION: u16 = 1;
-/// A write of this size is atomic.
-const SECTOR_BYTES: usize = 512;
 
 #[derive(Clone, Copy, Default, PartialEq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct PeerGenerations {
@@ -46,15 +44,7 @@ pub(super) fn load(disk: &dyn Disk) -> io::Result<Generations> {
 pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()> {
     let encode =
         |padding_bytes| envelope(MAGIC, VERSION, &to_borsh(&(generations, vec![0_u8; padding_bytes])));
-    let bytes = encode(SECTOR_BYTES.saturating_sub(encode(0).len()));
-    // The log is preallocated, so a node keeps acknowledging entries on a full disk.
-    match write_atomically(disk, NAME, &bytes) {
-        Err(error) if is_no_space(&error) && bytes.len() <= SECTOR_BYTES && !load(disk)?.is_empty() => {
-            let file = disk.open(NAME)?;
-            file.write_all_at(&bytes, 0).and_then(|()| file.sync_data())
-        }
-        written => written,
-    }
+    replace_small_file(disk, NAME, &encode(SECTOR_BYTES.saturating_sub(encode(0).len())))
 }
 
 #[cfg(test)]

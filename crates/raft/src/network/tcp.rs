@@ -26,6 +26,7 @@ use super::frame::{Frame, FrameKind, put_frame, read_frame};
 use super::handshake::{Credentials, write_flushed};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
+use crate::config::ID_STEP;
 use crate::limits::{REQUESTS_QUEUED_MAX, SMALL_FRAME_BYTES_MAX};
 use crate::version::NodeVersion;
 use crate::{GroupId, MemberId, NodeAddress};
@@ -142,10 +143,9 @@ impl TcpTransport {
     pub(crate) fn new(
         credentials: Credentials,
         dial: Option<BTreeMap<MemberId, String>>,
-        configured: &BTreeMap<MemberId, NodeAddress>,
+        configured: BTreeMap<MemberId, String>,
         timeout: Duration,
     ) -> Self {
-        let configured = configured.iter().map(|(id, address)| (*id, address.peer.clone())).collect();
         let (peers, members) = (Mutex::default(), Mutex::default());
         let is_listening = AtomicBool::new(false);
         TcpTransport { credentials, dial, configured, timeout, peers, members, is_listening }
@@ -161,7 +161,10 @@ impl TcpTransport {
         if let Some(address) = dial.get(&id) {
             return Addresses(vec![address.clone()]);
         }
-        let configured = self.configured.get(&id).filter(|configured| **configured != address.peer);
+        let mut predecessors =
+            self.configured.iter().filter(|(listed, _)| id.abs_diff(**listed) % ID_STEP == 0);
+        let configured = self.configured.get(&id).or_else(|| Some(predecessors.next()?.1));
+        let configured = configured.filter(|configured| **configured != address.peer);
         Addresses(std::iter::once(&address.peer).chain(configured).cloned().collect())
     }
 

@@ -147,6 +147,7 @@ pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory
         members: members.clone(),
         joins: None,
         dial: BTreeMap::new(),
+        fallback: BTreeMap::new(),
         is_offline: false,
         secret_file: None,
         // A standalone node listens only if it expects peers.

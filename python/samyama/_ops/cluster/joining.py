@@ -17,16 +17,15 @@ from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
+from samyama._core import ID_STEP
 from samyama._engine.config.schema import Settings
 from samyama._ops.cluster.empty_node import serving_as_empty
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
 
-__all__ = ["ID_STEP", "check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
+__all__ = ["check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
 
-#: A node's later ids differ from its configured one by multiples of this, so that two nodes never pick the same.
-ID_STEP = 100
 _ASK_INTERVAL_S = 0.5
 #: What a node writes before it has data, in the order of their removal (``docs/format/identity.md``).
 _IDENTITY_FILES = ("PEERS", "GENERATIONS", "REPLICAS", "PROMISES", "CLOCK", "VERSION", "IDENTITY")
@@ -180,7 +179,7 @@ def _as_joining(settings: Settings, id: int, cluster_id: str) -> Settings:
     for own in (member for member in settings.cluster.members if member.id == settings.node.id):
         kinds = (kind for kind in ("bolt", "peer", "http") if not getattr(advertise, kind))
         advertise = replace(advertise, **{kind: getattr(own, kind) for kind in kinds})
-    cluster = replace(settings.cluster, id=cluster_id, members=[])
+    cluster = replace(settings.cluster, id=cluster_id)
     return replace(
         settings, node=replace(settings.node, id=id), advertise=advertise, cluster=cluster
     )

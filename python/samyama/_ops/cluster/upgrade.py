@@ -8,7 +8,7 @@ from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
 from samyama._ops.cluster.state import fetch_state
-from samyama.errors import Unavailable, Unreachable
+from samyama.errors import Rejected, Unavailable, Unreachable
 
 __all__ = ["finalize"]
 
@@ -18,7 +18,7 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
 
     Raises: Rejected: a member is down or too old. TimeoutError: the outcome is unknown, and a retry is safe.
     """
-    version, obstacle = None, "system has no leader"
+    version, obstacle, may_have_committed = None, "system has no leader", False
     for _ in Poll(timeout_s):
         state = fetch_state(addresses, login)
         if version is not None:
@@ -30,7 +30,12 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
             try:
                 version = Admin(state.addresses[state.leader.id], login).finalize_upgrade(timeout_s)
             except (Unavailable, Unreachable) as error:
-                obstacle = str(error)
+                obstacle, may_have_committed = str(error), True
+            except Rejected as error:
+                # A refusal would suggest that a rollback is still possible.
+                if not may_have_committed:
+                    raise
+                obstacle = f"an earlier attempt may have succeeded, but now: {error}"
             if version is not None and version == state.version:
                 # It was active before. A member that is down stores it when it returns.
                 return version

@@ -12,7 +12,7 @@ from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 from samyama._base.database_names import SYSTEM_DATABASE
-from samyama._ops.cluster.joining import ID_STEP
+from samyama._core import ID_STEP
 from samyama.testing import Node
 from samyama.testing.faults import RolledBackDisk
 
