@@ -23,7 +23,7 @@ from samyama._ops.cluster.change import (
     OnProgress,
     Progress,
     add_member,
-    predecessor,
+    predecessors,
     remove_member,
 )
 from samyama.errors import Unavailable
@@ -74,17 +74,20 @@ def replace(first: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
-    old, new = None, first
+    old, new = list[int](), first
     if first.isdecimal():
         if not addresses:
             raise click.UsageError("NEW, the HTTP address of the new node, is missing")
-        old, new, addresses = int(first), addresses[0], addresses[1:]
+        old, new, addresses = [int(first)], addresses[0], addresses[1:]
     check_ca(new)
     with _progress() as on_progress:
         members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
-        old = predecessor(members, new) if old is None else old
-        node = add_member(members, new, instead_of=old)
-    removed = "" if old is None else f"; node {old} was removed"
+        old = old or predecessors(members, new)
+        node = add_member(members, new, instead_of=min(old, default=None))
+        # An earlier replacement was lost before it became a voter.
+        for id in old[1:]:
+            remove_member(members, id)
+    removed = "".join(f"; node {id} was removed" for id in old)
     _report(members, f"node {node.id} is a voting member{removed}")
 
 

@@ -30,12 +30,7 @@ from samyama._engine.node import start_node
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
 from samyama._engine.workers.compiler import CompilerPool
-from samyama._ops.cluster.joining import (
-    check_bootstrap,
-    discard_identity,
-    resolve_identity,
-    watch_identity,
-)
+from samyama._ops.cluster.joining import IdentityWatch, check_bootstrap, resolve_identity
 from samyama.errors import Rejected
 
 __all__ = ["command"]
@@ -240,7 +235,7 @@ def run(settings: Settings, procedures: Definitions) -> None:
         node = start_node(settings, procedures, compilers)
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
-    trimmed_at, is_rejected = time.monotonic(), watch_identity(settings, lambda: node.is_empty)
+    trimmed_at, identity = time.monotonic(), IdentityWatch(settings, lambda: node.is_empty)
     try:
         while not node.wait(POLL_INTERVAL_S):
             if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
@@ -249,7 +244,7 @@ def run(settings: Settings, procedures: Definitions) -> None:
                 compilers.end_idle_workers()
                 _call_glibc("malloc_trim", 0)
                 trimmed_at = time.monotonic()
-            if stop_requested or is_rejected.is_set():
+            if stop_requested or identity.is_rejected:
                 # Blocks until the node has stopped; further signals have no effect.
                 node.stop(True)
     except OSError as error:
@@ -258,8 +253,8 @@ def run(settings: Settings, procedures: Definitions) -> None:
         raise Rejected(str(error)) from None
     except RuntimeError as error:
         raise NodeFailed(f"the node failed: {error}") from None
-    if is_rejected.is_set():
-        discard_identity(Path(settings.node.data_directory))
+    if identity.is_rejected:
+        identity.discard_identity()
         raise Rejected(
             f"the cluster no longer accepts the id {settings.node.id}, and this node has no data:"
             " start it again, and it takes a new id (cluster.rejoin)"

@@ -16,6 +16,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import msgspec
 import neo4j
 import pytest
 import trustme
@@ -23,7 +24,11 @@ import yaml
 from tests.cluster.history.archives import background, run
 from tools.render_chart import RENDERED, render
 
+import samyama
 from samyama._client.admin import Admin
+from samyama._engine.config.schema import Settings
+from samyama._ops.cluster.joining import IdentityWatch
+from samyama.errors import Rejected
 from samyama.testing.node import Node, wait_until
 from samyama.testing.reaper import Reaper
 
@@ -229,3 +234,24 @@ def test_empty_initial_pods_do_not_form_a_cluster_while_a_later_one_has_data(pod
         await_question(node)
     fifth.start()
     assert [await_id(node) for node in initial] == [101, 102, 103]
+
+
+def test_a_volume_that_is_mounted_late_is_not_reset(tmp_path: Path) -> None:
+    path, volume = tmp_path / "data", tmp_path / "volume"
+    for directory in (path, volume):
+        samyama.open(directory).close()
+        shutil.rmtree(directory / "groups", ignore_errors=True)
+    node, cluster = {"data_directory": str(path)}, {"rejoin": ["127.0.0.1:1"]}
+    watch = IdentityWatch(
+        msgspec.convert({"node": node, "cluster": cluster}, Settings), lambda: False
+    )
+    hidden = path.rename(tmp_path / "hidden")
+    files = sorted(volume.rename(path).rglob("*"))
+    with pytest.raises(Rejected, match="was replaced"):
+        watch.discard_identity()
+    assert sorted(path.rglob("*")) == files
+
+    path.rename(volume)
+    hidden.rename(path)
+    watch.discard_identity()
+    assert not (path / "IDENTITY").exists()

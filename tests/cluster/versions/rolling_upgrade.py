@@ -120,6 +120,10 @@ class Upgrade:
         assert all(all(self.has_new_formats(node)) for node in self.cluster)
         third.stop()
         run("log", "verify", third.directory / "data")
+        with tempfile.TemporaryDirectory() as work:
+            run("log", "salvage", third.directory / "data", "--standalone", "--to", f"{work}/new")
+            with _using(Path(_own_path())):
+                assert "needs a newer release" in run("log", "verify", f"{work}/new", code=1)
         assert "already has version 2" in self.command("finalize")
         third.restart()
         self.command("wait")

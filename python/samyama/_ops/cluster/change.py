@@ -21,7 +21,7 @@ from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.state import ClusterState, fetch_state
 from samyama.errors import Rejected, Unavailable
 
-__all__ = ["Members", "Progress", "add_member", "predecessor", "remove_member"]
+__all__ = ["Members", "Progress", "add_member", "predecessors", "remove_member"]
 
 #: A learner within this lag counts as caught up. The leader still decides whether to promote it.
 _MAX_LAG_ENTRIES = 1_000
@@ -149,8 +149,8 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     return node
 
 
-def predecessor(members: Members, new: str) -> int | None:
-    """Return the member whose peer address the node at ``new`` has, or None if that was already replaced.
+def predecessors(members: Members, new: str) -> list[int]:
+    """Return the other members whose peer address the node at ``new`` has, oldest first.
 
     Raises: Unreachable, Rejected, TimeoutError.
     """
@@ -158,7 +158,7 @@ def predecessor(members: Members, new: str) -> int | None:
     same = [member.id for member in members.leader().members if member.peer == node.peer]
     if not same:
         raise Rejected(f"no member has the peer address {node.peer}: give the id of the old member")
-    return next((id for id in same if id != node.id), None)
+    return sorted(id for id in same if id != node.id)
 
 
 def remove_member(members: Members, id: int) -> None:

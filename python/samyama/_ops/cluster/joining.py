@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 from msgspec.structs import replace
 
-from samyama._base.directory import engine_entries, is_data_directory
+from samyama._base.directory import engine_entries, is_data_directory, shared_lock
 from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
@@ -24,7 +24,7 @@ from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
 
-__all__ = ["check_bootstrap", "discard_identity", "resolve_identity", "watch_identity"]
+__all__ = ["IdentityWatch", "check_bootstrap", "resolve_identity"]
 
 _ASK_INTERVAL_S = 0.5
 #: What a node writes before it has data, in the order of their removal (``docs/format/identity.md``).
@@ -131,37 +131,55 @@ def _with_new_id(settings: Settings, clusters: list[_RunningCluster]) -> Setting
     return _as_joining(settings, id, clusters[0].id)
 
 
-def watch_identity(settings: Settings, is_empty: Callable[[], bool]) -> threading.Event:
-    """Return an event that is set if the node has no data, and its cluster will never accept its id.
+class IdentityWatch:
+    """Notices if a running node has no data, and its cluster will never accept its id.
 
     The id of a waiting node expires when a higher one is added.
     """
-    is_rejected = threading.Event()
 
-    def watch() -> None:
-        while is_empty():
-            clusters = filter(None, _ask(settings).values())
+    def __init__(self, settings: Settings, is_empty: Callable[[], bool]) -> None:
+        self._settings, self._is_empty = settings, is_empty
+        self._directory = Path(settings.node.data_directory)
+        self.is_rejected = False
+        if settings.cluster.rejoin and settings.node.data_directory and not self._has_replicas():
+            self._identity = read_identity(self._directory)
+            threading.Thread(target=self._watch, name="identity watch", daemon=True).start()
+
+    def _has_replicas(self) -> bool:
+        return any(self._directory.glob("groups/*"))
+
+    def _watch(self) -> None:
+        while self._is_empty():
+            clusters = filter(None, _ask(self._settings).values())
             # A removed node is rejected too, so this node must still be empty after the answer.
-            if any(cluster.rejects(settings.node.id) for cluster in clusters) and is_empty():
-                return is_rejected.set()
+            if (
+                any(cluster.rejects(self._settings.node.id) for cluster in clusters)
+                and self._is_empty()
+            ):
+                self.is_rejected = True
+                return
             time.sleep(_ASK_INTERVAL_S)
 
-    directory = settings.node.data_directory
-    if settings.cluster.rejoin and directory and not any(Path(directory).glob("groups/*")):
-        threading.Thread(target=watch, name="identity watch", daemon=True).start()
-    return is_rejected
+    def discard_identity(self) -> None:
+        """Reset the directory of the stopped node, so that it takes a new id at its next start.
 
-
-def discard_identity(directory: Path) -> None:
-    """Reset the directory of a stopped node that has no data, so that it takes a new id at its next start."""
-    # The directories themselves stay, because they may be mount points.
-    for entry in engine_entries(directory):
-        if entry.is_dir():
-            shutil.rmtree(entry)
-        else:
-            entry.unlink()
-    for name in _IDENTITY_FILES:
-        (directory / name).unlink(missing_ok=True)
+        Raises: Rejected: the path now leads to other files, for example on a volume that was mounted late.
+        """
+        directory = self._directory
+        changed = Rejected(
+            f"{directory} was replaced while the node was waiting: start the node again"
+        )
+        with shared_lock(directory, changed):
+            if self._has_replicas() or read_identity(directory) != self._identity:
+                raise changed
+            # The directories themselves stay, because they may be mount points.
+            for entry in engine_entries(directory):
+                if entry.is_dir():
+                    shutil.rmtree(entry)
+                else:
+                    entry.unlink()
+            for name in _IDENTITY_FILES:
+                (directory / name).unlink(missing_ok=True)
 
 
 def _ask(settings: Settings) -> dict[str, _RunningCluster | None]:

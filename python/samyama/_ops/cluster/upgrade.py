@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from samyama._base.cluster_version import CLUSTER_VERSION_MAX
 from samyama._client.admin import Admin
 from samyama._client.login import Login
 from samyama._client.retry import Poll
@@ -36,6 +37,11 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
                 if not may_have_committed:
                     raise
                 obstacle = f"an earlier attempt may have succeeded, but now: {error}"
+            if version is not None and version < CLUSTER_VERSION_MAX:
+                raise Rejected(
+                    f"the cluster has version {version}, and no running member supports {CLUSTER_VERSION_MAX}, the"
+                    " version of this release: upgrade and start every node first"
+                )
             if version is not None and version == state.version:
                 # It was active before. A member that is down stores it when it returns.
                 return version

@@ -22,6 +22,7 @@ __all__ = [
     "read_identity",
     "read_peers",
     "read_replicas",
+    "read_version",
 ]
 
 IDENTITY_VERSION = 8
@@ -68,14 +69,19 @@ def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
     cursor.expect_end("its content")
 
 
+def read_version(directory: Path) -> int:
+    """Read the cluster version of a node's data directory. Raises: Corruption."""
+    if not (file := directory / "VERSION").exists():
+        return 1
+    with _open_checked(file, b"SAMYVERS", 1) as cursor:
+        if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
+            raise UnsupportedVersion(file, 10, f"cluster version {version} needs a newer release")
+        return version
+
+
 def read_identity(directory: Path) -> Identity:
     """Read the identity of a node's data directory. Raises: Corruption; FileNotFoundError."""
-    if (file := directory / "VERSION").exists():
-        with _open_checked(file, b"SAMYVERS", 1) as cursor:
-            if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
-                raise UnsupportedVersion(
-                    file, 10, f"cluster version {version} needs a newer release"
-                )
+    read_version(directory)
     with _open_checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
         return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
 

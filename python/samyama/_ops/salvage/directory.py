@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from samyama import _core
+from samyama._base.cluster_version import CLUSTER_VERSION_MAX
 from samyama._base.directory import (
     create_private,
     make_private_directory,
@@ -37,10 +38,10 @@ from samyama._ops.inspect import (
 )
 from samyama._ops.inspect.directory import Progress, groups_in, snapshots_of
 from samyama._ops.inspect.entry import Member, read_membership
-from samyama._ops.inspect.identity import read_replicas
+from samyama._ops.inspect.identity import read_replicas, read_version
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
-from samyama._ops.salvage.identity import recover_identity
+from samyama._ops.salvage.identity import recover_identity, write_version
 from samyama._ops.salvage.scan import GroupRecords, scan_log, scan_quarantined
 from samyama.errors import Rejected
 
@@ -170,7 +171,7 @@ def salvage(
         databases, last_group = _repair(by_group, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
-        _build(target, identity, by_group, last_group)
+        _build(target, identity, by_group, last_group, _version(source, by_group[SYSTEM]))
     kept = (entries.parent for entries in source.glob("quarantine/*/entries"))
     return Salvage(
         corruptions=corruptions,
@@ -340,8 +341,22 @@ def _sole_voter(by_group: dict[int, _RecoveredGroup], node: int) -> bytes:
     return _core.encode_sole_voter(node, *addresses)
 
 
+def _version(source: Path, system: _RecoveredGroup) -> int:
+    """Return the highest cluster version that the recovered data may have."""
+    try:
+        stored = read_version(source)
+    except Corruption:
+        return CLUSTER_VERSION_MAX
+    (cluster,) = _graph(system, source).labelled("Cluster").values()
+    return max(stored, int(cluster.get("version") or stored))
+
+
 def _build(
-    target: Path, identity: Identity, groups: dict[int, _RecoveredGroup], last_group: int
+    target: Path,
+    identity: Identity,
+    groups: dict[int, _RecoveredGroup],
+    last_group: int,
+    version: int,
 ) -> None:
     logs = {}
     saved = {group: recovered for group, recovered in groups.items() if recovered.last is not None}
@@ -363,6 +378,7 @@ def _build(
         _core.write_data_directory(
             directory, identity.cluster, identity.node, identity.incarnation, last_group, logs
         )
+        write_version(directory, version)
         for path in (*directory.rglob("*"), directory):
             if path.is_dir():
                 sync_directory(path)
