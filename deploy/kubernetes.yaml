@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: 8bc8a1625eed660cca5ea973f490f7c0cb0bacb9bc3d7cb7a8cf8a6ef97705ca
+# Checksum of the chart: 89cd8a21682b6e2d3780cd7fbbd347d9fffeacce796350726079859d0f7aa519
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -392,7 +392,7 @@ spec:
         samyama/settings: e8ff94a9cbf0d249e1343b5577eb65005bdf6ecfb50646b0610e4db1c9d0615b
     spec:
       # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
-      terminationGracePeriodSeconds: 180
+      terminationGracePeriodSeconds: 660
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -450,7 +450,7 @@ spec:
                   - >-
                     SAMYAMA_USER='neo4j'
                     SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/password)"
-                    samyama cluster can-stop --allow-downtime --timeout-s 120
+                    samyama cluster can-stop --allow-downtime --timeout-s 600
                     $POD_NAME.samyama-nodes.samyama.svc.cluster.local:7474
           # Replaying a large log is slow. This probe allows up to an hour for it.
           startupProbe:

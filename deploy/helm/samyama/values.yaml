@@ -44,7 +44,10 @@ tlsPeers: "off"
 
 # Before a pod stops, it waits until every database would keep its majority without it (`samyama cluster can-stop`).
 canStop:
-  waitSeconds: 120
+  waitSeconds: 600
+
+# `helm upgrade` fails while a pod other than the last is not ready. This skips the check for one release revision.
+forceRevision: 0
 
 # The administrator as which that check, the archiver and the verification log in, and the key of `secret` that has
 # this user's current password.

@@ -16,6 +16,7 @@ from samyama.testing.ports import PortBlock
 
 __all__ = ["main"]
 
+READY = '--subresource=status --patch={"status":{"conditions":[{"type":"Ready","status":"True"}]}}'
 UPGRADES = (
     "replicas=5",
     "tlsSecret=certificate,tlsPeers=required",
@@ -71,8 +72,18 @@ def main() -> None:
         run("kubectl label namespace samyama pod-security.kubernetes.io/warn=restricted")
         run(f"kubectl apply --dry-run=server --validate=strict --filename {RENDERED}")
         run(f"helm install samyama {CHART}")
+        upgrade = f"helm upgrade samyama {CHART} --reset-then-reuse-values"
+        # No controller runs, so the test creates the pods.
+        run("kubectl create serviceaccount default")
+        for pod in ("samyama-1", "samyama-2", "samyama-3", "samyama-4"):
+            assert not attempt(f"kubectl run {pod} --image=samyama").returncode
+        run(f"kubectl patch pod samyama-1 {READY}")
+        run(f"{upgrade} --set forceRevision=2")
+        assert "samyama-2 is not ready" in attempt(upgrade).stderr
+        for pod in ("samyama-2", "samyama-3", "samyama-4"):
+            run(f"kubectl patch pod {pod} {READY}")
         for values in UPGRADES:
-            run(f"helm upgrade samyama {CHART} --reset-then-reuse-values --set {values}")
+            run(f"{upgrade} --set {values}")
         run("helm uninstall samyama")
         run("kubectl get persistentvolumeclaim samyama-archive")
 
