@@ -22,6 +22,8 @@ from tests.cluster.versions import next_release
 from tests.cluster.versions.clients import Client, running_clients
 
 import samyama
+from samyama._ops.inspect.corruption import UnsupportedVersion
+from samyama._ops.inspect.identity import read_version
 from samyama._ops.inspect.log import read_log
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 
@@ -257,6 +259,14 @@ with samyama.open(sys.argv[1]) as db:
     db.execute("CREATE (:New)").consume()"""
 
 
+def _is_upgraded(data: Path) -> bool:
+    try:
+        read_version(data)
+    except UnsupportedVersion:
+        return True
+    return False
+
+
 def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
     """Kill the next release at random times while it opens a directory of this one."""
     states, duration_s = [], 0.0
@@ -267,7 +277,7 @@ def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
         if not number:
             with _using(next_build):
                 run("backup", "--path", data, "--logical", "--to", work / "logical")
-            assert not (data / "VERSION").exists(), "a backup has upgraded its source"
+            assert not _is_upgraded(data), "a backup has upgraded its source"
         with _using(next_build), subprocess.Popen(command, stdout=subprocess.PIPE) as process:
             assert process.stdout
             process.stdout.readline()
@@ -276,17 +286,17 @@ def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
                 time.sleep(random.uniform(0, duration_s))
                 process.kill()
         duration_s = duration_s or time.monotonic() - began_s
-        states.append((data / "VERSION").exists())
+        states.append(_is_upgraded(data))
         if number % 2:
             # As after a crash between the commit and the rename, which random kills rarely hit.
-            (data / "VERSION").unlink(missing_ok=True)
+            (data / "VERSION").unlink()
+        may_open = not _is_upgraded(data)
         old = subprocess.run(command, capture_output=True, text=True, check=False)
-        # Without the file, nothing has a new format, and the old build runs until it applies the commit.
-        may_open = not (data / "VERSION").exists()
+        # Until the file changes, nothing has a new format, and the old build runs until it applies the commit.
         assert "cannot be rolled back" in old.stderr or (may_open and not old.returncode), old
         with _using(next_build):
             subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
-        assert (data / "VERSION").exists()
+        assert _is_upgraded(data)
     print(
         f"{rounds} embedded directories were upgraded; {states.count(False)} were killed before it"
     )

@@ -2,23 +2,25 @@
 
 from __future__ import annotations
 
+import threading
+from pathlib import Path
+
 import pytest
 
+import samyama
 from samyama._client import admin
 from samyama.errors import Rejected
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
 
-REPORT: dict[str, object] = {"archive": None, "register": None, "databases": {}}
 
-
-def test_an_old_archiver_is_rejected(monkeypatch: pytest.MonkeyPatch) -> None:
-    with Cluster(1) as cluster:
-        client = admin.Admin(cluster.nodes[0].http)
-        client.report_archived(REPORT, 60)
+def test_an_old_archiver_exits(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    with Cluster(1) as cluster, samyama.connect(cluster.uri) as connected:
+        archiver = Archiver(connected, open_store(str(tmp_path)), Policy(), 60)
         monkeypatch.setattr(admin, "CLUSTER_VERSION_MAX", 0)
         with pytest.raises(Rejected, match="supports at most 0: upgrade it"):
-            client.report_archived(REPORT, 60)
+            archiver.run(threading.Event(), 10)
+        client = admin.Admin(cluster.nodes[0].http)
         # There is nothing to finalize, so it is no obstacle.
         assert client.finalize_upgrade(60) == cluster.nodes[0].status().cluster_version_max

@@ -151,11 +151,9 @@ class IdentityWatch:
     def _watch(self) -> None:
         while self._is_empty():
             clusters = filter(None, _ask(self._settings).values())
+            own = (cluster for cluster in clusters if cluster.id == self._identity.cluster_id)
             # A removed node is rejected too, so this node must still be empty after the answer.
-            if (
-                any(cluster.rejects(self._settings.node.id) for cluster in clusters)
-                and self._is_empty()
-            ):
+            if any(cluster.rejects(self._identity.node) for cluster in own) and self._is_empty():
                 self.is_rejected = True
                 return
             time.sleep(_ASK_INTERVAL_S)

@@ -72,7 +72,8 @@ class Archiver:
     def __init__(self, client: Client, store: Store, policy: Policy, timeout_s: float) -> None:
         self._client, self._store, self._policy = client, store, policy
         self._timeout_s = timeout_s
-        self._login_error: AuthError | None = None
+        #: A failed login, or a cluster that is too new. Retrying helps with neither.
+        self._rejection: AuthError | Rejected | None = None
         self._members = self._look_up_members()
         first = self._first_report()
         #: The cluster's time when the archiver began.
@@ -219,8 +220,11 @@ class Archiver:
         try:
             result = work()
         except (OSError, SamyamaError) as error:
-            if isinstance(error, AuthError) and error.code != codes.AUTHENTICATION_RATE_LIMIT:
-                self._login_error = error
+            if (
+                isinstance(error, AuthError | Rejected)
+                and error.code != codes.AUTHENTICATION_RATE_LIMIT
+            ):
+                self._rejection = error
             self._record_problem(task, str(error) or type(error).__name__)
             return None
         if self.problems.pop(task, None) is not None:
@@ -287,7 +291,7 @@ class Archiver:
 
     def _exchange(self, pool: ThreadPoolExecutor) -> list[Report]:
         """Tell the members the state of the archive, and return their reports."""
-        self._login_error, positions = None, self._positions()
+        self._rejection, positions = None, self._positions()
 
         def attempt(member: Member) -> Report | None:
             request = partial(
@@ -309,8 +313,8 @@ class Archiver:
         self._members = sorted(
             self._members, key=lambda member: f"node {member.id}" in self.problems
         )
-        if not valid and self._login_error:
-            raise self._login_error
+        if not valid and self._rejection:
+            raise self._rejection
         return valid
 
     def _observe_clock(self, reports: list[Report]) -> None:
