@@ -9,6 +9,9 @@ import pytest
 
 import samyama
 from samyama._client import admin
+from samyama._transfer.archive.archiver import Archiver
+from samyama._transfer.archive.follower import Policy
+from samyama._transfer.archive.store import open_store
 from samyama.errors import Rejected
 from samyama.testing import Cluster
 
