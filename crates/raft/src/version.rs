@@ -94,13 +94,17 @@ impl NodeVersion {
         Ok(())
     }
 
-    /// Writes the active version, so that the file is durable, and can be overwritten once the disk is full.
+    /// Creates the file if it is missing, so that it can be overwritten once the disk is full.
     ///
     /// # Errors
     /// Any I/O error, except that the disk is full already.
     pub(crate) fn preallocate(&self) -> io::Result<()> {
-        let disk = self.disk.lock();
-        match disk.iter().try_for_each(|disk| write(&**disk, self.active())) {
+        let guard = self.disk.lock();
+        let Some(disk) = guard.as_deref() else { return Ok(()) };
+        if disk.list()?.iter().any(|name| name == FILE) {
+            return Ok(());
+        }
+        match write(disk, self.active()) {
             Err(error) if is_no_space(&error) => Ok(()),
             written => written,
         }
@@ -200,7 +204,6 @@ mod tests {
         memory_fs.set_capacity(Some(memory_fs.used()));
         version.store(2)?;
         restarted.open(&disk)?;
-        restarted.preallocate()?;
         assert_eq!(restarted.active(), 2);
         Ok(())
     }
