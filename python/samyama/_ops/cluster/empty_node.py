@@ -14,10 +14,15 @@ from http.server import BaseHTTPRequestHandler
 from samyama._base.sockets import socket_address
 from samyama._engine.config.schema import Settings
 
-__all__ = ["serving_as_empty"]
+__all__ = ["serves_tls", "serving_as_empty"]
 
 _PAGES = {"/": '{"samyama_cluster": null}', "/health/live": "live\n"}
 _NOT_READY = "not ready: the node has no data, and is waiting for the nodes in cluster.rejoin\n"
+
+
+def serves_tls(settings: Settings) -> bool:
+    """Return whether the HTTP port accepts TLS. A certificate may be for the peers only."""
+    return bool(settings.tls.certificate_file) and settings.tls.clients != "off"
 
 
 class _Handler(BaseHTTPRequestHandler):
@@ -41,7 +46,7 @@ class _Server(socketserver.ThreadingTCPServer):
         host, port = socket_address(settings.listen.http)
         self.address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
         super().__init__((host, port), _Handler)
-        if settings.tls.certificate_file:
+        if serves_tls(settings):
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
             context.load_cert_chain(settings.tls.certificate_file, settings.tls.key_file)
             self.socket = context.wrap_socket(

@@ -19,7 +19,7 @@ from samyama._client.retry import Poll
 from samyama._client.status import NodeStatus
 from samyama._core import ID_STEP
 from samyama._engine.config.schema import Settings
-from samyama._ops.cluster.empty_node import serving_as_empty
+from samyama._ops.cluster.empty_node import serves_tls, serving_as_empty
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
@@ -182,7 +182,7 @@ class IdentityWatch:
 
 def _ask(settings: Settings) -> dict[str, _RunningCluster | None]:
     """Return the cluster that each responding node reports. Only one with the secret can add this node."""
-    scheme, answers = "https+ssc://" if settings.tls.certificate_file else "", {}
+    scheme, answers = "https+ssc://" if serves_tls(settings) else "", {}
     for address in settings.cluster.rejoin:
         with suppress(SamyamaError, msgspec.DecodeError):
             _, page = Admin(scheme + address.rpartition("://")[2], Login()).get("/")
