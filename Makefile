@@ -9,7 +9,7 @@ BIN     := $(VENV)/bin
 SOURCES := python tests tools benchmarks examples
 SUBMAKE := $(MAKE) --no-print-directory
 # Reports progress, and shows a command's output only if it fails.
-STEP    := $(PYTHON) tools/step.py
+STEP    := $(BIN)/python tools/step.py
 PIP     := $(BIN)/python -m pip install --disable-pip-version-check
 PYTEST  := $(BIN)/python -m pytest -m "not long" -n $(WORKERS) --dist loadfile --no-loadscope-reorder
 # Builds, tests and lints select the same crates and features, so that cargo compiles each dependency once.
@@ -62,15 +62,15 @@ rust-test: $(VENV)/.demo ## Run the Rust tests
 # The variables on the command line, quoted for the shell.
 GIVEN = $(foreach name,$(filter-out PYTHON WORKERS,$(.VARIABLES)),$(if \
 	$(findstring command line,$(origin $(name))),'$(name)=$(subst ','\'',$($(name)))'))
-SUITE = $(PYTHON) tools/suites.py $@ $(GIVEN)
+SUITE = $(BIN)/python tools/suites.py $@ $(GIVEN)
 IN_VENV := VIRTUAL_ENV="$(CURDIR)/$(VENV)" PATH="$(CURDIR)/$(BIN):$(PATH)"
 SHIPPED := $(CURDIR)/target/shipped
 
-long: ## List the long test suites, or run one: NAME=campaign
+long: $(VENV)/.python ## List the long test suites, or run one: NAME=campaign
 	@$(SUITE) --check
 	@$(if $(NAME),$(SUBMAKE) build && $(IN_VENV) $(SUITE))
 
-bench: ## List the benchmarks, or run one: NAME=neo4j
+bench: $(VENV)/.python ## List the benchmarks, or run one: NAME=neo4j
 	@$(SUITE) --check
 	@$(if $(NAME),$(SUBMAKE) shipped && $(IN_VENV) PYTHONPATH="$(SHIPPED)" $(SUITE))
 
@@ -126,7 +126,7 @@ screenshots: build ## Regenerate the screenshots (needs Chromium)
 
 build: $(VENV)/.test engine ## Build the engine and install the development packages
 
-# Continues without the web console if npm is unreachable.
+# Continues without the web console if Node.js is missing or the npm registry is unreachable.
 CONSOLE := --show "Building the console" $(BIN)/python tools/console.py
 
 console: $(VENV)/.demo
@@ -140,8 +140,8 @@ engine: $(VENV)/.demo
 demo-engine: $(VENV)/.demo
 	@$(SUBMAKE) engine PROFILE=$(if $(wildcard $(or $(CARGO_TARGET_DIR),target)/release/lib_core.*),release,demo)
 
-licence-texts:
-	@$(PYTHON) tools/crate_licences.py
+licence-texts: $(VENV)/.python
+	@$(BIN)/python tools/crate_licences.py
 
 wheel: console licence-texts ## Build the release wheel in dist/
 	@$(STEP) "Building the wheel" $(BIN)/maturin build --profile wheel --out dist
@@ -157,17 +157,27 @@ shipped: $(VENV)/.test wheel
 
 # ---- Python packages
 
-# Installs a dependency group of pyproject.toml. The pip that comes with Python 3.11 has no --group.
+PYTHON_VERSION := $(shell cat .python-version)
+UV := target/uv/bin/uv
+
+$(UV):
+	@$(PYTHON) -m venv target/uv
+	@target/uv/bin/pip install --quiet --disable-pip-version-check uv==0.14.0
+
+# If $(PYTHON) is older than .python-version, uv finds or downloads that version, as rustup does for Rust.
+$(VENV)/.python: .python-version
+	@if $(PYTHON) -c 'import sys; sys.exit(sys.version_info < tuple(map(int, "$(PYTHON_VERSION)".split("."))))'; \
+	then $(PYTHON) -m venv --clear $(VENV); \
+	else $(SUBMAKE) --silent $(UV) && $(UV) run --no-project --isolated python -m venv --clear $(VENV); fi
+	@touch $@
+
+# Installs a dependency group of pyproject.toml.
 define install
-	@$(PYTHON) -c 'import sys; assert sys.version_info >= (3, 11), "Python 3.11 or newer is required"'
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
-	@$(BIN)/python -c 'import tomllib; \
-		print(*tomllib.load(open("pyproject.toml", "rb"))["dependency-groups"]["$(1)"], sep="\n")' > $(VENV)/$(1).txt
-	@$(STEP) "Installing the $(1) packages into $(VENV)" $(PIP) -r $(VENV)/$(1).txt -c constraints.txt
+	@$(STEP) "Installing the $(1) packages into $(VENV)" $(PIP) --group $(1) --constraint constraints.txt
 	@touch $@
 endef
 
-$(VENV)/.demo: pyproject.toml constraints.txt
+$(VENV)/.demo: $(VENV)/.python pyproject.toml constraints.txt
 	@command -v cargo >/dev/null || { echo "A Rust toolchain is required: https://rustup.rs"; exit 1; }
 	$(call install,demo)
 	@$(STEP) "Checking the Rust toolchain" cargo --version
@@ -175,14 +185,14 @@ $(VENV)/.demo: pyproject.toml constraints.txt
 $(VENV)/.test: $(VENV)/.demo
 	$(call install,test)
 
-$(VENV)/.site: pyproject.toml constraints.txt
+$(VENV)/.site: $(VENV)/.python pyproject.toml constraints.txt
 	$(call install,site)
 
 extras: $(VENV)/.test
 
-lock: ## Update constraints.txt from pyproject.toml (needs uv)
-	@uv pip compile --quiet --universal --python-version 3.11 --no-annotate --custom-compile-command "make lock" \
-		$(addprefix --group ,demo test site console) --output-file constraints.txt
+lock: $(UV) ## Update constraints.txt from pyproject.toml
+	@$(UV) pip compile --quiet --upgrade --universal --python-version $(PYTHON_VERSION) --no-annotate \
+		--custom-compile-command "make lock" $(addprefix --group ,demo test site) --output-file constraints.txt
 
 clean: ## Remove all build output
 	@rm -rf $(VENV) target dist python/samyama/*.so python/samyama/_engine/console console/node_modules

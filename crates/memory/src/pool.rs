@@ -281,7 +281,7 @@ impl Budget for MemoryPool {
 
 /// Measures periodically until the node stops. `trim_caches` runs before freed memory is returned.
 pub async fn run_measurements(pool: Arc<MemoryPool>, entity_count: impl Fn() -> u64, trim_caches: fn()) {
-    for round in 1_u64.. {
+    for round in 1..=u64::MAX {
         pool.record_entity_count(&entity_count);
         tokio::time::sleep(MEASURE_INTERVAL).await;
         // Memory that the allocator has not released after a few seconds has been reused.

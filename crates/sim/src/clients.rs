@@ -354,7 +354,7 @@ impl Workload {
     /// Consumes one large write from the budget. Returns false if none is left.
     fn reserve_large_write(&self) -> bool {
         let take = |budget: u64| budget.checked_sub(1);
-        self.large_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.large_writes.try_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
     /// Recreates an index or a constraint, or tries to violate the constraint. A member panics if it applies

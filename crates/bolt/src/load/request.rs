@@ -87,7 +87,7 @@ impl Requests {
     pub fn take(&self) -> bool {
         let decrement = |remaining: u64| remaining.checked_sub(1);
         self.remaining.as_ref().is_none_or(|remaining| {
-            remaining.fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement).is_ok()
+            remaining.try_update(Ordering::Relaxed, Ordering::Relaxed, decrement).is_ok()
         })
     }
 

@@ -26,7 +26,7 @@ pub(super) struct KeyTable<'a> {
 }
 
 /// The types of a key that fits into 64 bits.
-type KeyLayout = SmallVec<[KeyType; 2]>;
+type KeyLayout = SmallVec<KeyType, 2>;
 
 #[derive(Clone, Copy, PartialEq)]
 enum KeyType {

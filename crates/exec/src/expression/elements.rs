@@ -90,7 +90,7 @@ impl ExpressionNode {
         if let ExpressionNode::Function(function, arguments) = self
             && function.is_range()
         {
-            let mut bounds: SmallVec<[Value; 3]> = SmallVec::new();
+            let mut bounds: SmallVec<Value, 3> = SmallVec::new();
             for argument in arguments {
                 bounds.push(argument.evaluate(row, context)?);
             }

@@ -212,7 +212,7 @@ fn call(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> EvalResult {
-    let mut values: SmallVec<[Value; 3]> = SmallVec::with_capacity(arguments.len());
+    let mut values: SmallVec<Value, 3> = SmallVec::with_capacity(arguments.len());
     for argument in arguments {
         values.push(argument.evaluate(row, context)?);
     }

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use samyama_graph::{Adjacent, Direction, Graph, NodeId, RelationshipEnds, RelationshipId, TypeId};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::plan::PatternDirection;
 
 /// Relationship types in ascending order. A single None means all types.
-pub(crate) type TypeIds = SmallVec<[Option<TypeId>; 4]>;
+pub(crate) type TypeIds = SmallVec<Option<TypeId>, 4>;
 
 /// Looks up the types of a pattern. A pattern without types matches all.
 pub(crate) fn type_ids(names: &[Arc<str>], graph: &Graph) -> TypeIds {
@@ -19,7 +19,7 @@ pub(crate) fn type_ids(names: &[Arc<str>], graph: &Graph) -> TypeIds {
 #[inline]
 pub(super) fn sorted_types(found: impl ExactSizeIterator<Item = Option<TypeId>>) -> TypeIds {
     if found.len() == 0 {
-        return smallvec![None];
+        return SmallVec::from([None]);
     }
     let mut ids = TypeIds::new();
     for id in found.filter(Option::is_some) {

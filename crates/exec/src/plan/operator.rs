@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use serde::Deserialize;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::Expression;
 use super::read::*;
@@ -39,11 +39,11 @@ macro_rules! operators {
             }
 
             /// Returns the operators from which this one reads rows, in the order in which EXPLAIN shows them.
-            pub fn children(&self) -> SmallVec<[&Operator; 2]> {
+            pub fn children(&self) -> SmallVec<&Operator, 2> {
                 if let Operator::Union(union) = self {
                     return union.inputs.iter().collect();
                 }
-                match self { $(Operator::$name(_operator) => smallvec![$(&_operator.$child),*],)* }
+                match self { $(Operator::$name(_operator) => SmallVec::from([$(&_operator.$child),*]),)* }
             }
 
             pub fn info(&self) -> &Info {

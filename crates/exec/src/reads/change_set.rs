@@ -70,7 +70,7 @@ impl IndexKeys {
             return;
         }
         for graph in graphs.into_iter().filter(|graph| entity.exists(graph)) {
-            let values: SmallVec<[Value; 2]> =
+            let values: SmallVec<Value, 2> =
                 self.keys.iter().map(|key| entity.property(graph, *key)).collect();
             self.hashes.push(hash_values(self.seed, &values));
             if values.iter().map(value_bytes).sum::<usize>() > LARGE_KEY_BYTES {
@@ -122,7 +122,7 @@ impl Footprint {
                 footprint.adjacency.insert(adjacency_key(ends.end, Direction::Incoming), entries_max);
                 footprint.pairs.push(hash_of((ends.start, ends.end)));
             }
-            let mut entity_kinds: SmallVec<[EntityKind; 8]> =
+            let mut entity_kinds: SmallVec<EntityKind, 8> =
                 entity.kinds(before).chain(entity.kinds(after)).collect();
             entity_kinds.sort_unstable();
             entity_kinds.dedup();

@@ -25,7 +25,7 @@ pub struct Validator<'g> {
     /// Both graphs as a restricted reader sees them. Otherwise conflicts would reveal which predicates match
     /// a hidden value.
     visible: Option<Box<[Graph; 2]>>,
-    groups: SmallVec<[ResolvedGroup<'g>; 2]>,
+    groups: SmallVec<ResolvedGroup<'g>, 2>,
 }
 
 #[derive(Clone, Copy)]
@@ -37,7 +37,7 @@ enum ResolvedDomain {
 struct ResolvedGroup<'g> {
     group: &'g PredicateGroup,
     domain: ResolvedDomain,
-    keys: SmallVec<[KeyId; 2]>,
+    keys: SmallVec<KeyId, 2>,
 }
 
 impl<'g> ResolvedGroup<'g> {
@@ -65,7 +65,7 @@ impl<'g> ResolvedGroup<'g> {
             _ => false,
         };
         let values =
-            || self.keys.iter().map(|key| entity.property(graph, *key)).collect::<SmallVec<[Value; 2]>>();
+            || self.keys.iter().map(|key| entity.property(graph, *key)).collect::<SmallVec<Value, 2>>();
         is_in_domain && self.group.matches(&values())
     }
 }

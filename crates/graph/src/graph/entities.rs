@@ -189,7 +189,7 @@ impl Graph {
     fn remove_properties(&mut self, fact: Fact, indexes: &Numbers, id: u64) {
         let entries = self.entries_in(indexes, &self.indexed_properties(indexes, self.store(fact), id));
         self.remove_entries(entries, id);
-        let keys: SmallVec<[KeyId; 16]> = self.store(fact).borrowed(id).map(|(key, _)| key).collect();
+        let keys: SmallVec<KeyId, 16> = self.store(fact).borrowed(id).map(|(key, _)| key).collect();
         for key in keys {
             self.track_property(fact, id, key, &self.store(fact).get(id, key).to_value(), false);
         }

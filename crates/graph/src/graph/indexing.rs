@@ -24,7 +24,7 @@ pub(super) const FREED_BYTES_PER_UPDATE: u64 = 16;
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
 /// One entity's entries, usually one or two.
-type IndexEntryKeys = SmallVec<[IndexEntryKey; 2]>;
+type IndexEntryKeys = SmallVec<IndexEntryKey, 2>;
 
 /// A superset of some keys of unique indexes.
 #[derive(Clone, Default)]

@@ -32,7 +32,7 @@ use crate::store::relocate::{Relocate, Relocator};
 use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
 
 /// The values of one entry, in the order of the index's property keys.
-pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
+pub(crate) type IndexKey = SmallVec<Equivalent, 1>;
 
 /// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
 /// included, because a lookup for entities that have the property must find it.
@@ -44,7 +44,7 @@ fn complete_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
 
 /// Returns the keys under which an index stores an entity with these properties. The index must cover the
 /// entity.
-pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
+pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<IndexKey, 1> {
     match &definition.kind {
         IndexKind::Range | IndexKind::Text | IndexKind::Point => {
             complete_key(&definition.keys, properties).into_iter().collect()

@@ -19,7 +19,7 @@ use crate::{ConstraintDefinition, EntityKind};
 pub(crate) trait SchemaObject: Clone {
     fn name(&self) -> &Arc<str>;
     /// Returns every label or relationship type that it covers.
-    fn entities(&self) -> SmallVec<[EntityKind; 1]>;
+    fn entities(&self) -> SmallVec<EntityKind, 1>;
 }
 
 impl SchemaObject for Index {
@@ -27,7 +27,7 @@ impl SchemaObject for Index {
         &self.definition.name
     }
 
-    fn entities(&self) -> SmallVec<[EntityKind; 1]> {
+    fn entities(&self) -> SmallVec<EntityKind, 1> {
         self.definition.entities().collect()
     }
 }
@@ -37,13 +37,13 @@ impl SchemaObject for ConstraintDefinition {
         &self.name
     }
 
-    fn entities(&self) -> SmallVec<[EntityKind; 1]> {
+    fn entities(&self) -> SmallVec<EntityKind, 1> {
         [self.entity].into_iter().collect()
     }
 }
 
 /// The numbers of some indexes or constraints, in ascending order.
-pub(crate) type Numbers = SmallVec<[u32; 4]>;
+pub(crate) type Numbers = SmallVec<u32, 4>;
 
 /// All indexes, or all constraints, of a graph, in the order of their numbers.
 #[derive(Clone)]
@@ -92,7 +92,7 @@ impl<T: SchemaObject> SchemaCatalog<T> {
             return found;
         }
         for numbers in entities.filter_map(|entity| self.by_entity.get(&entity)) {
-            found.extend_from_slice(numbers);
+            found.extend(numbers);
         }
         found.sort_unstable();
         found.dedup();
@@ -163,7 +163,7 @@ mod tests {
             &self.0
         }
 
-        fn entities(&self) -> SmallVec<[EntityKind; 1]> {
+        fn entities(&self) -> SmallVec<EntityKind, 1> {
             self.1.iter().map(|label| EntityKind::Node(LabelId(*label))).collect()
         }
     }

@@ -10,7 +10,7 @@ use crate::{KeyId, LabelId, NodeId, RelationshipId, TypeId, Value};
 pub(crate) type Properties = [(KeyId, Value)];
 
 /// The owned form of [`Properties`].
-pub(crate) type PropertyList = SmallVec<[(KeyId, Value); 4]>;
+pub(crate) type PropertyList = SmallVec<(KeyId, Value), 4>;
 
 pub(crate) fn property(properties: &Properties, key: KeyId) -> Value {
     properties.iter().find(|(k, _)| *k == key).map_or(Value::Null, |(_, value)| value.clone())

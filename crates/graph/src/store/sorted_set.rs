@@ -104,7 +104,7 @@ fn count_before<T>(items: &[T], is_before: impl Fn(&T) -> bool) -> usize {
     }
     // Numbers are cheap to compare. Unlike in a binary search, these comparisons are independent, so their
     // cache misses overlap.
-    let skipped = 8 * items.chunks_exact(8).filter(|chunk| is_before(&chunk[7])).count();
+    let skipped = 8 * items.as_chunks::<8>().0.iter().filter(|chunk| is_before(&chunk[7])).count();
     skipped + items[skipped..].iter().take(7).filter(|item| is_before(item)).count()
 }
 

@@ -199,8 +199,8 @@ pub(super) fn record_len(length: usize) -> usize {
 /// Recovery may then mistake changed bytes in this record for a torn write.
 fn mask_for(payload: &[u8], at: usize) -> u8 {
     let skip = at.next_multiple_of(BLOCK_BYTES) - at;
-    let blocks = || payload.get(skip..).unwrap_or_default().chunks_exact(BLOCK_BYTES);
-    let is_uniform = |block: &&[u8]| block.iter().all(|byte| *byte == block[0]);
+    let blocks = || payload.get(skip..).unwrap_or_default().as_chunks::<BLOCK_BYTES>().0.iter();
+    let is_uniform = |block: &&[u8; BLOCK_BYTES]| block.iter().all(|byte| *byte == block[0]);
     if !blocks().any(|block| block[0] == 0 && is_uniform(&block)) {
         return 0;
     }

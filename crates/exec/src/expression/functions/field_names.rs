@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use crate::ExecError;
 
 /// Returns a name in lower case. No valid name needs an allocation.
-pub(super) fn lower_case(name: &str) -> SmallVec<[u8; 24]> {
+pub(super) fn lower_case(name: &str) -> SmallVec<u8, 24> {
     name.bytes().map(|byte| byte.to_ascii_lowercase()).collect()
 }
 

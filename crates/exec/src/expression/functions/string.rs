@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashSet;
 use samyama_graph::Value;
 use samyama_graph::fulltext::is_java_whitespace;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
@@ -194,11 +194,11 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     if text.is_empty() {
         return Ok(Value::from(vec![arguments[0].clone()]));
     }
-    let delimiters: SmallVec<[&str; 1]> = match &arguments[1] {
-        Value::String(delimiter) => smallvec![&**delimiter],
+    let delimiters: SmallVec<&str, 1> = match &arguments[1] {
+        Value::String(delimiter) => SmallVec::from([&**delimiter]),
         Value::List(items) => {
             let non_null = items.iter().filter(|item| !item.is_null());
-            let strings: SmallVec<_> =
+            let strings: SmallVec<_, _> =
                 non_null.map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?;
             if strings.len() < items.len() {
                 return Ok(Value::Null);

@@ -45,7 +45,7 @@ pub(crate) struct Shortest {
 }
 
 /// Each visited node's depth and its predecessors, as (relationship, node) pairs.
-type Reached = FxHashMap<NodeId, (u64, SmallVec<[(RelationshipId, NodeId); 1]>)>;
+type Reached = FxHashMap<NodeId, (u64, SmallVec<(RelationshipId, NodeId), 1>)>;
 
 impl Shortest {
     /// Finds the shortest paths for one input row.

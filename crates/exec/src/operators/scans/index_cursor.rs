@@ -20,12 +20,12 @@ const FIRST_COUNT: usize = 64;
 /// Each refill rereads the range from the start with a limit this many times larger.
 const GROWTH: usize = 16;
 
-pub(super) type IndexRanges = SmallVec<[IndexRange; 1]>;
+pub(super) type IndexRanges = SmallVec<IndexRange, 1>;
 
 /// The index that a seek reads, in the ids of one graph.
 struct Target {
     entity: EntityKind,
-    keys: SmallVec<[KeyId; 2]>,
+    keys: SmallVec<KeyId, 2>,
     /// None if the index was dropped.
     index: Option<IndexId>,
     /// See [`crate::plan::NodeIndexSeek::descending`].
@@ -57,7 +57,7 @@ impl IndexCursor {
         ranges: IndexRanges,
         descending: Option<bool>,
         context: &Context<'_>,
-        resolve: impl FnOnce() -> Option<(EntityKind, SmallVec<[KeyId; 2]>)>,
+        resolve: impl FnOnce() -> Option<(EntityKind, SmallVec<KeyId, 2>)>,
     ) -> Result<(), ExecError> {
         self.close();
         let graph = context.graph();

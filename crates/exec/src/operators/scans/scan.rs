@@ -123,7 +123,7 @@ impl NodeScan {
             for at in 0..count {
                 context.check_if_ticked()?;
                 let id = self.found[at];
-                let values: SmallVec<[Value; 2]> =
+                let values: SmallVec<Value, 2> =
                     keys.iter().map(|key| graph.node_property(id, *key)).collect();
                 self.found[len] = id;
                 len += usize::from(lookups.iter().any(|lookup| satisfies(&values, &lookup.range)));

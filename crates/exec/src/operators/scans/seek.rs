@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use samyama_graph::{Bound, EntityKind, Equivalent, Graph, IndexRange, KeyId, NodeId, Value};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::index_cursor::{IndexCursor, IndexRanges};
 use crate::expression::{Context, Expression, as_list};
@@ -77,7 +77,7 @@ impl Predicates {
             Some(_) => return Ok(SmallVec::new()),
         };
         let Some(list) = &self.in_list else {
-            return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment, area }]);
+            return Ok(SmallVec::from([IndexRange { equal, lower, upper, prefix, fragment, area }]));
         };
         let list = list.evaluate(row, context)?;
         context.memory.ensure(as_list(&list).len() * (size_of::<IndexRange>() + 3 * size_of::<Value>()))?;
@@ -109,7 +109,7 @@ impl IndexSeek {
 }
 
 /// Returns the ids of property keys, or None if the graph lacks one of them.
-pub(super) fn key_ids(keys: &[Arc<str>], graph: &Graph) -> Option<SmallVec<[KeyId; 2]>> {
+pub(super) fn key_ids(keys: &[Arc<str>], graph: &Graph) -> Option<SmallVec<KeyId, 2>> {
     keys.iter().map(|key| graph.property_key(key)).collect()
 }
 

@@ -64,7 +64,7 @@ fn known_keys(entries: &[(Arc<str>, ExpressionNode)], context: &Context<'_>) -> 
         let key = context.graph().property_key(name)?;
         properties.push((key, Value::Null));
     }
-    let mut keys: smallvec::SmallVec<[KeyId; 16]> = properties.iter().map(|(key, _)| *key).collect();
+    let mut keys: smallvec::SmallVec<KeyId, 16> = properties.iter().map(|(key, _)| *key).collect();
     keys.sort_unstable();
     keys.is_sorted_by(|a, b| a < b).then_some(properties)
 }

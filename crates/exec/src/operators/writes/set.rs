@@ -161,7 +161,7 @@ impl Item {
             Item::Property { entity, keys, values } => {
                 // A map is not a valid target either, because only a copy would change.
                 let Some(entity) = entity_of(entity, row, context)? else { return Ok(()) };
-                let mut found: SmallVec<[Value; 4]> = SmallVec::with_capacity(values.len());
+                let mut found: SmallVec<Value, 4> = SmallVec::with_capacity(values.len());
                 for value in values {
                     found.push(value.evaluate(row, context)?);
                 }

@@ -1,7 +1,7 @@
 //! A path pattern as a finite automaton. Its states are computed as needed, so a quantifier such as `{1,1000000}` costs nothing.
 
 use samyama_graph::{NodeId, RelationshipId, Value};
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use crate::expression::{Context, Expression};
 use crate::operators::walk::Walk;
@@ -99,13 +99,13 @@ impl Segment {
         }
     }
 
-    pub(super) fn offsets_before(&self, offset: u64) -> SmallVec<[u64; 2]> {
+    pub(super) fn offsets_before(&self, offset: u64) -> SmallVec<u64, 2> {
         match offset {
             0 => SmallVec::new(),
             _ if self.offset_after(self.last_offset()) == Some(offset) => {
-                smallvec![offset - 1, self.last_offset()]
+                SmallVec::from([offset - 1, self.last_offset()])
             }
-            _ => smallvec![offset - 1],
+            _ => SmallVec::from([offset - 1]),
         }
     }
 

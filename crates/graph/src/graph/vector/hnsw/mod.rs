@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use imbl::OrdMap;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 
 use super::VectorOptions;
 use super::chunks::{ChunkedLists, ChunkedVec};
@@ -30,7 +30,7 @@ const VISITS_PER_RESULT_MIN: usize = 8;
 /// The memory of a point beyond its quantized vector and its links in layer 0.
 const POINT_OVERHEAD_BYTES: usize = 200;
 
-type Links = SmallVec<[u32; 32]>;
+type Links = SmallVec<u32, 32>;
 
 /// A point and its distance from a query. Nonnegative floats sort like their bit patterns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +58,7 @@ pub(super) struct Hnsw {
     /// Each point's links in layers 1 and above.
     upper: ChunkedVec<Box<[Links]>>,
     /// The entities of each point, in ascending order.
-    entities: ChunkedVec<SmallVec<[u64; 1]>>,
+    entities: ChunkedVec<SmallVec<u64, 1>>,
     point_of: OrdMap<u64, u32>,
     /// A point of the top layer.
     entry: Option<u32>,
@@ -159,7 +159,7 @@ impl Hnsw {
         self.points.push(new);
         self.bottom.set(point, &links[0]);
         self.upper.push(links[1..].into());
-        self.entities.push(smallvec![entity]);
+        self.entities.push(SmallVec::from([entity]));
         self.point_of.insert(entity, point);
         for (layer, links) in links.iter().enumerate() {
             links.iter().for_each(|neighbor| self.link(*neighbor, point, layer));
@@ -281,7 +281,7 @@ impl Hnsw {
     }
 
     fn link(&mut self, from: u32, to: u32, layer: usize) {
-        let mut links = Links::from_slice(self.links(from, layer));
+        let mut links = Links::from(self.links(from, layer));
         if links.len() < links_max(self.options) {
             links.push(to);
         } else {
@@ -334,4 +334,4 @@ impl HeapSize for Box<[Links]> {
     }
 }
 
-impl HeapSize for SmallVec<[u64; 1]> {}
+impl HeapSize for SmallVec<u64, 1> {}
