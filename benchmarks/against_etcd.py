@@ -7,8 +7,6 @@ bytes under a new key; a read is linearizable and returns one value. Both load g
 It also compares the measured latencies and rates with the original design targets. Stale reads go to all nodes.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

@@ -1,7 +1,5 @@
 """Compares how fast Samyama and Ladybug, both embedded, return a million rows as an Arrow table."""
 
-from __future__ import annotations
-
 import statistics
 import tempfile
 import time

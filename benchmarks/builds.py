@@ -1,7 +1,5 @@
 """Compares the single-statement throughput of two builds, in alternating rounds."""
 
-from __future__ import annotations
-
 import argparse
 import statistics
 from contextlib import closing

@@ -4,8 +4,6 @@ CPU times cover the whole server process, so they include Bolt, the log and snap
 time, with one client that waits for each statement.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import time

@@ -4,8 +4,6 @@
 code is 1 if a first visit takes a second or more, or if the files total 1 MB or more.
 """
 
-from __future__ import annotations
-
 import random
 import statistics
 import sys

@@ -1,7 +1,5 @@
 """Reads how much CPU time processes have used, by thread. It is largely independent of other load."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 
@@ -19,7 +17,7 @@ def cpu_seconds(pid: int) -> Counter[str]:
         try:
             name = (task / "comm").read_text().strip()
             nanoseconds = int((task / "schedstat").read_text().split()[0])
-        except (OSError, IndexError, ValueError):
+        except OSError, IndexError, ValueError:
             continue  # The thread already exited.
         seconds[name] += nanoseconds / 1e9  # type: ignore[assignment]
     return seconds

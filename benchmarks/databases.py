@@ -1,7 +1,5 @@
 """Measures the overhead of many databases on three nodes: when idle, under writes, and when a node dies."""
 
-from __future__ import annotations
-
 import os
 import statistics
 import time

@@ -1,7 +1,5 @@
 """Loads a graph from DataFrames and reads it back, in Samyama and in Ladybug, each on disk and in its own process."""
 
-from __future__ import annotations
-
 import multiprocessing
 import resource
 import tempfile

@@ -4,8 +4,6 @@ The documents use synthetic words with English endings, whose frequencies follow
 English. All times are CPU times of the whole process, and include the call from Python.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

@@ -1,7 +1,5 @@
 """Times the APOC and GDS functions that are defined in Cypher against the originals, on large arguments."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from random import Random

@@ -4,8 +4,6 @@ The variants alternate, so that machine noise affects them equally. Each measure
 runs on the same machine as the nodes and the load.
 """
 
-from __future__ import annotations
-
 import argparse
 import statistics
 import subprocess

@@ -4,8 +4,6 @@ Usage: ``python benchmarks/operators.py [NODES]``. Each node has three relations
 shortest of several runs, in nanoseconds for each node of the graph. All runtimes must give the same rows.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

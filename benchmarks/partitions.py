@@ -4,8 +4,6 @@ One node stores the graph twice: in a single database, and partitioned under a c
 runs on both alternately.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import tempfile

@@ -4,8 +4,6 @@ It prints the microseconds that one request costs all nodes and the load generat
 ``docs/architecture/replication.md`` explains the results.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

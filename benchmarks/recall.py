@@ -4,8 +4,6 @@ The chunks are paragraphs from the docstrings of Python, NumPy, SciPy, pandas an
 first four words of a paragraph that is not indexed. Short queries lie far from all chunks, which makes them hard.
 """
 
-from __future__ import annotations
-
 import importlib
 import os
 import random

@@ -4,8 +4,6 @@ The three kinds of clusters run at the same time and are measured alternately, s
 equally. The load generator has a dedicated core, because clients encrypt on their own machines.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import sys

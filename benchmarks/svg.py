@@ -1,7 +1,5 @@
 """The frame and the colours that the charts share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 __all__ = ["COLOURS", "document", "panel"]

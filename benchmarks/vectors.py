@@ -8,8 +8,6 @@ directions. Queries are drawn in the same way, and are not in the index.
 All times are CPU times of the whole process, and include the call from Python.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import tempfile
 import time

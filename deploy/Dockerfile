@@ -8,13 +8,20 @@ ARG DEBIAN=trixie
 # The RocksDB library package. Leave empty to build without RocksDB.
 ARG ROCKSDB=""
 
+FROM rust:1.100.1-slim-${DEBIAN} AS rust
+FROM node:26-${DEBIAN}-slim AS node
+
 # Builds the console and compiles the wheel.
-FROM rust:1.95.0-slim-${DEBIAN} AS build
+FROM python:3.15-${DEBIAN} AS build
 ARG ROCKSDB
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends python3-venv ${ROCKSDB:+g++ librocksdb-dev libclang-dev} \
+    && apt-get install --yes --no-install-recommends g++ ${ROCKSDB:+librocksdb-dev libclang-dev} \
     && rm -rf /var/lib/apt/lists/*
-RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.16.0
+COPY --from=rust /usr/local/cargo /usr/local/cargo
+COPY --from=rust /usr/local/rustup /usr/local/rustup
+COPY --from=node /usr/local /opt/node
+ENV CARGO_HOME=/usr/local/cargo RUSTUP_HOME=/usr/local/rustup PATH=/usr/local/cargo/bin:/opt/node/bin:$PATH
+RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.17.3
 WORKDIR /source
 COPY . .
 # Without the npm registry, tools/console.py only warns. An image must include the console.
@@ -28,20 +35,17 @@ RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dis
 FROM scratch AS wheel
 COPY --from=build /dist/ /
 
-# Installs the wheel and its dependencies. pip is not copied to the final image.
-FROM debian:${DEBIAN}-slim AS install
-RUN apt-get update \
-    && apt-get install --yes --no-install-recommends python3-venv \
-    && rm -rf /var/lib/apt/lists/*
+# Installs the wheel and its dependencies.
+FROM python:3.15-slim-${DEBIAN} AS install
 RUN python3 -m venv /opt/samyama
 COPY --from=wheel / /wheels/
 RUN /opt/samyama/bin/pip install --no-cache-dir --no-compile "$(ls /wheels/samyama_db-*.whl)[arrow,s3]" \
     && /opt/samyama/bin/pip uninstall --yes pip
 
-FROM debian:${DEBIAN}-slim
+FROM python:3.15-slim-${DEBIAN}
 ARG ROCKSDB
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends ca-certificates python3 ${ROCKSDB} \
+    && apt-get install --yes --no-install-recommends ca-certificates ${ROCKSDB} \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 samyama \
     && useradd --uid 10001 --gid 10001 --no-create-home --home-dir /data --shell /usr/sbin/nologin samyama \

@@ -1,7 +1,5 @@
 """Registers the plugins in ``tests/support``, and ``--update``, which regenerates golden files."""
 
-from __future__ import annotations
-
 import pytest
 from tests.support.durations import Durations
 from tests.support.idle_check import IdleCheck

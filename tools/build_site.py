@@ -7,8 +7,6 @@ Links to source files are relative to the environment variable ``SOURCE_URL``. W
 plain text. ``docs/architecture/tools.md`` gives the reasons.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -11,8 +11,6 @@ Other commands:
 - ``dev``: serves the sources, with live reload
 """
 
-from __future__ import annotations
-
 import hashlib
 import shutil
 import subprocess

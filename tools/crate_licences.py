@@ -1,7 +1,5 @@
 """Collects the licence texts of the crates that the engine links, for the wheel."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections import defaultdict

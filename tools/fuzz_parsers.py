@@ -4,8 +4,6 @@ Everything is kept in `target/fuzz`. The corpus of a parser grows from run to ru
 overflow its stack, take more than ten seconds or more than 2 GB is saved, and the command that replays it is printed.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

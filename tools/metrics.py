@@ -4,8 +4,6 @@ Each function takes a mapping from path to text, so it works on any commit. The 
 meant to show trends.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import Counter

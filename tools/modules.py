@@ -5,8 +5,6 @@ A top-level module is a file or a folder directly below ``src``. Every path that
 it comes from. Tests and comments do not count.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

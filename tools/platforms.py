@@ -5,8 +5,6 @@ under QEMU, which does not reproduce ARM's weaker memory ordering. For macOS, th
 Everything is kept in `target/platforms`.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess
@@ -18,9 +16,9 @@ WORK = ROOT / "target/platforms"
 TOOLS = WORK / "tools"
 MACOS = "aarch64-apple-darwin"
 MANYLINUX = "manylinux_2_28"
-OLDEST_PYTHON, NEWEST_PYTHON = "3.11", "3.15"
+OLDEST_PYTHON, NEWEST_PYTHON = "3.14", "3.15"
 CONDA_PLATFORMS = {"x86_64": "linux-64", "aarch64": "linux-aarch64"}
-PACKAGES = ["cargo-zigbuild==0.25.1", "maturin==1.16.0", "uv==0.14.0", "ziglang==0.17.1"]
+PACKAGES = ["cargo-zigbuild==0.25.1", "maturin==1.17.3", "uv==0.14.0", "ziglang==0.17.1"]
 #: The fixtures were written on x86-64.
 CLUSTER_TESTS = [
     "tests/cluster/versions/test_fixtures.py",

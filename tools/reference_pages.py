@@ -4,8 +4,6 @@
 checks that the pages in the tree are up to date.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Prints the section of ``CHANGELOG.md`` for a tag. It fails if the tag does not match the package version."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import tomllib

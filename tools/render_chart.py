@@ -4,8 +4,6 @@
 records the chart's checksum, so a test detects when it is out of date.
 """
 
-from __future__ import annotations
-
 import hashlib
 import subprocess
 import sys

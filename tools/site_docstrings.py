@@ -1,7 +1,5 @@
 """Prepares the docstrings for the site. ``mkdocs.yml`` passes this extension to Griffe, the parser of mkdocstrings."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

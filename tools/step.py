@@ -10,8 +10,6 @@ The failed tests are named again at the very end, because the progress of other 
 This program runs before any package is installed, so it uses the standard library only.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

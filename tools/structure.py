@@ -4,8 +4,6 @@
 commit. The output is for reading; ``tests/unit/repository`` has the rules.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import re

@@ -3,8 +3,6 @@
 It uses only the standard library, so that it can list suites and reject bad arguments before anything is built.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import shutil

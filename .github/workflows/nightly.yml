@@ -18,6 +18,9 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - id: list
         run: echo "jobs=$(python3 tools/suites.py nightly "$GITHUB_RUN_NUMBER")" >> "$GITHUB_OUTPUT"
 
@@ -35,11 +38,10 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      # Neo4j 2026 needs Java 21.
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
-          java-version: "21"
+          java-version: "25"
       - uses: mamba-org/setup-micromamba@v2
       # For the suites applications, platforms and chart.
       - run: sudo apt-get install --yes redis-server nats-server qemu-user libc6-arm64-cross

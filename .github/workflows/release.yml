@@ -10,7 +10,7 @@ permissions:
   contents: read
 
 env:
-  MATURIN_VERSION: 1.16.0
+  MATURIN_VERSION: 1.17.3
 
 jobs:
   ci:
@@ -23,10 +23,10 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
+      - uses: ./.github/actions/setup
       - name: Check that the tag, the version and the changelog agree
         if: github.event_name == 'push'
         run: python3 tools/release_notes.py "$GITHUB_REF_NAME"
-      - run: rustup toolchain install
       - run: make console licence-texts
       - uses: actions/upload-artifact@v7
         with:
@@ -143,6 +143,9 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: image
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - name: Push the image
         env:
           GH_TOKEN: ${{ github.token }}

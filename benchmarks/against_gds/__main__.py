@@ -1,7 +1,5 @@
 """Times projection plus algorithm in Samyama, GDS and NetworKit: ``make bench NAME=gds``."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

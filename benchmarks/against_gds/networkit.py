@@ -1,7 +1,5 @@
 """The NetworKit baseline: it fetches the relationships from the database and builds its own graph."""
 
-from __future__ import annotations
-
 import importlib
 import sys
 from typing import Any

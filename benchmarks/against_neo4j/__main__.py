@@ -5,8 +5,6 @@ alternately, over one connection. Updates follow in the same way; both servers f
 elapsed time divided by Samyama's. The exit code is 1 if a query fails or the results differ.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -3,8 +3,6 @@
 If JSON reports of ``make bench NAME=neo4j`` are given, their results replace that table first.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

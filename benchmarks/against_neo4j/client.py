@@ -1,7 +1,5 @@
 """A Bolt client with a few microseconds of overhead per request, so that timings reflect the server."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -3,8 +3,6 @@
 For comparison, it then creates relationships with UNWIND through the log of one node.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import random

@@ -1,7 +1,5 @@
 """Validates, warms up and measures one query."""
 
-from __future__ import annotations
-
 import math
 import statistics
 import time
@@ -155,5 +153,5 @@ def values_equal(left: Any, right: Any) -> bool:
     if type(left) is not type(right):
         return False
     if isinstance(left, list):
-        return len(left) == len(right) and all(map(values_equal, left, right))
+        return len(left) == len(right) and all(map(values_equal, left, right, strict=True))
     return math.isclose(left, right) if isinstance(left, float) else bool(left == right)

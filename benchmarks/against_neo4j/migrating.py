@@ -3,8 +3,6 @@
 Two baselines are reported: ``samyama import`` of the same data, and reading the source rows without processing them.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import random
@@ -87,7 +85,7 @@ def generate(directory: Path, relationships: int, seed: int) -> None:
         )
         with (directory / f"relationships-{number}.csv").open("w", encoding="utf-8") as file:
             file.write(f":START_ID,:END_ID,value:{kind}\n")
-            file.writelines(map("{},{},{}\n".format, *columns))
+            file.writelines(map("{},{},{}\n".format, *columns, strict=True))
 
 
 def _import_arguments(csv: Path) -> list[str]:

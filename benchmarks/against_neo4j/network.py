@@ -6,8 +6,6 @@ so the graph has triangles. Instants are milliseconds since 1970. The id of a no
 comments are numbered together.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import product
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads the queries of ``queries.cypher``, and draws values for their parameters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

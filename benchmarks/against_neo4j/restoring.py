@@ -1,7 +1,5 @@
 """Backs up the social network and restores it into a new cluster: as a cluster backup, and as a logical one."""
 
-from __future__ import annotations
-
 import argparse
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Loads the network into both databases, caches the loaded stores, and starts servers on copies of them."""
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import shutil

@@ -1,7 +1,5 @@
 """Measures application patterns and maintenance jobs under live traffic. Writes report.md and latency.svg."""
 
-from __future__ import annotations
-
 import argparse
 import logging
 import re

@@ -1,7 +1,5 @@
 """Draws latency over time, with one panel for each workload."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Probes the disk during a job. A disk stall delays every commit, regardless of the database."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 import threading

@@ -1,7 +1,5 @@
 """Measures failover during and right after a job."""
 
-from __future__ import annotations
-
 import subprocess
 import time
 from concurrent.futures import ThreadPoolExecutor, wait
@@ -31,7 +29,7 @@ def failovers_s(job: Job, driver: neo4j.Driver, cluster: Cluster) -> tuple[float
         during_s = _fail_over(cluster, cluster.leader())
         try:
             running.result()
-        except (DriverError, Neo4jError, subprocess.CalledProcessError):
+        except DriverError, Neo4jError, subprocess.CalledProcessError:
             job.run(driver, cluster)
     return during_s, _fail_over(cluster, cluster.leader())
 

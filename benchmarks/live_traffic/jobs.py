@@ -1,7 +1,5 @@
 """Maintenance jobs in execution order, their graph, and the concurrent traffic."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Sends managed transactions with the official driver. In an open loop, latency counts from the scheduled time."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

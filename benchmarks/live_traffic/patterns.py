@@ -1,7 +1,5 @@
 """Typical application transactions."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

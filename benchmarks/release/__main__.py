@@ -1,7 +1,5 @@
 """Measures the release benchmarks, and compares each with its required ratio."""
 
-from __future__ import annotations
-
 import sys
 import tempfile
 from pathlib import Path

@@ -3,8 +3,6 @@
 The disk flush baseline is in ``disk.py``, and the plain array of neighbours in ``crates/graph/examples/load.rs``.
 """
 
-from __future__ import annotations
-
 import socket
 import sqlite3
 import statistics

@@ -1,7 +1,5 @@
 """Measures the time to sync 4 KiB, which is the lower bound for a durable write."""
 
-from __future__ import annotations
-
 import os
 import statistics
 import time

@@ -4,8 +4,6 @@ Absolute times vary between machines, so each is divided by a baseline (``baseli
 is better.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Runs the release benchmarks on dedicated processes."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

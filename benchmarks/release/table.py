@@ -1,7 +1,5 @@
 """Prints measurements as tables on a terminal."""
 
-from __future__ import annotations
-
 from rich.table import Table
 
 from benchmarks.release.baselines import BASELINES

@@ -3,8 +3,6 @@
 Each node has three numbers and a string, and five relationships to random nodes. It needs Linux.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """Draws cost against size on logarithmic axes, with one panel for each figure."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

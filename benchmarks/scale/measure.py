@@ -1,7 +1,5 @@
 """The steps of the benchmark for one graph and one build."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Measures opening an embedded database with 200,000 nodes and 2 M relationships, just after loading it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Runs traffic, maintenance and faults on three nodes. Fails if a write is lost, or memory, disk or p99 still grow."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import logging

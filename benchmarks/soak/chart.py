@@ -1,7 +1,5 @@
 """Draws figures over time, with one panel for each figure and one line for each node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from benchmarks.svg import COLOURS, document, panel

@@ -1,7 +1,5 @@
 """The graph, the traffic, and one cycle of maintenance and faults. A cycle leaves the graph as large as it was."""
 
-from __future__ import annotations
-
 import tempfile
 import time
 from collections.abc import Callable, Iterator

@@ -1,19 +1,18 @@
 """Builds a Debian package from the wheel that ``make wheel`` built.
 
     make wheel
-    /usr/bin/python3 deploy/debian/build.py dist/samyama_db-*.whl
+    .venv/bin/python deploy/debian/build.py dist/samyama_db-*.whl
 
-The package contains the wheel and the Python packages that it needs, so that installing it needs no network. One of
-these packages is compiled for one version of Python. Run this script with the Python of the Debian or Ubuntu release
-on which the package will be installed. ``docs/operations/installation.md`` describes the package for users.
+The package contains the wheel and its dependencies, so that installing it needs no network. Debian's Python is too
+old, so it also contains the interpreter that runs this script, which must be relocatable, like those of uv and conda.
+``docs/operations/installation.md`` describes the package for users.
 
 From the wheel of ``make wheel-rocksdb`` it builds the variant ``samyama-rocksdb``, which depends on Debian's RocksDB.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -22,8 +21,9 @@ from pathlib import Path
 __all__ = ["build"]
 
 SYSTEMD = Path(__file__).resolve().parents[1] / "systemd"
-#: A virtual environment isolates the program's packages.
+#: The prefix of the bundled interpreter.
 PROGRAM = "usr/lib/samyama"
+RELOCATABLE = "Run this script with one from `uv python install` or conda."
 
 CONTROL = """\
 Package: {name}
@@ -31,7 +31,7 @@ Version: {version}
 Section: database
 Priority: optional
 Architecture: {architecture}
-Depends: python3 (>= {python}), python3 (<< {next_python}~), systemd{relations}
+Depends: ca-certificates, systemd{relations}
 Installed-Size: {size_kib}
 Maintainer: The Samyama authors <maintainers@samyama.invalid>
 Description: highly available graph database, compatible with Neo4j drivers
@@ -75,8 +75,12 @@ fi
 
 LAUNCHER = f"""\
 #!/{PROGRAM}/bin/python3
+import os
+
 from samyama._cli import main
 
+# The bundled OpenSSL may look for certificates under the prefix that it was built for.
+os.environ.setdefault("SSL_CERT_DIR", "/etc/ssl/certs")
 main()
 """
 
@@ -98,8 +102,6 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
                 relations=WITH_ROCKSDB.format(library=rocksdb) if rocksdb else "",
                 version=version,
                 architecture=architecture,
-                python=f"{sys.version_info.major}.{sys.version_info.minor}",
-                next_python=f"{sys.version_info.major}.{sys.version_info.minor + 1}",
                 size_kib=sum(f.stat().st_size for f in root.rglob("*") if f.is_file()) // 1024,
             ),
         )
@@ -115,19 +117,28 @@ def build(wheel: Path, target: Path, compression: str) -> Path:
     return package
 
 
+def _copy_interpreter(program: Path) -> Path:
+    """Copy this interpreter without its packages and programs, and return the executable."""
+    prefix = Path(sys.base_prefix).resolve()
+    unused = shutil.ignore_patterns("site-packages", "test", "__pycache__", "*.a", "pkgconfig")
+    shutil.copytree(prefix / "lib", program / "lib", symlinks=True, ignore=unused)
+    python = program / "bin/python3"
+    python.parent.mkdir()
+    shutil.copy(Path(sys.executable).resolve(), python)
+    if f"{prefix}/" in _output("ldd", str(python)):
+        sys.exit(f"The Python in {prefix} cannot be moved. {RELOCATABLE}")
+    return python
+
+
 def _install_program(root: Path, wheel: Path) -> None:
     program = root / PROGRAM
-    _output(sys.executable, "-m", "venv", "--symlinks", str(program))
-    pip = (str(program / "bin/python3"), "-m", "pip", "--disable-pip-version-check")
-    _output(*pip, "install", "--no-compile", f"{wheel}[arrow,s3]")
-    _output(*pip, "uninstall", "--yes", "setuptools", "pip")
+    python = _copy_interpreter(program)
+    pip = (sys.executable, "-m", "pip", "--python", str(python), "--disable-pip-version-check")
+    # uv marks its interpreters as externally managed.
+    _output(*pip, "install", "--break-system-packages", "--no-compile", f"{wheel}[arrow,s3]")
     # The scripts name the temporary directory in which the package is built.
-    for script in (program / "bin").iterdir():
-        if not script.is_symlink():
-            script.unlink()
-    settings = program / "pyvenv.cfg"
-    lines = settings.read_text("utf-8").splitlines()
-    _write(settings, "\n".join(line for line in lines if not line.startswith("command")) + "\n")
+    for script in set(python.parent.iterdir()) - {python}:
+        script.unlink()
     _write(program / "bin/samyama", LAUNCHER, mode=0o755)
     (root / "usr/bin").mkdir()
     (root / "usr/bin/samyama").symlink_to("../lib/samyama/bin/samyama")
@@ -172,8 +183,8 @@ def main() -> None:
     parser.add_argument("--to", type=Path, default=Path("dist"), help="directory (default: dist)")
     parser.add_argument("--compression", default="xz", choices=["xz", "gzip", "none"])
     arguments = parser.parse_args()
-    if sys.base_prefix != "/usr":
-        sys.exit("Run this script with /usr/bin/python3, the Python that the package will use.")
+    if sys.base_prefix in ("/usr", "/usr/local"):
+        sys.exit(f"The system's Python cannot be bundled. {RELOCATABLE}")
     print(build(arguments.wheel, arguments.to, arguments.compression))
 
 

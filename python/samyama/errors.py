@@ -18,8 +18,6 @@ openCypher TCK classification (``error_type``, ``phase``, ``detail``)::
     ResultError              a result is consumed or lacks the requested row (a ValueError)
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

@@ -6,8 +6,6 @@ value is rounded silently. The engine calls the ``make_*`` functions for results
 :func:`to_parts` for parameters.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -316,7 +314,7 @@ def make_datetime(
         return local.replace(tzinfo=_offset(offset_seconds))
     try:
         tz = ZoneInfo(zone)
-    except (ZoneInfoNotFoundError, ValueError):
+    except ZoneInfoNotFoundError, ValueError:
         return exact
     for fold in (0, 1):
         found = local.replace(tzinfo=tz, fold=fold)

@@ -1,7 +1,5 @@
 """Retries for the setup and verification statements of a test."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Runs ``samyama`` commands in a subprocess and captures the output and exit code."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

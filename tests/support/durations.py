@@ -1,7 +1,5 @@
 """A pytest plugin that reports the slowest files of a large run."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

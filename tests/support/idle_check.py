@@ -4,8 +4,6 @@ This covers every ``Cluster``, however it was created. A cluster is checked afte
 whichever comes first. See ``samyama.testing.idle`` for the checks.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Generator, Iterator
 from functools import wraps

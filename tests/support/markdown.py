@@ -5,8 +5,6 @@ results, preserving everything else byte for byte. `compare` checks that output 
 ``--update``.
 """
 
-from __future__ import annotations
-
 import difflib
 import re
 import textwrap

@@ -1,7 +1,5 @@
 """Rebuilds a graph from the change feed alone, for comparison with the graph that a query reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """JSON reports of the long suites."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import asdict
 from pathlib import Path

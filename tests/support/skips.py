@@ -1,7 +1,5 @@
 """Lists the skipped tests of every run, and turns skips into failures in CI."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Generator

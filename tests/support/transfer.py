@@ -1,7 +1,5 @@
 """Helpers for testing the transfer pipeline."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Writes ``docs/cypher/algorithms.md``, the page that lists each algorithm with its keys."""
 
-from __future__ import annotations
-
 import inspect
 
 from msgspec import NODEFAULT

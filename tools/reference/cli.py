@@ -1,7 +1,5 @@
 """Renders the reference page of the command line from the commands themselves."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Container, Iterator
 

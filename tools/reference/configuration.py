@@ -1,7 +1,5 @@
 """Renders the configuration reference from the schema."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -4,8 +4,6 @@ The reference page ``docs/reference/errors.md`` is generated from this table.
 ``tests/unit/repository/test_error_codes.py`` checks that the table has all codes that the sources use.
 """
 
-from __future__ import annotations
-
 from itertools import groupby
 from typing import NamedTuple
 

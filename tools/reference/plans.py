@@ -1,7 +1,5 @@
 """Renders the page that explains the output of EXPLAIN and PROFILE, and the warnings about queries."""
 
-from __future__ import annotations
-
 import inspect
 from typing import get_args
 

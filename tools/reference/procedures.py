@@ -1,7 +1,5 @@
 """Writes ``docs/cypher/procedures.md``, the page that lists every procedure."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 from samyama._cypher.procedures.signature import Procedure

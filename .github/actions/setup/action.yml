@@ -1,12 +1,15 @@
 name: Set up
-description: Installs Python, the Rust toolchain of rust-toolchain.toml, and the programs that the tests need.
+description: Installs Python, Node.js, the Rust toolchain of rust-toolchain.toml, and the programs that the tests need.
 runs:
   using: composite
   steps:
     - uses: actions/setup-python@v7
       with:
-        python-version: "3.11"
-    # The runner has Chromium, npm, Maven, Go, Helm and systemd already.
+        python-version-file: .python-version
+    - uses: actions/setup-node@v6
+      with:
+        node-version: 26
+    # The runner has Chromium, Maven, Go, Helm and systemd already.
     - shell: bash
       run: |
         rustup toolchain install

@@ -1,7 +1,5 @@
 """The built-in databases, and the rules for naming others."""
 
-from __future__ import annotations
-
 import re
 
 __all__ = ["DEFAULT_DATABASE", "SYSTEM_DATABASE", "name_error"]

@@ -1,7 +1,5 @@
 """Private and durable file creation, directory checks, and reading the node id from ``IDENTITY``."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """Escapes names and other data, so that they cannot act as code in a statement or on a terminal."""
 
-from __future__ import annotations
-
 __all__ = ["printable", "quoted_name"]
 
 #: Control characters other than tab and line feed, and bidirectional text controls.

@@ -1,7 +1,5 @@
 """The exit codes of all commands. ``docs/reference/cli.md`` lists them with their meanings."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 __all__ = ["Exit"]

@@ -3,16 +3,13 @@
 As in ``pandas.Timestamp``, ``nanosecond`` is the part below a microsecond, from 0 to 999.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import operator
 from collections.abc import Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 __all__ = ["NanosecondDateTime", "NanosecondTime", "nanosecond_of", "with_nanosecond"]
 
-T = TypeVar("T", dt.datetime, dt.time)
 
 _TIME_FIELDS = operator.attrgetter("hour", "minute", "second", "microsecond", "tzinfo")
 
@@ -21,7 +18,7 @@ def nanosecond_of(value: object) -> int:
     return cast(int, getattr(value, "nanosecond", 0))
 
 
-def with_nanosecond(value: T, nanosecond: int) -> T:
+def with_nanosecond[T: (dt.datetime, dt.time)](value: T, nanosecond: int) -> T:
     """Return a copy with this ``nanosecond``. If it is 0, the copy has the standard class."""
     result: Any
     if isinstance(value, dt.datetime):

@@ -4,21 +4,18 @@ Before 3.14, Python ends a thread that needs the GIL during its shutdown by unwi
 that stack, the process aborts or hangs. So the exit waits for a short time until such threads have returned.
 """
 
-from __future__ import annotations
-
 import atexit
 import os
 import time
 from collections.abc import Callable, Iterator, Sized
 from contextlib import ExitStack
-from typing import Protocol, TypeVar
+from typing import Protocol
 from weakref import WeakSet
 
 from samyama import _core
 
 __all__ = ["REGISTERED_CODE", "RUNNING_CALLS", "until_exit"]
 
-T = TypeVar("T")
 
 WAIT_TIMEOUT_S = 5.0
 POLL_INTERVAL_S = 0.01
@@ -39,7 +36,7 @@ _busy_iterators: dict[object, Callable[[], None]] = {}
 _is_exiting = False
 
 
-def until_exit(items: Iterator[T], interrupt: Callable[[], None]) -> Iterator[T]:
+def until_exit[T](items: Iterator[T], interrupt: Callable[[], None]) -> Iterator[T]:
     """Yield the items to a library that may read them on its own thread, which it joins when the process ends.
 
     ``interrupt`` is called from another thread, and makes ``items`` fail soon.

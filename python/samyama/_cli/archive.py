@@ -1,7 +1,5 @@
 """``samyama archive``."""
 
-from __future__ import annotations
-
 import logging
 import re
 import signal

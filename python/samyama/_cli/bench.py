@@ -1,7 +1,5 @@
 """``samyama bench``: a load generator for a running server."""
 
-from __future__ import annotations
-
 import sys
 
 import click

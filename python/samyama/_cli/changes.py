@@ -1,7 +1,5 @@
 """``samyama changes``."""
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

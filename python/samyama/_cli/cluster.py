@@ -1,7 +1,5 @@
 """``samyama cluster``: status, leadership and replica verification."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator, Sequence

@@ -1,13 +1,11 @@
 """The connection options that remote commands share, and the client that they configure."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -33,13 +31,12 @@ __all__ = [
     "usage_errors",
 ]
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 URI_VARIABLE, DEFAULT_URI = "SAMYAMA_URI", "bolt://127.0.0.1:7687"
 HTTP_VARIABLE, DEFAULT_HTTP = "SAMYAMA_HTTP", "127.0.0.1:7474"
 
 
-def login_options(function: F) -> F:
+def login_options[F: Callable[..., Any]](function: F) -> F:
     """Add ``--user``, ``--password-file`` and ``--ca``, which :func:`current_login` reads."""
 
     def store(context: click.Context, option: click.Parameter, value: str | None) -> None:
@@ -61,12 +58,12 @@ def login_options(function: F) -> F:
     return function
 
 
-def server_options(function: F) -> F:
+def server_options[F: Callable[..., Any]](function: F) -> F:
     """Add the optional argument ``uri`` and the login options."""
     return click.argument("uri", required=False, envvar=URI_VARIABLE)(login_options(function))
 
 
-def cluster_options(function: F) -> F:
+def cluster_options[F: Callable[..., Any]](function: F) -> F:
     """Add the argument ``addresses`` (HTTP) and the login options."""
     argument = click.argument("addresses", nargs=-1, metavar="[HOST:PORT]...", envvar=HTTP_VARIABLE)
     return argument(login_options(function))

@@ -1,7 +1,5 @@
 """``samyama cluster create`` and ``renew``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

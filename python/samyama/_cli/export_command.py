@@ -1,7 +1,5 @@
 """``samyama export``."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Maps exceptions to exit codes. Commands raise, and the root command reports."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """``samyama history``."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

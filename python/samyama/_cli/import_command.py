@@ -1,7 +1,5 @@
 """``samyama import``."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable

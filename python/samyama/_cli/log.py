@@ -1,7 +1,5 @@
 """``samyama log``: reads the log in a node's data directory, without a running node."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

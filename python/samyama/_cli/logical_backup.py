@@ -1,7 +1,5 @@
 """``samyama dump``, and the logical forms of ``backup`` and ``restore``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,10 +1,8 @@
 """``samyama cluster add``, ``remove`` and ``replace``: change the members of a running cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 from rich.progress import BarColumn, TextColumn, TimeElapsedColumn
@@ -30,10 +28,8 @@ from samyama.errors import Unavailable
 
 __all__ = ["add", "remove", "replace"]
 
-F = TypeVar("F", bound=Callable[..., Any])
 
-
-def _options(function: F) -> F:
+def _options[F: Callable[..., Any]](function: F) -> F:
     function = click.option(
         "--timeout-s",
         default=60.0,

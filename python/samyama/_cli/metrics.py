@@ -1,7 +1,5 @@
 """``samyama metrics``: prints alert rules, a dashboard, and the reference of all metrics."""
 
-from __future__ import annotations
-
 import click
 
 from samyama._cli.output import echo

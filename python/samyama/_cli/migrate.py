@@ -1,7 +1,5 @@
 """``samyama migrate``: ``check``, ``copy`` and ``compare``."""
 
-from __future__ import annotations
-
 import json
 import sys
 from contextlib import ExitStack

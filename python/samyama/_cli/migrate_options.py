@@ -1,11 +1,9 @@
 """The source and target options of ``samyama migrate``. Each side has its own credentials."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -18,14 +16,13 @@ from samyama._transfer.migrate.plan import MigrationConfig
 
 __all__ = ["plan_options", "read_config", "open_source", "source_options", "target_options"]
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 #: The same variables as in cypher-shell.
 USER_VARIABLE, PASSWORD_VARIABLE = "NEO4J_USERNAME", "NEO4J_PASSWORD"
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
 
-def _options(*options: Callable[[Any], Any]) -> Callable[[F], F]:
+def _options[F: Callable[..., Any]](*options: Callable[[Any], Any]) -> Callable[[F], F]:
     def add(function: F) -> F:
         for option in reversed(options):
             function = option(function)

@@ -1,7 +1,5 @@
 """Terminal-safe output, and the option that selects JSON."""
 
-from __future__ import annotations
-
 import logging
 
 import click

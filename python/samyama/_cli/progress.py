@@ -1,7 +1,5 @@
 """A status line for long-running commands."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """``samyama cluster can-stop``, ``rebuild`` and ``promote``."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The root ``samyama`` command."""
 
-from __future__ import annotations
-
 import importlib
 import signal
 import sys
@@ -73,7 +71,7 @@ class _Root(click.Group):
             if printable(error.message) == error.message:
                 raise
             raise click.UsageError(printable(error.format_message()), error.ctx) from None
-        except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
+        except click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError:
             raise
         except (Exception, KeyboardInterrupt) as error:
             sys.exit(report(context.invoked_subcommand, error))

@@ -1,7 +1,5 @@
 """``samyama server``: runs one node."""
 
-from __future__ import annotations
-
 import ctypes
 import faulthandler
 import gc

@@ -1,7 +1,5 @@
 """``samyama snapshot``: reads a snapshot file, without a running node."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

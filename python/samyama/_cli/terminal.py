@@ -1,7 +1,5 @@
 """The console through which the shell and the commands print tables and styled text."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from rich import console

@@ -1,7 +1,5 @@
 """Opens the sources and sinks of the transfer commands."""
 
-from __future__ import annotations
-
 import importlib.util
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Parses Bolt URIs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from urllib.parse import urlsplit
 

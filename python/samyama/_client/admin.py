@@ -1,14 +1,12 @@
 """The HTTP administration API of a node."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import ssl
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 from urllib.parse import quote
 
 import msgspec
@@ -29,7 +27,6 @@ from samyama.errors import (
 
 __all__ = ["Admin", "DatabaseGone", "Member", "ReplicaStream", "list_members"]
 
-T = TypeVar("T")
 
 CHUNK_BYTES = 1 << 20
 #: Keyed by ``Address.verify``.
@@ -162,7 +159,7 @@ class Admin:
                 raise self._error(response.status, body)
             yield None
 
-    def _get_json(self, path: str, decoder: msgspec.json.Decoder[T], timeout_s: float) -> T:
+    def _get_json[T](self, path: str, decoder: msgspec.json.Decoder[T], timeout_s: float) -> T:
         code, body = self.get(path, timeout_s)
         if code in (401, 403, 429, 503):
             raise self._error(code, body)
@@ -183,7 +180,7 @@ class Admin:
             raise self._error(response.status, text)
         return text
 
-    def _decode(self, body: str, decoder: msgspec.json.Decoder[T]) -> T:
+    def _decode[T](self, body: str, decoder: msgspec.json.Decoder[T]) -> T:
         try:
             return decoder.decode(body)
         except msgspec.DecodeError as error:

@@ -4,13 +4,11 @@ Each call runs on its own thread: in a small pool, a commit could queue behind s
 for it. Cancelling a task interrupts its call, waits for it to stop, and resets the session.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal, overload
 
 from samyama._client.aio_results import AsyncResult, Worker
 from samyama._client.aio_session import AsyncSession, AsyncTransaction, call_with_retries
@@ -25,7 +23,6 @@ from samyama._engine.procedures.user_code import UserCode
 
 __all__ = ["AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"]
 
-T = TypeVar("T")
 
 #: The maximum number of concurrent calls, which exceeds the engine's default admission limit.
 _CALLS_MAX = 2_048
@@ -261,7 +258,7 @@ class AsyncDatabase:
         return await self.session().run(query, parameters, **named)
 
     @overload
-    async def execute_query(
+    async def execute_query[T](
         self,
         query_: str,
         parameters_: Mapping[str, Any] | None = None,

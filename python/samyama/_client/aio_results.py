@@ -1,12 +1,10 @@
 """Results for ``asyncio``, and the worker that runs blocking calls on a thread."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from samyama._client.eager_result import EagerResult
 from samyama._client.record import Record
@@ -21,10 +19,8 @@ if TYPE_CHECKING:
 
 __all__ = ["AsyncResult", "Worker"]
 
-T = TypeVar("T")
 
-
-async def _wait_shielded(future: asyncio.Future[T]) -> None:
+async def _wait_shielded[T](future: asyncio.Future[T]) -> None:
     """Shield a session's reset from a second cancellation, which could otherwise allow a partial commit."""
     while not future.done():
         with suppress(asyncio.CancelledError):
@@ -45,7 +41,7 @@ class Worker:
         #: A waiting call was cancelled, so the next call must end the transaction first.
         self._is_reset_due = False
 
-    async def do(self, work: Callable[[], T]) -> T:
+    async def do[T](self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
         await self._acquire()
         try:
@@ -56,7 +52,7 @@ class Worker:
         finally:
             self._lock.release()
 
-    async def _run(self, work: Callable[[], T]) -> T:
+    async def _run[T](self, work: Callable[[], T]) -> T:
         loop = asyncio.get_running_loop()
         future = loop.run_in_executor(self._threads(), work)
         try:
@@ -298,7 +294,7 @@ class AsyncResult:
         """
         return await self._take(self._result.to_networkx)
 
-    async def _take(self, read: Callable[[], T]) -> T:
+    async def _take[T](self, read: Callable[[], T]) -> T:
         """Run a call that consumes rows. Cancellation loses them, so it also invalidates the result."""
         try:
             return await self._worker.do(read)

@@ -1,11 +1,9 @@
 """Sessions and transactions for asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from types import TracebackType
-from typing import Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate
 
 from samyama._client.aio_results import AsyncResult, Worker
 from samyama._client.retry import DEFAULT_RETRY, Backoff
@@ -13,9 +11,6 @@ from samyama._client.session import Query, Session, Transaction
 from samyama.errors import TransientError
 
 __all__ = ["AsyncSession", "AsyncTransaction", "call_with_retries"]
-
-P = ParamSpec("P")
-T = TypeVar("T")
 
 
 class AsyncSession:
@@ -95,7 +90,7 @@ class AsyncSession:
         )
         return AsyncTransaction(self._worker, transaction)
 
-    async def execute_read(
+    async def execute_read[**P, T](
         self,
         work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
         *args: P.args,
@@ -118,7 +113,7 @@ class AsyncSession:
         """
         return await self._run_managed(True, work, *args, **kwargs)
 
-    async def execute_write(
+    async def execute_write[**P, T](
         self,
         work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
         *args: P.args,
@@ -141,7 +136,7 @@ class AsyncSession:
         """
         return await self._run_managed(False, work, *args, **kwargs)
 
-    async def _run_managed(
+    async def _run_managed[**P, T](
         self,
         read_only: bool,
         work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
@@ -240,7 +235,7 @@ class AsyncTransaction:
         await self._worker.do(self._transaction.close)
 
 
-async def call_with_retries(work: Callable[[], Awaitable[T]]) -> T:
+async def call_with_retries[T](work: Callable[[], Awaitable[T]]) -> T:
     """The asynchronous equivalent of ``RetryPolicy.call``."""
     backoff = Backoff(DEFAULT_RETRY)
     while True:

@@ -1,11 +1,9 @@
 """The query interface that embedded databases and clients share. Names follow Neo4j's driver."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any, Literal, Self, TypeVar, overload
+from typing import Any, Literal, Self, overload
 
 from samyama._client.eager_result import EagerResult
 from samyama._client.parameters import merge_parameters
@@ -16,8 +14,6 @@ from samyama._client.session_state import Backend
 from samyama._core import KEY_RETENTION_S
 
 __all__ = ["BaseDatabase"]
-
-T = TypeVar("T")
 
 
 class BaseDatabase(ABC):
@@ -116,7 +112,7 @@ class BaseDatabase(ABC):
         return self.session().run(query, parameters, **named)
 
     @overload
-    def execute_query(
+    def execute_query[T](
         self,
         query_: str | Query,
         parameters_: Mapping[str, Any] | None = None,

@@ -1,11 +1,9 @@
 """Runs a session's statements over pooled connections, and classifies connection failures."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar
+from typing import Any
 
 from samyama import _core
 from samyama._base import codes
@@ -25,8 +23,6 @@ from samyama.errors import (
 )
 
 __all__ = ["BoltBackend"]
-
-T = TypeVar("T")
 
 
 class _HostedElsewhere(Exception):
@@ -137,7 +133,7 @@ class BoltBackend:
         self._closed = True
         self.reset()
 
-    def _start(self, options: dict[str, Any], request: Callable[[_core.Client], T]) -> T:
+    def _start[T](self, options: dict[str, Any], request: Callable[[_core.Client], T]) -> T:
         """Send BEGIN or RUN. Both are safe to resend, because a statement executes at its first PULL."""
         if self._closed:
             raise RuntimeError("the session is closed")
@@ -155,7 +151,7 @@ class BoltBackend:
                 if connection.idle_since is None:
                     raise
 
-    def _send(self, request: Callable[[_core.Client], T], *, commits: bool = False) -> T:
+    def _send[T](self, request: Callable[[_core.Client], T], *, commits: bool = False) -> T:
         self._pool.require_open()
         connection = self._connection
         assert connection is not None, "a transaction or a result is open"

@@ -1,7 +1,5 @@
 """Tracks how much of each database a client has seen, for causal consistency."""
 
-from __future__ import annotations
-
 import threading
 
 __all__ = ["Bookmarks"]

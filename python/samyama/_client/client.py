@@ -1,7 +1,5 @@
 """The client for a server or a cluster."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from samyama import _core

@@ -1,14 +1,12 @@
 """A Bolt connection, and the detection of servers that stop responding without closing it."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket
 import threading
 import time
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 from weakref import ref
 
 from samyama import _core
@@ -17,7 +15,6 @@ from samyama._client.retry import Poll
 
 __all__ = ["NETWORK_ERRORS", "Connection", "watch"]
 
-T = TypeVar("T")
 
 #: The connection is closed when it raises one of these.
 NETWORK_ERRORS = (ConnectionError, TimeoutError)
@@ -47,7 +44,7 @@ class Connection:
     def _is_inherited(self) -> bool:
         return self._pid != os.getpid()
 
-    def call(self, request: Callable[[_core.Client], T]) -> T:
+    def call[T](self, request: Callable[[_core.Client], T]) -> T:
         """Send a request and wait for its reply."""
         if self._is_inherited():
             raise ConnectionError("the connection belongs to the parent process")
@@ -130,7 +127,7 @@ def _responds(server: str, timeout_s: float) -> bool:
         with socket.create_connection(socket_address(server), timeout_s) as probe:
             probe.shutdown(socket.SHUT_WR)
             probe.recv(1)
-    except (TimeoutError, socket.gaierror):
+    except TimeoutError, socket.gaierror:
         return False
     except OSError as error:
         # A server that is shutting down refuses connections, but completes its requests.

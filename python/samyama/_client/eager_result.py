@@ -1,7 +1,5 @@
 """A result that is held in memory."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from samyama._client.record import Record

@@ -1,7 +1,5 @@
 """The credentials and CA that a client uses, for both Bolt and HTTP."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, field
 

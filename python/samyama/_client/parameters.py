@@ -1,7 +1,5 @@
 """Checks the parameters of a statement for mistakes that the engine would not notice."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

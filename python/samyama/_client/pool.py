@@ -1,7 +1,5 @@
 """A thread-safe pool of Bolt connections that routes each database to its leader."""
 
-from __future__ import annotations
-
 import os
 import threading
 import time
@@ -213,7 +211,7 @@ class Pool:
             try:
                 connection, unused = self._checkout(server, database), connection
                 self.release(unused)
-            except (OSError, TransientError):
+            except OSError, TransientError:
                 continue
             except AuthError:
                 # The password has changed since the router accepted it. Stay there, and do not send it again.

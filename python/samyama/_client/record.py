@@ -1,7 +1,5 @@
 """One row of a result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 
@@ -133,7 +131,7 @@ class Record:
         """
         try:
             return self[key]
-        except (KeyError, IndexError):
+        except KeyError, IndexError:
             return default
 
     def data(self, *keys: int | str) -> dict[str, Any]:

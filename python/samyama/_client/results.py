@@ -1,11 +1,9 @@
 """Query results, fetched in batches. Names follow Neo4j's driver."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, overload
+from typing import TYPE_CHECKING, Any, Literal, overload
 
 from samyama._base.optional import require
 from samyama._client.eager_result import EagerResult
@@ -24,7 +22,6 @@ if TYPE_CHECKING:
 
 __all__ = ["Result"]
 
-T = TypeVar("T")
 
 #: The default fetch size, as in Neo4j's driver.
 FETCH_ROWS = 1_000
@@ -389,7 +386,7 @@ class Result:
             self._require_open()
             self._fetch(None if n is None else self._fetch_rows)
 
-    def _convert_all(self, convert: Callable[[list[Record]], T]) -> T:
+    def _convert_all[T](self, convert: Callable[[list[Record]], T]) -> T:
         """Convert the remaining rows. On failure they stay buffered, so that a retry sees all of them."""
         self._buffer(None)
         converted = convert([Record(self._keys, row) for row in self._rows])

@@ -1,19 +1,15 @@
 """The retry policy: which failures are retried, how often, and for how long."""
 
-from __future__ import annotations
-
 import logging
 import random
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import TypeVar
 
 from samyama.errors import AuthError, OutcomeUnknown, TransientError
 
 __all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "Backoff", "Poll", "RetryPolicy"]
 
-T = TypeVar("T")
 
 #: The transaction metadata entry that makes a write safe to resend.
 IDEMPOTENCY_KEY = "samyama.idempotency_key"
@@ -35,7 +31,7 @@ class RetryPolicy:
         if not self.timeout_s >= 0:
             raise ValueError(f"`retry_s` must be at least 0, got {self.timeout_s}")
 
-    def call(
+    def call[T](
         self,
         work: Callable[[], T],
         *,

@@ -1,10 +1,8 @@
 """Sessions and transactions. Names follow Neo4j's driver."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from types import TracebackType
-from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
+from typing import Any, Concatenate, Literal
 
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, Result
@@ -13,8 +11,6 @@ from samyama._client.session_state import Backend, SessionState
 
 __all__ = ["AccessMode", "Query", "Session", "Transaction", "access_mode_of"]
 
-P = ParamSpec("P")
-T = TypeVar("T")
 
 AccessMode = Literal["READ", "WRITE"]
 
@@ -135,7 +131,7 @@ class Session:
         self._session_state.begin(self._options(metadata, timeout))
         return Transaction(self._session_state)
 
-    def execute_read(
+    def execute_read[**P, T](
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
     ) -> T:
         """Run ``work`` in a read-only transaction.
@@ -160,7 +156,7 @@ class Session:
         """
         return self._run_managed(True, work, *args, **kwargs)
 
-    def execute_write(
+    def execute_write[**P, T](
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
     ) -> T:
         """Run ``work`` in a transaction and commit it, retrying on transient errors.
@@ -188,7 +184,7 @@ class Session:
         """
         return self._run_managed(False, work, *args, **kwargs)
 
-    def _run_managed(
+    def _run_managed[**P, T](
         self,
         read_only: bool,
         work: Callable[Concatenate[Transaction, P], T],

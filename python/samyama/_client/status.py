@@ -1,7 +1,5 @@
 """The responses of a node's ``/status`` and ``/fingerprints`` endpoints."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

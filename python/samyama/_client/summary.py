@@ -1,7 +1,5 @@
 """The summary of a statement: its counters, its warnings and its plan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

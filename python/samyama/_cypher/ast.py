@@ -5,8 +5,6 @@ the tree, and the semantic analysis completes it in place: afterwards every vari
 statement, and every ``*`` is expanded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 The engine sends it as MessagePack with each compilation (``crates/session/src/compile/catalog.rs``).
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import msgspec

@@ -1,7 +1,5 @@
 """Compiles a query to the bytes of a plan. The engine calls :func:`compile`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence, Set
 
 from samyama._cypher import plan

@@ -7,8 +7,6 @@ Empty lines separate the definitions. Each has a description in comments, a line
         2 * number
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple

@@ -10,19 +10,15 @@ The higher limit is safe. Calls from Python to Python use no space on the thread
 rejects queries that nest deeper than ``DEPTH_MAX``.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock
-from typing import TypeVar
 
 from samyama._cypher.errors import NESTED_TOO_DEEP, CypherError
 
 __all__ = ["with_deep_recursion"]
 
-T = TypeVar("T")
 
 #: Enough frames for any query that the parser accepts.
 FRAMES_MAX = 30_000
@@ -35,7 +31,7 @@ _users = 0
 _original_limit = 0
 
 
-def with_deep_recursion(text: str, work: Callable[[], T]) -> T:
+def with_deep_recursion[T](text: str, work: Callable[[], T]) -> T:
     """Runs ``work``. If it exceeds Python's default recursion limit, runs it again with a higher one.
 
     Raises: CypherError: the query ``text`` also exceeds the higher limit, which includes the caller's frames.

@@ -7,8 +7,6 @@ Every kind of error is one :class:`Problem` in the table below. Code that finds 
 problem and writes only the message.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterable
 from itertools import takewhile
@@ -153,7 +151,7 @@ class CypherError(Exception):
         if may_set_password(text):
             before, quote, rest = self.summary.partition("'")
             # The longest prefix of the rest that occurs in the statement and is followed by a quote.
-            common = sum(takewhile(bool, map(eq, rest, text[offset:])))
+            common = sum(takewhile(bool, map(eq, rest, text[offset:], strict=False)))
             length = rest.rfind("'", 0, common + 1)
             return f"{before}{quote}{'***' + rest[length:] if length > 0 else rest} {location}"
         source = text[offset - self.column + 1 :].partition("\n")[0]

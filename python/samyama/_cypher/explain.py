@@ -1,7 +1,5 @@
 """Renders a plan as a tree of operators, each with a short description."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import Any

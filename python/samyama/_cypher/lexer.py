@@ -9,8 +9,6 @@ they are operator tokens here, whose value in ``uppers`` is the plain character.
 rejects them.
 """
 
-from __future__ import annotations
-
 import re
 
 from samyama._cypher import errors as e

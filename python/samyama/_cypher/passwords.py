@@ -3,8 +3,6 @@
 ``console/src/query/history.ts`` has the same patterns. ``console/tests/secrets.json`` tests both.
 """
 
-from __future__ import annotations
-
 import re
 
 __all__ = ["may_set_password"]

@@ -20,8 +20,6 @@ starts a plan, so a plan stays valid when new names are created. A literal that 
 This module evaluates nothing: all arithmetic and comparison of Cypher values happens in Rust.
 """
 
-from __future__ import annotations
-
 from typing import Literal as Lit
 
 import msgspec

@@ -5,8 +5,6 @@ contain others: ``write`` contains ``create_element``. The hierarchy is defined 
 ``crates/graph/src/security/actions.rs``, because the engine checks privileges.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Suggested replacements for unsupported Neo4j and APOC functions and procedures."""
 
-from __future__ import annotations
-
 from fnmatch import fnmatchcase
 
 __all__ = ["replacement_hint"]

@@ -6,8 +6,6 @@ by a Cypher statement and ends with it.
 A semicolon inside a string, a quoted name or a comment does not end a statement. This module does no other parsing.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

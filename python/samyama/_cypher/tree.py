@@ -1,7 +1,5 @@
 """Walks, compares and rewrites syntax trees."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import fields
 from functools import cache

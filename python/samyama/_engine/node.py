@@ -1,7 +1,5 @@
 """Starts the node of a server or of an embedded database."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

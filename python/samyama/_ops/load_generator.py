@@ -1,7 +1,5 @@
 """Runs a load against servers with the engine's own generator. Neo4j's driver is too slow to show a server's limits."""
 
-from __future__ import annotations
-
 import msgspec
 
 from samyama import _core

@@ -1,11 +1,9 @@
 """Loads a graph with Cypher, where a seed cannot be used: into Neo4j, an existing database or a script."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import Any, TypeVar
+from typing import Any
 
 from samyama import _core
 from samyama._base import codes
@@ -24,7 +22,6 @@ from samyama.errors import ClientError, OutcomeUnknown, Rejected, SamyamaError, 
 
 __all__ = ["BatchSink", "CypherSink", "NotEmpty", "ScriptSink", "TransactionSink", "require_empty"]
 
-T = TypeVar("T")
 
 SCRIPT_ROWS_MAX = 500
 #: A script tags its nodes with this label and key, so that relationships can find them.
@@ -134,7 +131,7 @@ class _SessionSink(CypherSink):
         self._ids: dict[int, int] = {}
 
     @abstractmethod
-    def _transact(self, work: Callable[[Transaction], T]) -> T: ...
+    def _transact[T](self, work: Callable[[Transaction], T]) -> T: ...
 
     def _check_database(self, runner: Session | Transaction) -> None:
         """Each transaction resolves the database by name, which an administrator can reassign."""
@@ -202,7 +199,7 @@ class TransactionSink(_SessionSink):
                     "interrupted; the whole backup may have been restored"
                 ) from None
 
-    def _transact(self, work: Callable[[Transaction], T]) -> T:
+    def _transact[T](self, work: Callable[[Transaction], T]) -> T:
         return work(self._transaction)
 
 
@@ -224,7 +221,7 @@ class BatchSink(_SessionSink):
                 raise Unfinished(f"{str(error) or 'interrupted'}\n{advice}") from None
             raise
 
-    def _transact(self, work: Callable[[Transaction], T]) -> T:
+    def _transact[T](self, work: Callable[[Transaction], T]) -> T:
         def checked(transaction: Transaction) -> T:
             self._check_database(transaction)
             return work(transaction)

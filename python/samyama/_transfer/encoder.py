@@ -1,12 +1,10 @@
 """Encodes a graph as a seed, the first snapshot of a new database. Does not require pyarrow."""
 
-from __future__ import annotations
-
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
-from typing import IO, Any, TypeVar
+from typing import IO, Any
 
 from samyama import _core
 from samyama._base.escaping import quoted_name
@@ -15,7 +13,6 @@ from samyama._transfer.errors import BadInput
 
 __all__ = ["Batch", "Buffers", "EncodedSeed", "InconsistentIds", "Row", "SeedEncoder", "grouped"]
 
-K = TypeVar("K")
 #: A node is ``(id, labels, properties)``, and a relationship ``(id, type, properties, start id, end id)``.
 Row = tuple[Any, ...]
 
@@ -151,7 +148,7 @@ def _integers(numbers: Iterable[int]) -> Buffers:
     return Buffers("id", "integer", data=array("q", numbers).tobytes())
 
 
-def grouped(rows: Iterable[Row], key: Callable[[Row], K]) -> dict[K, list[Row]]:
+def grouped[K](rows: Iterable[Row], key: Callable[[Row], K]) -> dict[K, list[Row]]:
     """Group rows by a key, in order of first occurrence."""
     groups: defaultdict[K, list[Row]] = defaultdict(list)
     for row in rows:

@@ -1,10 +1,8 @@
 """The graph scanner: reads a whole database in one read transaction."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from samyama._client.results import Result
 from samyama._client.session import Transaction
@@ -18,7 +16,6 @@ if TYPE_CHECKING:
 
 __all__ = ["COUNT_NODES", "GraphSource", "LATEST_TRANSACTION"]
 
-T = TypeVar("T")
 
 COUNT_NODES = "MATCH (n) RETURN count(n)"
 LATEST_TRANSACTION = "CALL samyama.history.range() YIELD latest"
@@ -107,7 +104,7 @@ class GraphSource(RowSource):
             count = max(1, min(rows_per_batch, 2 * len(rows), self.batch_rows_max))
             yield rows
 
-    def _checked(self, batches: Iterable[T]) -> Iterator[T]:
+    def _checked[T](self, batches: Iterable[T]) -> Iterator[T]:
         for batch in batches:
             self._check()
             yield batch

@@ -1,7 +1,5 @@
 """The interfaces between sources and sinks."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from typing import IO, Protocol

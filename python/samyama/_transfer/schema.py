@@ -1,7 +1,5 @@
 """Indexes and constraints, as the statements that create them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 

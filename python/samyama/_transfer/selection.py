@@ -1,7 +1,5 @@
 """Builds the queries that scan nodes, relationships or query results, and splits them into id ranges."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NamedTuple

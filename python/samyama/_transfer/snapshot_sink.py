@@ -3,8 +3,6 @@
 The graph and its schema are complete before the database appears, so there is never anything to roll back.
 """
 
-from __future__ import annotations
-
 import uuid
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence

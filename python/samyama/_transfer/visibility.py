@@ -1,7 +1,5 @@
 """Checks that a user can read a whole database. Hidden data raises no error: queries simply omit it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

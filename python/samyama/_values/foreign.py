@@ -3,8 +3,6 @@
 No library is imported: a value can only come from one that is already loaded.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import sys
 from collections.abc import Callable

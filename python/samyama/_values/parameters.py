@@ -1,7 +1,5 @@
 """The engine's entry point for a parameter whose type is not built into Python."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama import types

@@ -1,7 +1,5 @@
 """Encodes a table or DataFrame parameter as an Arrow stream, without changing or dropping values."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sized
 from datetime import date, datetime, time, timedelta

@@ -1,7 +1,5 @@
 """One row of the change feed."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 __all__ = ["Change"]

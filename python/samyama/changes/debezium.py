@@ -1,7 +1,5 @@
 """Formats a change as a Debezium JSON envelope, without schemas."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

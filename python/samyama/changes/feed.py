@@ -1,7 +1,5 @@
 """The iterator over the changes of a database."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

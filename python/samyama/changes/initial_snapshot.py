@@ -3,8 +3,6 @@
 It is read with ``samyama.as_of``, so it can resume on any member that still retains that transaction.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import chain

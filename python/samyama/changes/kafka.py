@@ -4,8 +4,6 @@ Each batch is one Kafka transaction, together with its position in the compacted
 with ``isolation.level=read_committed`` gets each change exactly once, and a second writer fences the first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any

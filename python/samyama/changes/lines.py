@@ -1,7 +1,5 @@
 """Prints each change as a line of JSON."""
 
-from __future__ import annotations
-
 import os
 import stat
 from pathlib import Path

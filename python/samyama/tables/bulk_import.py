@@ -1,7 +1,5 @@
 """Creates an embedded database from DataFrames, with the importer of ``samyama import``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Translates column predicates to Cypher, with the semantics of Spark SQL."""
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 from typing import Any, NamedTuple

@@ -1,14 +1,12 @@
 """Reads a label, a type or a partitioned query, all at one transaction, from any member."""
 
-from __future__ import annotations
-
 import copy
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import pyarrow as pa
 
@@ -28,7 +26,6 @@ from samyama.tables.statements import check_statement
 
 __all__ = ["Partition", "TableReader"]
 
-T = TypeVar("T")
 
 _BOUNDS = {"first_id", "end_id"}
 _DATABASE_ID = "CALL db.info() YIELD id"
@@ -203,13 +200,11 @@ class TableReader:
                 latest = transaction.run(LATEST_TRANSACTION).value()[0]
                 return members, transaction.run(_DATABASE_ID).value()[0], scope, latest
 
-    def _run_step(self, step: Callable[[Transaction], T]) -> T:
+    def _run_step[T](self, step: Callable[[Transaction], T]) -> T:
         [result] = self._results([step], 0)
         return result
 
-    def _results(
-        self, steps: Sequence[Callable[[Transaction], T]], member: int
-    ) -> Generator[T, None, None]:
+    def _results[T](self, steps: Sequence[Callable[[Transaction], T]], member: int) -> Generator[T]:
         """Yield the result of each step once. A step is complete before it is yielded, so it can be repeated.
 
         The steps share a transaction while that lasts, because a member rebuilds the historical view for each.

@@ -1,7 +1,5 @@
 """Connection settings that can be sent to other processes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from samyama._client.address import Address

@@ -1,7 +1,5 @@
 """The data source ``samyama`` for Spark 4. ``docs/howto/spark.md`` lists its options."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Validates the statements passed to a reader or a writer."""
 
-from __future__ import annotations
-
 from samyama._cypher import CypherError, ast
 from samyama._cypher.parser import parse
 from samyama._cypher.tree import walk

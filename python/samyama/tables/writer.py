@@ -11,13 +11,11 @@ The database evicts its oldest keys first, so the job starts by storing a random
 that result is returned, none of the job's keys has been evicted. It is checked before and after every batch.
 """
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
 from dataclasses import replace
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import pyarrow as pa
 
@@ -31,7 +29,6 @@ from samyama.tables.statements import check_statement
 
 __all__ = ["TableWriter"]
 
-T = TypeVar("T")
 
 BATCH_ROWS = 5_000
 #: A read would not record its key, so this is a write that changes nothing.
@@ -184,7 +181,7 @@ class _Connection(ExitStack):
     def members(self) -> tuple[str, ...]:
         return self._with_retries(self._server._members)
 
-    def _with_retries(self, work: Callable[[Session], T]) -> T:
+    def _with_retries[T](self, work: Callable[[Session], T]) -> T:
         with self._client.session(database=self._server.database) as session:
             # The sentinel detects evicted keys.
             return self._client._retry.call(lambda: work(session), idempotent_for_s=float("inf"))

@@ -4,8 +4,6 @@ Many bugs leave results correct and show only here, such as a spinning thread or
 machine speed: a slow node just takes longer to become idle.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from pathlib import Path

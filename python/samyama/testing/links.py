@@ -16,18 +16,15 @@ Every effect of a fault is counted (:class:`LinkCounts`), because a run in which
 nothing. Bandwidth limits are not supported, and neither is reordering, which TCP hides anyway.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import threading
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
-from typing import Any, TypeVar
+from typing import Any
 
 __all__ = ["Links", "LinkCounts"]
 
-T = TypeVar("T")
 CHUNK_BYTES = 64 * 1024
 
 
@@ -121,7 +118,7 @@ class _Proxy:
         self.tasks.add(task)
         try:
             await self._forward(reader, writer)
-        except (OSError, asyncio.CancelledError):
+        except OSError, asyncio.CancelledError:
             pass
         finally:
             self.tasks.discard(task)
@@ -237,7 +234,7 @@ class Links:
         for proxy in self._proxies.values():
             await proxy.start()
 
-    def _run(self, work: Coroutine[Any, Any, T]) -> T:
+    def _run[T](self, work: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(120)
 
     def dial_addresses(self, source: int) -> dict[int, str]:

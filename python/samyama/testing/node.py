@@ -1,7 +1,5 @@
 """Runs one node of a test cluster: a ``samyama server`` process with its own directory."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess
@@ -9,7 +7,6 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._base.directory import is_data_directory
@@ -21,7 +18,6 @@ from samyama.testing.reaper import Reaper
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
 
-T = TypeVar("T")
 
 #: The exit codes of a node that was stopped, failed to start, or lost its disk. Any other code means a crash.
 _EXPECTED_EXIT_CODES = {Exit.OK, Exit.USAGE, Exit.REJECTED, Exit.DISK_FAILED} | {
@@ -37,7 +33,7 @@ class StartFailed(RuntimeError):
     """The process exited before it was ready. The message contains the end of its log."""
 
 
-def wait_until(
+def wait_until[T](
     what: str, condition: Callable[[], T | None], timeout_s: float = 30.0, interval_s: float = 0.02
 ) -> T:
     """Call ``condition`` until its result is true.

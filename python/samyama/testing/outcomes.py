@@ -5,8 +5,6 @@ Bolt's rule: after a ``TransientError`` or a ``ClientError`` nothing was committ
 and after a connection was lost while a response was pending, the outcome is unknown.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from samyama._base import codes

@@ -6,8 +6,6 @@ lock keeps other test processes away from a block until this process closes it o
 lock files (``crates/raft/tests/support/ports.rs``).
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import random

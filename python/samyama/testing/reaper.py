@@ -5,8 +5,6 @@ When the other end of the pipe closes, it kills the processes that are still on 
 that ends its nodes itself removes them from the list first.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

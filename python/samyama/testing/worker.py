@@ -19,8 +19,6 @@ The child, in its own module::
 If the parent dies, its pipe closes, and the child ends.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

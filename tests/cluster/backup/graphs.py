@@ -1,7 +1,5 @@
 """A graph with every feature, and a canonical form for comparing copies of it."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

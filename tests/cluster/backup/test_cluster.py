@@ -1,7 +1,5 @@
 """Cluster backup and restore, with real nodes and authentication."""
 
-from __future__ import annotations
-
 import shutil
 import stat
 import subprocess

@@ -1,7 +1,5 @@
 """Logical backups and ``samyama dump``, from and to directories and servers."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import threading

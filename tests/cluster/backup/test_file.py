@@ -1,7 +1,5 @@
 """The backup file format: values round-trip, and corruption is detected."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Every source and sink preserves every value type, and a failed transfer leaves nothing behind."""
 
-from __future__ import annotations
-
 import gzip
 import uuid
 from collections.abc import Iterator

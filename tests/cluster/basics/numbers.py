@@ -1,7 +1,5 @@
 """Tracks the numbers that tests write to a cluster, and checks that none is lost."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 

@@ -6,8 +6,6 @@ injects each on one node and on three, and prints the outcomes and recovery time
 immediately. ``make verify`` runs most of them (``test_panics.py``).
 """
 
-from __future__ import annotations
-
 import http.client
 import re
 import sys
@@ -50,7 +48,7 @@ class PanicCluster(Numbers):
             if not is_unchanged(failure):
                 self.unknown.add(number)
             return failure.code
-        except (ConnectionLost, OSError):
+        except ConnectionLost, OSError:
             self.unknown.add(number)
             return "a closed connection"
         self.acknowledged.add(number)
@@ -62,7 +60,7 @@ class PanicCluster(Numbers):
                 connection.run(query, mode=mode)
         except BoltFailure as failure:
             return failure.code
-        except (ConnectionLost, OSError):
+        except ConnectionLost, OSError:
             return "a closed connection"
         return SUCCEEDED
 

@@ -1,7 +1,5 @@
 """Cluster lifecycle: bootstrap, leader loss, recovery, and rejecting writes without a quorum."""
 
-from __future__ import annotations
-
 import pytest
 
 from samyama.testing import Cluster

@@ -3,8 +3,6 @@
 Three real processes, the official driver, ``kill -9``.
 """
 
-from __future__ import annotations
-
 import secrets
 import threading
 import time

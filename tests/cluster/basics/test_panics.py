@@ -1,7 +1,5 @@
 """Writes continue after any panic: either the statement fails, or the node exits and another one leads."""
 
-from __future__ import annotations
-
 import os
 import resource
 import signal

@@ -1,7 +1,5 @@
 """PROFILE of a replicated write shows when each node persisted it, through both leader and follower."""
 
-from __future__ import annotations
-
 import pytest
 
 from samyama.testing import Cluster

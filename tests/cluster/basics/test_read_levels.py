@@ -1,7 +1,5 @@
 """Bounded-staleness reads and leader lease reads."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The same tests on 1, 3, 5 and 7 nodes: write anywhere, read everywhere, lose a minority, and recover."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Every member builds its own approximate vector index, and searches respect privileges."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

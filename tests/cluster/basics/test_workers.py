@@ -1,7 +1,5 @@
 """A failure in user-defined Python code affects only its own statement."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import time

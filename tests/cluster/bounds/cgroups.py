@@ -1,7 +1,5 @@
 """Runs processes in a memory-limited cgroup, as in a container."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Statements and probes for the tests of the memory ledger."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path

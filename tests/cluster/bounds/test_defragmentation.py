@@ -1,7 +1,5 @@
 """Memory returns after drops and scattered deletions, while the database keeps serving."""
 
-from __future__ import annotations
-
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial

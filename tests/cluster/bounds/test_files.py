@@ -1,7 +1,5 @@
 """Clients cannot use up the files and sockets that the log needs."""
 
-from __future__ import annotations
-
 import resource
 import socket
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Idempotency keys use bounded memory and are still retained for the guaranteed period."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A node in a small container rejects work that does not fit, instead of being OOM-killed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, suppress

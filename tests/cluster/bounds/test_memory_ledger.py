@@ -1,7 +1,5 @@
 """A node reports where its memory is, and keeps a database closed that does not fit."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack, suppress
 from functools import partial

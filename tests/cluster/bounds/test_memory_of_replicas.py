@@ -1,7 +1,5 @@
 """A node stays within its memory limit when other nodes lead its databases."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

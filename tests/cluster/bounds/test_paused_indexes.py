@@ -1,7 +1,5 @@
 """An index that does not fit in memory is paused, and never takes the memory of data."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

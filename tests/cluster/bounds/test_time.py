@@ -1,7 +1,5 @@
 """Clients cannot exceed the configured time limits."""
 
-from __future__ import annotations
-
 import pytest
 
 import samyama

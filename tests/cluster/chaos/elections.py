@@ -6,8 +6,6 @@ The leader is paused, so its connections stay open and only the election timeout
 ``--idle`` the database is first left unused until its timers have stopped.
 """
 
-from __future__ import annotations
-
 import statistics
 import sys
 import time

@@ -11,8 +11,6 @@ kill and before the next one; for the light clients its resolution is about a mi
 acknowledged number must exist once, no rejected number may exist, and all graphs must be equal.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

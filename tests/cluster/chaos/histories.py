@@ -9,8 +9,6 @@ on one connection are monotonic, and no rejected write is visible. A history wit
 ineffective fault is invalid. A history with a violation is saved to ``target/chaos``.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

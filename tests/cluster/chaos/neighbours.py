@@ -6,8 +6,6 @@ Light clients send small writes throughout. Neither disturbance may cause an ele
 before and during each; nodes compete for CPU if the machine has fewer cores than nodes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import threading

@@ -8,8 +8,6 @@ acknowledge any write sent during the partition before it heals, each acknowledg
 graphs must be equal.
 """
 
-from __future__ import annotations
-
 import itertools
 import statistics
 import time

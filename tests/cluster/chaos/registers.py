@@ -10,8 +10,6 @@ between nodes or use the official driver. Each client is sequential. The seed de
 timing.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import random

@@ -1,7 +1,5 @@
 """A short failover campaign: three kills and a graceful stop. ``make long NAME=failover`` runs fifty."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.chaos.failover import campaign
 

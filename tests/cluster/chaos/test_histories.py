@@ -1,7 +1,5 @@
 """Checks short histories under faults. ``make long NAME=chaos`` runs more."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.chaos.histories import run_history, settings_for
 

@@ -1,7 +1,5 @@
 """The history checker detects each kind of violation injected into a valid history."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -2,8 +2,6 @@
 is still correct after the partition heals, whichever node then leads.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator
@@ -62,7 +60,7 @@ def count(cluster: Cluster, client: str) -> int:
             with BoltConnection(cluster.leader().bolt, timeout_s=TIMEOUT_S) as connection:
                 rows = connection.run("MATCH (w:W {who: $who}) RETURN count(w)", {"who": client})
                 return (int(rows.value),)
-        except (BoltFailure, ConnectionLost):
+        except BoltFailure, ConnectionLost:
             return None
 
     (applied,) = wait_until("a leader to respond", attempt)

@@ -1,7 +1,5 @@
 """Faults that need several databases. Each is checked separately (see :mod:`tests.cluster.chaos.histories`)."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

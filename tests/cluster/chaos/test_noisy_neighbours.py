@@ -1,7 +1,5 @@
 """A slow query on every node, and twenty clients that never read: no election, and small writes continue."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.chaos.neighbours import (
     CPU_SECONDS,

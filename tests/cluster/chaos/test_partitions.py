@@ -1,7 +1,5 @@
 """Availability and convergence under partitions, one-way links, slow links and hung processes."""
 
-from __future__ import annotations
-
 import contextlib
 import random
 import time
@@ -210,7 +208,7 @@ def increment(node: Node, value: int) -> int:
                         "MATCH (c:Counter) SET c.n = $n RETURN c.n", {"n": value + 1}
                     ).value
                 )
-        except (BoltFailure, ConnectionLost):
+        except BoltFailure, ConnectionLost:
             return None
 
     return wait_until("the majority to write", attempt)

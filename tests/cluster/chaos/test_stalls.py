@@ -1,7 +1,5 @@
 """A host that stalls all its nodes repeatedly, as an overloaded one does, causes no election."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -7,8 +7,6 @@ to the next node when it breaks. *Driver* clients use the official driver, route
 A write with an unknown outcome is not retried. The checker allows its number at most once.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 import threading

@@ -1,7 +1,5 @@
 """``samyama.connect`` behaves like ``samyama.open``, and never repeats a write that may have committed."""
 
-from __future__ import annotations
-
 import select
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Every remote command, with a wrong password, a lost leader, and a DENY halfway."""
 
-from __future__ import annotations
-
 import itertools
 import logging
 import re

@@ -1,7 +1,5 @@
 """The benchmark tooling: counts, parameters and regression detection. Performance itself is not checked."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

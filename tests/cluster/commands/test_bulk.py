@@ -1,7 +1,5 @@
 """Bulk writes have dedicated paths through the writer and the executor. ``python -m benchmarks.bulk`` measures them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

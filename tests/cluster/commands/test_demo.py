@@ -1,7 +1,5 @@
 """The demo runs with piped output and cleans up after itself."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

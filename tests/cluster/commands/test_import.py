@@ -1,7 +1,5 @@
 """``samyama import`` into a directory: file formats and error handling."""
 
-from __future__ import annotations
-
 import csv
 import gzip
 import io

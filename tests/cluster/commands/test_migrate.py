@@ -1,7 +1,5 @@
 """The parts of ``samyama migrate`` that need no server."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from io import BytesIO

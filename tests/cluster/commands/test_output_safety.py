@@ -1,7 +1,5 @@
 """Command output is safe: files are private, passwords are hidden, and names are escaped."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The system's Chromium, driven by playwright, with the console of a node in it."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 ``python -m tests.cluster.console.screenshots`` is what ``make screenshots`` runs.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """The console in a real browser, on a real cluster of three processes."""
 
-from __future__ import annotations
-
 import csv
 import json
 import re

@@ -3,8 +3,6 @@
 The variable NEODASH names the folder of a release of NeoDash 2.4, with its ``index.html`` and ``bundle.js``.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import threading

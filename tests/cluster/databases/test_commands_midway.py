@@ -1,7 +1,5 @@
 """Clients get the correct commit outcome when an administration command interrupts their work."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable, Iterator

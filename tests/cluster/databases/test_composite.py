@@ -1,7 +1,5 @@
 """Composite databases on real clusters, with Neo4j's own driver."""
 
-from __future__ import annotations
-
 import os
 import threading
 from pathlib import Path

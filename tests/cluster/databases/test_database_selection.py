@@ -1,7 +1,5 @@
 """The choice of a statement's database: by the session, by USE, by an alias, and after other statements."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """Several databases in one cluster: each has its own leader, log and graph, and tolerates the same failures."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from contextlib import suppress

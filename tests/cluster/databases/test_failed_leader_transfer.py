@@ -1,7 +1,5 @@
 """A leadership transfer cannot be cancelled, so the group must not become idle during one."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """``samyama import`` with real nodes: every member gets the graph, and none ever starts without it."""
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Iterator

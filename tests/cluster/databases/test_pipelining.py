@@ -1,7 +1,5 @@
 """A pipelined write goes through the same admission checks as any other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The lifecycle of database replicas, and what the tools report about them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

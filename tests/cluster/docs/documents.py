@@ -18,8 +18,6 @@ three). ``<!-- run by: PATH -->`` leaves a page to that test, which provides mor
 ``<!-- not run: REASON -->`` before a block skips it.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs every code block in the user documentation and checks its output."""
 
-from __future__ import annotations
-
 import doctest
 import json
 import os

@@ -3,8 +3,6 @@
 An example may use ``db``, an empty database, and ``cluster``, three nodes that all examples share.
 """
 
-from __future__ import annotations
-
 import doctest
 import importlib
 import pkgutil

@@ -1,7 +1,5 @@
 """Shared helpers for the driver scripts. Imports nothing but the standard library."""
 
-from __future__ import annotations
-
 import json
 import time
 import traceback

@@ -4,8 +4,6 @@ NetworkX gives the expected values where it defines them as GDS does. The others
 without the client; ``make long NAME=against-gds`` checks these.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable

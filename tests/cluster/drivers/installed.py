@@ -1,7 +1,5 @@
 """The official drivers and Neo4j's shell in pinned versions, fetched once into ``target/drivers``."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -7,8 +7,6 @@ the host by IP address, and not as ``localhost``.
 The expected errors match Neo4j 5.26.
 """
 
-from __future__ import annotations
-
 import sys
 import uuid
 from collections.abc import Callable

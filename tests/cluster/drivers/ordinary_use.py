@@ -5,8 +5,6 @@ single node and against a cluster, with whichever version of the driver is on th
 JSON.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import sys

@@ -4,8 +4,6 @@
 that cannot be fetched is skipped, and the report says why.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os
@@ -13,7 +11,6 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 from tests.cluster.drivers.installed import (
@@ -35,7 +32,6 @@ __all__ = ["DRIVERS", "HERE", "fetch_or_skip", "in_browser", "check_output", "ru
 HERE = Path(__file__).resolve().parent
 #: Runs a script with these arguments.
 Command = Callable[..., "subprocess.CompletedProcess[str]"]
-T = TypeVar("T")
 
 
 def python(version: str, script: str) -> Command:
@@ -85,7 +81,7 @@ DRIVERS: dict[str, Callable[[str], Command]] = {
 }
 
 
-def fetch_or_skip(fetch: Callable[..., T], *arguments: str) -> T:
+def fetch_or_skip[T](fetch: Callable[..., T], *arguments: str) -> T:
     """Return the result of ``fetch``, or skip the test if it fails."""
     CACHE.mkdir(parents=True, exist_ok=True)
     try:

@@ -1,7 +1,5 @@
 """A cluster with authentication and optional TLS."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import trustme

@@ -1,7 +1,5 @@
 """A routing driver keeps using the address through which it reached a single node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

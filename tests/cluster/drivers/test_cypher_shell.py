@@ -1,7 +1,5 @@
 """Neo4j's own shell, unchanged, with users, passwords and TLS. Runs in ``make long NAME=drivers``."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

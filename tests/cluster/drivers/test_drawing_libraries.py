@@ -1,7 +1,5 @@
 """Unmodified graph visualization libraries. The driver itself is in ``test_ordinary_use.py``."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

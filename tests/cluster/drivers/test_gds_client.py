@@ -1,7 +1,5 @@
 """Neo4j's client ``graphdatascience``, unchanged, against one node and three: ``make long NAME=drivers``."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """Users, passwords and TLS with the official drivers, unchanged: every check of ``logins``."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

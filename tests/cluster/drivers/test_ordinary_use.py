@@ -3,8 +3,6 @@
 Java, Go and the single node run in ``make long NAME=drivers``.
 """
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.drivers.scripts import DRIVERS, check_output, fetch_or_skip
 

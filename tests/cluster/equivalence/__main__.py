@@ -1,7 +1,5 @@
 """`make long NAME=execution-paths`: every feature page and generated scripts, along the paths of `access.py`."""
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys

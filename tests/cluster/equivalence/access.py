@@ -1,7 +1,5 @@
 """The paths by which a client can get a statement to a database, and how a script is sent along each."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

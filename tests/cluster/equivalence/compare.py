@@ -1,7 +1,5 @@
 """Runs a script in the embedded database and along paths into a cluster, and reports where they differ."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack

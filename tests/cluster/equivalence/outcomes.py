@@ -1,7 +1,5 @@
 """A common form for statement results from the embedded API and from Bolt."""
 
-from __future__ import annotations
-
 import datetime as dt
 import re
 import struct

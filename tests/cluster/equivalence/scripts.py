@@ -1,7 +1,5 @@
 """The scripts that are sent along every path: the feature pages, and generated ones."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass, field
 

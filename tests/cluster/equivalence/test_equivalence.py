@@ -1,7 +1,5 @@
 """A sample of ``make long NAME=execution-paths`` that covers each kind of path once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -3,8 +3,6 @@
 ``python -m tests.cluster.examples.communities_screenshot`` is part of ``make screenshots``.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

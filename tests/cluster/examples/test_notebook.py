@@ -1,7 +1,5 @@
 """The notebooks of the examples run in a real Jupyter kernel."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

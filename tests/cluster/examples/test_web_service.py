@@ -1,7 +1,5 @@
 """The web service of the examples runs in its own process, against three nodes."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Helpers that run the archiver and administration commands as processes."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Stops the archiver while eight databases change, and checks that the archive and the feed have no gap."""
 
-from __future__ import annotations
-
 import itertools
 import tempfile
 from collections import Counter

@@ -1,7 +1,5 @@
 """Real servers of other projects, for the long tests: SeaweedFS as S3, and Kafka."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import socket

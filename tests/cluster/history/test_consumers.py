@@ -1,7 +1,5 @@
 """Third-party consumers of the change feed: Kafka and ``@neo4j/graphql``."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

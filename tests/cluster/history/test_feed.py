@@ -1,7 +1,5 @@
 """The change feed of an embedded database: Neo4j's events, selectors and errors, and the iterator."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Iterator

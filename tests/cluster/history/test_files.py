@@ -1,7 +1,5 @@
 """The history on disk: outages of the archiver, new members, corruption and large transactions."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 import time

@@ -1,7 +1,5 @@
 """Time travel and the change feed while a member is isolated or killed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The commands of ``docs/howto/point_in_time_recovery.md``, with the load and the failures that it describes."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Time-travel reads, transaction listing and point-in-time copies in an embedded database."""
 
-from __future__ import annotations
-
 import datetime as dt
 from collections.abc import Iterator
 from pathlib import Path

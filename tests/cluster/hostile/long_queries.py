@@ -7,8 +7,6 @@ latency is printed with and without the huge queries. The clients share a proces
 scheduling delay.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ of those, ``succeeds`` (it only looks hostile), ``rejected`` (a statement error)
 ``bad argument`` (an ArgumentError).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

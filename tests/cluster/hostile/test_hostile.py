@@ -1,7 +1,5 @@
 """Every hostile query hits a limit, times out or is terminated, and the node stays responsive."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

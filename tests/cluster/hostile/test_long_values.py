@@ -1,7 +1,5 @@
 """A timeout stops a statement promptly, even if it has few operations, each on a large nested value."""
 
-from __future__ import annotations
-
 import time
 from contextlib import nullcontext
 

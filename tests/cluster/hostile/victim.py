@@ -3,8 +3,6 @@
 It is a separate process, so that the test can observe a crash: ``python -m tests.cluster.hostile.victim``.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

@@ -6,8 +6,6 @@ The ids of the old database begin just below 2^32. Its content is written in sma
 entities, which have the same label, type and index.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

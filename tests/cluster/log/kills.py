@@ -8,8 +8,6 @@ writers stopped, three views of the graph are compared: the clients' outcomes, t
 replay by ``samyama._ops.inspect``.
 """
 
-from __future__ import annotations
-
 import random
 import shutil
 import statistics

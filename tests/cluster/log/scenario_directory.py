@@ -5,8 +5,6 @@
 The file is checked in because its ids are random, and to prove that data from an earlier version stays readable.
 """
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

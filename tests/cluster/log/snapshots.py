@@ -8,8 +8,6 @@ At the end, all writes are counted in the graph, and ``samyama._ops.inspect`` re
 recomputes its fingerprint.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """What other users and programs can do to the files of a data directory."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """On a disk failure, a node logs the error and exits, acknowledging no further writes and losing none."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -24,7 +22,7 @@ def write(connection: BoltConnection, number: int) -> bool:
     """Return whether the write was acknowledged."""
     try:
         connection.run("CREATE (:N {i: $i})", {"i": number})
-    except (BoltFailure, ConnectionLost):
+    except BoltFailure, ConnectionLost:
         return False
     return True
 

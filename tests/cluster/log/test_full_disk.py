@@ -1,7 +1,5 @@
 """With a full disk, writes are rejected with a clear error and reads continue. Writes resume when space is freed."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, suppress
 

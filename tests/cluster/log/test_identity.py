@@ -1,7 +1,5 @@
 """Node and cluster identity: a node with the wrong data directory is rejected with a clear error."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from contextlib import closing

@@ -3,8 +3,6 @@
 ``churn.py`` is the long form.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

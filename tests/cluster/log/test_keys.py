@@ -1,7 +1,5 @@
 """The offline key table evicts like the engine's (``crates/replica/src/keys/table.rs`` has the same checks)."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

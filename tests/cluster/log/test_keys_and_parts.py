@@ -1,7 +1,5 @@
 """``samyama._ops.inspect`` reads the idempotency keys and multi-part entries that real nodes write."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import Thread
 
@@ -85,7 +83,7 @@ def write_large(node: Node) -> None:
     try:
         with BoltConnection(node.bolt) as connection:
             connection.run(LARGE, {"count": 2_000, "text": TEXT})
-    except (BoltFailure, ConnectionLost, OSError):
+    except BoltFailure, ConnectionLost, OSError:
         pass  # it is killed
 
 

@@ -1,7 +1,5 @@
 """Restart after ``kill -9``: no acknowledged write is lost or duplicated, and the graph matches the disk."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.log.kills import campaign
 

@@ -1,7 +1,5 @@
 """The log in RocksDB. These tests need an engine that was built with it: ``make test-rocksdb``."""
 
-from __future__ import annotations
-
 import random
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -44,7 +42,7 @@ def test_killed_leaders_keep_every_acknowledged_write(kills: int) -> None:
                 with BoltConnection(random.choice(cluster.nodes).bolt, timeout_s=10) as connection:
                     connection.run("CREATE (:N {i: $i})", {"i": i})
                 acknowledged.append(i)
-            except (BoltFailure, ConnectionLost, OSError):
+            except BoltFailure, ConnectionLost, OSError:
                 pass
 
         stop = Event()

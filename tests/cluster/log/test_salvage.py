@@ -1,7 +1,5 @@
 """``samyama log salvage`` on corrupt multi-database directories written by a real node."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Callable, Iterator

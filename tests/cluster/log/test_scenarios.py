@@ -7,8 +7,6 @@ corrupt files: ``flip FILE OFFSET BIT``, ``clear FILE FROM TO`` (zeros), ``cut F
 output.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

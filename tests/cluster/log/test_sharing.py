@@ -1,7 +1,5 @@
 """All databases of a node share its log and heartbeat thread. None may block the others."""
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

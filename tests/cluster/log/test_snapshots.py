@@ -1,7 +1,5 @@
 """A short snapshot campaign: writes continue during a snapshot. Latency is not checked."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.log.snapshots import campaign
 

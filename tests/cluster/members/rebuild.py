@@ -8,8 +8,6 @@ a new id. The report gives the rebuild time, and write latency before and during
 snapshots throughout. At the end, every acknowledged write must exist and all graphs must be equal.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator

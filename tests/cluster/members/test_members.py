@@ -1,7 +1,5 @@
 """Membership changes on a running cluster, through ``samyama cluster``."""
 
-from __future__ import annotations
-
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

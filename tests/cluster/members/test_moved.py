@@ -1,7 +1,5 @@
 """Members restart at new addresses. They keep their ids and their data."""
 
-from __future__ import annotations
-
 import pytest
 
 from samyama.testing import Cluster, Node, wait_until

@@ -1,7 +1,5 @@
 """A short rebuild campaign: a wiped follower is replaced under write load. Latency is not checked."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.members.rebuild import rebuild
 

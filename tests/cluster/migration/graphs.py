@@ -1,7 +1,5 @@
 """A graph with the values and names that a copy most easily gets wrong. Neo4j and Samyama both accept it."""
 
-from __future__ import annotations
-
 from samyama._base.escaping import quoted_name
 from samyama._client.session import Session
 

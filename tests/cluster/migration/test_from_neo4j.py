@@ -1,7 +1,5 @@
 """Migration from and back to a real Neo4j. Needs Maven and a JDK."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """``samyama migrate`` with Samyama as the source, which behaves like Neo4j Enterprise."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path

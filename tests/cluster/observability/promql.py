@@ -7,8 +7,6 @@ holds the samples from its first to its last timestamp and is not extrapolated t
 the look-back of five minutes; ``absent`` gives no labels.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 import re

@@ -1,7 +1,5 @@
 """Every alert fires on its condition, and not on similar healthy ones."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The metrics reference matches what a node exposes, and the values are correct."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 

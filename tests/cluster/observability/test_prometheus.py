@@ -1,7 +1,5 @@
 """A real Prometheus scrapes three nodes with two databases, and evaluates the alerts and the dashboard's queries."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

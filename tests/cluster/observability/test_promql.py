@@ -1,7 +1,5 @@
 """The PromQL evaluator for the alert tests follows the Prometheus documentation."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

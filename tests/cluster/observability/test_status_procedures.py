@@ -1,7 +1,5 @@
 """The status procedures that the console's cluster page calls on every member."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

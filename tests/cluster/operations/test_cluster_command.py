@@ -1,7 +1,5 @@
 """``samyama cluster`` against real nodes: output, effects and exit codes."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading

@@ -1,7 +1,5 @@
 """The diagnosis of each cluster state that operators encounter."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """The node log is readable, has one line per change, and is rate-limited for misbehaving clients."""
 
-from __future__ import annotations
-
 import re
 import socket
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Health probes succeed while the HTTP port is under attack."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import ExitStack, suppress
 

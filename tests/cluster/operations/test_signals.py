@@ -1,7 +1,5 @@
 """On a signal, a node shuts down gracefully, exits with code 0, and logs no errors."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

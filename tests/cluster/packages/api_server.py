@@ -1,7 +1,5 @@
 """Installs and upgrades the Helm chart on a real Kubernetes API server, which runs no pods."""
 
-from __future__ import annotations
-
 import secrets
 import subprocess
 import tempfile

@@ -3,8 +3,6 @@
 Each pod becomes a process with its own address. Only host names and paths are replaced.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import random

@@ -3,8 +3,6 @@
 ``test_wheel.py`` tests the installed packages. Containers cannot be started here.
 """
 
-from __future__ import annotations
-
 import configparser
 import re
 import shutil

@@ -3,8 +3,6 @@
 ``wheels.py`` builds the wheel.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil
@@ -26,7 +24,6 @@ from samyama.testing.node import wait_until
 from samyama.testing.ports import PortBlock
 
 pytestmark = pytest.mark.cluster
-SYSTEM_PYTHON = "/usr/bin/python3"
 #: NetworkX has no types. Reading the two large libraries would take most of the check's time.
 MYPY_SETTINGS = """
 [mypy]
@@ -74,7 +71,7 @@ def programs(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def test_the_wheel_does_not_take_the_name_of_another_project(wheel: Path) -> None:
-    assert wheel.name.startswith(f"samyama_db-{samyama.__version__}-cp311-abi3-")
+    assert wheel.name.startswith(f"samyama_db-{samyama.__version__}-cp314-abi3-")
 
 
 def test_the_installed_program_prints_its_version_and_opens_a_database(
@@ -157,21 +154,22 @@ def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path
 
 
 @pytest.mark.skipif(
-    shutil.which("dpkg-deb") is None or not Path(SYSTEM_PYTHON).exists(),
-    reason="this is not a Debian system",
+    shutil.which("dpkg-deb") is None or sys.base_prefix in ("/usr", "/usr/local"),
+    reason="needs Debian and a relocatable Python",
 )
 def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: Path) -> None:
     builder = ROOT / "deploy/debian/build.py"
     options = ["--to", tmp_path, "--compression", "none"]
-    package = run(SYSTEM_PYTHON, builder, wheel, *options, cwd=tmp_path)
+    package = run(sys.executable, builder, wheel, *options, cwd=tmp_path)
     fields = run("dpkg-deb", "--field", package, "Package", "Depends", cwd=tmp_path)
     for package_name in ("samyama-rocksdb", "librocksdb"):
         assert (package_name in fields) == ("rocksdb" in _core.log_stores()), fields
     root = tmp_path / "root"
     run("dpkg-deb", "--extract", package, root, cwd=tmp_path)
     program = root / "usr/lib/samyama/bin"
-    assert "command" not in (program.parent / "pyvenv.cfg").read_text("utf-8")
-    assert {path.name for path in program.iterdir() if not path.is_symlink()} == {"samyama"}
+    assert {path.name for path in program.iterdir()} == {"python3", "samyama"}
+    prefix = run(program / "python3", "-c", "import ssl, sys; print(sys.base_prefix)", cwd=tmp_path)
+    assert Path(prefix) == program.parent
     version = run(program / "python3", program / "samyama", "--version", cwd=tmp_path)
     assert version == f"samyama, version {samyama.__version__}"
     accepted = run(

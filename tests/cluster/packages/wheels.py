@@ -4,8 +4,6 @@
 engine is optimised further. ``python -m tests.cluster.packages.wheels DIRECTORY`` makes one by hand.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Query API clients: single requests, and a drop-in replacement for a Bolt connection."""
 
-from __future__ import annotations
-
 import base64
 import http.client
 import json

@@ -3,8 +3,6 @@
 ``python -m tests.cluster.query_api.compatibility`` queries Neo4j, and writes its responses to ``neo4j_responses.txt``.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

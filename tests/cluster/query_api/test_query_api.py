@@ -1,7 +1,5 @@
 """The Query API matches Neo4j's responses, and has the same privileges, limits and durability as Bolt."""
 
-from __future__ import annotations
-
 import http.client
 import json
 from collections.abc import Iterator

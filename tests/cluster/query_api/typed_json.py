@@ -1,7 +1,5 @@
 """Reads the typed JSON of the Query API into the values that Bolt would have sent, without using product code."""
 
-from __future__ import annotations
-
 import base64
 import datetime as dt
 import re

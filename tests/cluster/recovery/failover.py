@@ -1,7 +1,5 @@
 """Measures how long writes stop for each kind of half-failed leader: ``make long NAME=stalled-leader``."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """What the recovery tests share."""
 
-from __future__ import annotations
-
 import tempfile
 from collections import defaultdict
 from collections.abc import Iterator

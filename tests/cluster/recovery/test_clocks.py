@@ -1,7 +1,5 @@
 """A wrong clock never makes point-in-time recovery silently wrong."""
 
-from __future__ import annotations
-
 import os
 import re
 import time

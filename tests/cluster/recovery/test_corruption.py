@@ -1,7 +1,5 @@
 """Corruption in memory and on disk is found, kept out of backups, and repaired."""
 
-from __future__ import annotations
-
 import random
 import re
 import shutil

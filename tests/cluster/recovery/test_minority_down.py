@@ -1,7 +1,5 @@
 """Losing one node affects only the databases that needed it, and the tools keep working."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A member that starts from an older copy of its disk is detected, and lost writes are kept."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

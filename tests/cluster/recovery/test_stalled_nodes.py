@@ -1,7 +1,5 @@
 """A node that is running but cannot serve gives up leadership, and fails its liveness checks."""
 
-from __future__ import annotations
-
 import operator
 import socket
 import time
@@ -149,7 +147,7 @@ def test_the_consensus_thread_does_not_build_the_indexes_of_a_starting_database(
 
         before_s = cpu_times_s()
         query(cluster, "START DATABASE neo4j WAIT", "system")
-        consensus_s, total_s = map(operator.sub, cpu_times_s(), before_s)
+        consensus_s, total_s = map(operator.sub, cpu_times_s(), before_s, strict=True)
         assert consensus_s < total_s / 3
 
 

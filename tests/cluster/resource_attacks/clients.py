@@ -1,7 +1,5 @@
 """Sends an attack in one output format, and discards the rows without decoding them."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import re
@@ -51,7 +49,7 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
                 )
     except BoltFailure as failure:
         tail = failure.code.encode()
-    except (ConnectionLost, OSError, http.client.HTTPException):
+    except ConnectionLost, OSError, http.client.HTTPException:
         return "disconnected"
     if tail is None:
         return "abandoned"

@@ -1,7 +1,5 @@
 """Pipelines Bolt requests without waiting for their responses, which attacks the serving threads and the decoder."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable

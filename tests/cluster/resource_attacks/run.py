@@ -1,7 +1,5 @@
 """Attacks three small nodes, and checks that none exits, exceeds its memory limit or stops responding."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import random
@@ -209,7 +207,7 @@ class AttackRun:
             for node in self._cluster:
                 try:
                     peak_bytes = take_peak_bytes(node)
-                except (OSError, KeyError):
+                except OSError, KeyError:
                     self._report(f"node {node.id} exited:\n{node.log_tail(10)}")
                     return self._stop_requested.set()
                 self.peak_bytes = max(self.peak_bytes, peak_bytes)

@@ -4,8 +4,6 @@ A statement is a large value, passed through amplifiers, consumed by a clause or
 and inner queries. Sizes are log-uniform, so each limit is approached from both sides.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Certificates for the nodes of a test."""
 
-from __future__ import annotations
-
 import datetime
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Prints the number of connections that the attacker opened.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

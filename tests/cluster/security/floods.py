@@ -5,8 +5,6 @@ client writes. The command prints the fraction of baseline throughput that remai
 attacker gets a dedicated CPU, because a real one would not run on the nodes.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

@@ -4,8 +4,6 @@ As a program, it attacks a node for a few seconds at low priority, because a rea
 CPUs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import hmac

@@ -5,8 +5,6 @@ not read from the product's tables. ``<a|b>`` in a privilege says that it is nee
 on b.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal

@@ -1,7 +1,5 @@
 """An identity provider for tests: it makes keys, signs tokens, and writes its public keys as a JSON Web Key Set."""
 
-from __future__ import annotations
-
 import json
 import time
 from typing import Any

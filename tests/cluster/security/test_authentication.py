@@ -1,7 +1,5 @@
 """Authentication, with real nodes and the official driver."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterator

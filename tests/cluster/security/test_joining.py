@@ -1,7 +1,5 @@
 """A spare node has no users yet, but can join a cluster that requires authentication."""
 
-from __future__ import annotations
-
 import http.client
 from pathlib import Path
 

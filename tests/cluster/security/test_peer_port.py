@@ -1,7 +1,5 @@
 """Unauthenticated clients on the peer port can neither change state nor disrupt service."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 

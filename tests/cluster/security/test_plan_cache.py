@@ -1,7 +1,5 @@
 """The plan cache is invisible: a node that has seen similar requests responds like one that caches nothing."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Iterator

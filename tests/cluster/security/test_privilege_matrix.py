@@ -5,8 +5,6 @@ A cell of the matrix is a row, what the user holds, how the databases are named,
 rotates through the names and paths.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re

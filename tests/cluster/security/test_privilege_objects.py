@@ -1,7 +1,5 @@
 """A privilege applies to the object that it names, to no other one, and for as long as that object exists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack
 from itertools import count

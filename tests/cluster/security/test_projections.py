@@ -1,7 +1,5 @@
 """Projections of graph algorithms on three members: any member reaches them, and only their user (decision 0810)."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Retained results are returned only to a user who may still read them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

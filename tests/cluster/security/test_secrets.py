@@ -1,7 +1,5 @@
 """The cluster secret is enabled and rotated while clients write."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.security.peer_client import PeerClient, Rejected, Target
 

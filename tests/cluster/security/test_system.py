@@ -1,7 +1,5 @@
 """``system`` is a database whose graph is hidden, and ``neo4j`` is an ordinary one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event

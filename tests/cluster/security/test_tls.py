@@ -1,7 +1,5 @@
 """Client TLS with Neo4j's driver and our own commands, and certificate renewal."""
 
-from __future__ import annotations
-
 import json
 import random
 import ssl

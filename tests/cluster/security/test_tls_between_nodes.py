@@ -1,7 +1,5 @@
 """Peer TLS: unauthenticated hosts can neither eavesdrop nor participate."""
 
-from __future__ import annotations
-
 import ssl
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Authentication with OpenID Connect tokens, using real nodes, the official driver and generated keys."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import hmac

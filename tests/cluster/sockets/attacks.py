@@ -4,8 +4,6 @@ The server must either send a FAILURE with the right error class or close the co
 changes the graph.
 """
 
-from __future__ import annotations
-
 import random
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Clients that read a large result slowly and then disconnect in various ways."""
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Bad input on the Bolt port gives a clear error or closes the connection, without a panic or a data change."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import time

@@ -1,7 +1,5 @@
 """The files of the console over HTTP, from a node in this process."""
 
-from __future__ import annotations
-
 import gzip
 import http.client
 import json

@@ -3,8 +3,6 @@
 The assertions use counters: running transactions, and the CPU time and memory of the nodes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator

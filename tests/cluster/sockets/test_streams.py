@@ -1,7 +1,5 @@
 """Result streaming: rows precede a later error, and long queries and large rows work on every node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 `tests/cluster/drivers/browser` does the same with a real browser.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import time

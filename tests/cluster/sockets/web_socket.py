@@ -1,7 +1,5 @@
 """A WebSocket client that can also send invalid frames."""
 
-from __future__ import annotations
-
 import os
 import ssl
 import struct

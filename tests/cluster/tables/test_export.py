@@ -1,7 +1,5 @@
 """``samyama export`` writes files that other programs read, and that ``samyama import --from`` reads without loss."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pyarrow as pa

@@ -1,7 +1,5 @@
 """Partitions are read from one snapshot and written exactly once. ``make long NAME=spark`` adds a real Spark."""
 
-from __future__ import annotations
-
 import math
 import pickle
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each operation gets a linearization point, and an enclosing interval that its cl
 clients overlap; each client is sequential.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from typing import Any

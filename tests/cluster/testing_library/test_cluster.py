@@ -1,7 +1,5 @@
 """Tests of ``samyama.testing``: process cleanup and fault injection."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

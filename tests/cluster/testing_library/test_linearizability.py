@@ -1,7 +1,5 @@
 """The linearizability checker has no false positives, detects injected violations, and agrees with brute force."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from dataclasses import replace

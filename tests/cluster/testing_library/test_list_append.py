@@ -1,7 +1,5 @@
 """The list-append checker has no false positives, and detects and classifies every injected anomaly."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

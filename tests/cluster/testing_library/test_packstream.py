@@ -1,7 +1,5 @@
 """The raw client's PackStream codec matches the official driver's, byte for byte."""
 
-from __future__ import annotations
-
 import io
 import math
 from typing import Any

@@ -1,7 +1,5 @@
 """The shared pytest plugins fail tests when they should. Each test runs pytest on a small generated file."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The serial, bookmark and monotonic read checkers, and the checkers' doctests."""
 
-from __future__ import annotations
-
 import doctest
 
 import pytest

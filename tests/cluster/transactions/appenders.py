@@ -8,8 +8,6 @@ Any failure before COMMIT is sent means *aborted*, and some transactions roll ba
 means aborted or *unknown*, depending on the error.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import threading

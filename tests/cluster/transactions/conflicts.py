@@ -5,8 +5,6 @@ same result, and its first write must abort it if that result no longer holds. A
 backoff, so the table shows the spurious ones too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -7,8 +7,6 @@ Then everything is healed, every list is read, all graphs must be equal, and the
 :func:`samyama.testing.checkers.check_list_append` for strict serializability.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

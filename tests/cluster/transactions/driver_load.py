@@ -3,8 +3,6 @@
 The driver is unmodified. Retries are counted from its log.
 """
 
-from __future__ import annotations
-
 import logging
 import random
 import threading

@@ -8,8 +8,6 @@ matrix for the first property.
 Exits with 1 if there are findings, and prints a reproduction script for each.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 import time

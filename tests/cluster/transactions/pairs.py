@@ -3,8 +3,6 @@
 Failures raise ``IsolationViolation``. All cases share one embedded database, which is reloaded for each graph.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -5,8 +5,6 @@ explicit transaction. The statement ``...`` resumes the one that waits. An expec
 (perhaps after a wait), the values of the first column, or ``!`` and a part of an error. ``terminate a`` ends ``a``.
 """
 
-from __future__ import annotations
-
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import samyama

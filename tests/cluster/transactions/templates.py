@@ -5,8 +5,6 @@ A template is Cypher with slots: ``<L>`` a label, ``<T>`` a type, ``<n>`` the nu
 ``FRESH`` and ``fresh`` are names that no graph has to begin with.
 """
 
-from __future__ import annotations
-
 import re
 
 from tests.support.generators.choices import Choices

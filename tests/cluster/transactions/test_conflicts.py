@@ -1,7 +1,5 @@
 """Checks the conflict matrix against a golden file. No true conflict may be missed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from tests.cluster.transactions.conflicts import table

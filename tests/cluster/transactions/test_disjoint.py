@@ -1,7 +1,5 @@
 """Transactions on disjoint nodes never abort, whatever others change. An abort costs a second of driver backoff."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import neo4j

@@ -2,8 +2,6 @@
 which cost a second each, are rare.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 
 import msgspec

@@ -1,7 +1,5 @@
 """A short run of the isolation fuzzer, and tests that it detects violations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

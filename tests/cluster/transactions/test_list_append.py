@@ -1,7 +1,5 @@
 """Multi-key explicit transactions are strictly serializable under kills and partitions."""
 
-from __future__ import annotations
-
 import pytest
 from tests.cluster.transactions.cycles import run_history
 

@@ -1,7 +1,5 @@
 """Indexes and constraints are built concurrently with writes, and survive failover and restart."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Clients that write and read through the official driver, with its retries."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

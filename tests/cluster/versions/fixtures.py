@@ -3,8 +3,6 @@
 A fixture is never changed or deleted, because every later release must open it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -3,8 +3,6 @@
 The patch follows ``docs/architecture/versions.md``, and so is an example of it.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

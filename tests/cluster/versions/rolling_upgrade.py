@@ -1,7 +1,5 @@
 """Upgrades a loaded cluster to a build with other formats, rolls it back, upgrades it again, and finalizes."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -6,8 +6,6 @@ write and read through the official driver. No request may fail after the driver
 may be missing in the end.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -1,7 +1,5 @@
 """This build opens the data directory, the backup and the archive of every cluster version."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator

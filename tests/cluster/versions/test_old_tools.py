@@ -1,7 +1,5 @@
 """A node keeps its formats from commands that are too old. `rolling_upgrade.py` shows that with two real builds."""
 
-from __future__ import annotations
-
 import threading
 from pathlib import Path
 

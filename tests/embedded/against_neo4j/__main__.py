@@ -3,8 +3,6 @@
 Exit codes: 0 only differences listed in ``known.toml``, 1 other differences, 2 Neo4j is unavailable.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import sys
 import threading
@@ -13,7 +11,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, nullcontext
 from functools import cache
 from pathlib import Path
-from typing import TypeVar
 
 import click
 from tests.embedded.against_neo4j import feature_scripts, matrix, random_queries
@@ -35,7 +32,6 @@ from samyama.testing.bolt import BoltConnection
 #: Client threads, to keep both databases busy while Python compares.
 JOBS = 2
 Comparison = dict[Combination, str]
-Task, Conns, Result = TypeVar("Task"), TypeVar("Conns"), TypeVar("Result")
 PARTS = ("expressions", "queries", "queries25", "scripts", "cases")
 _CLUSTER = {
     "load": {"csv_directory": SETTINGS.load.csv_directory},
@@ -145,7 +141,7 @@ def compare_queries(
         report.add(kind, compared, mismatches)
 
 
-def _run_parallel(
+def _run_parallel[Task, Conns, Result](
     work: Callable[[Task, Conns], Result], tasks: Iterable[Task], connect: Callable[[], Conns]
 ) -> Iterator[Result]:
     """Results in task order. Each thread has its own connections."""

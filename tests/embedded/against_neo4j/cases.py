@@ -5,8 +5,6 @@ A file in ``cases/VERSION`` begins with an empty database. It has one statement 
 indented lines below a statement are Neo4j's result, and are written by ``make long NAME=against-neo4j ARGS=--record``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Each rewrite is triggered by a Neo4j error message.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

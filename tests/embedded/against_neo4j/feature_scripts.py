@@ -1,7 +1,5 @@
 """Runs the scripts in ``tests/embedded/features`` against both databases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Queries a generated graph over Bolt, and returns results in the format of ``tests.embedded.differential``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager
 from datetime import UTC, datetime

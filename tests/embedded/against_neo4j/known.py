@@ -8,8 +8,6 @@ The outcome of a statement decides which section may allow it:
   patterns, and each entry needs one of three justifications.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Mapping

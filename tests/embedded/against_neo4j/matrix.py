@@ -1,7 +1,5 @@
 """Compares every function and operator across the value matrix."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

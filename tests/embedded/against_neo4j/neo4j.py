@@ -1,7 +1,5 @@
 """Fetches Neo4j Community with Maven, and runs it on a free port for the tests."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

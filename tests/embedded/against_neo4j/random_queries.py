@@ -1,7 +1,5 @@
 """Compares rows, counters and final state of random queries on random graphs."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter
 

@@ -4,8 +4,6 @@ Each expression has a header such as ``# left($a, $b) 1b2c3d4e``, with a hash of
 line has a result and the indexes of the combinations that produced it: ``error TypeError<tab>4 7-19``.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reports a run: progress lines, a summary, and a machine-readable document."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from typing import Any

@@ -1,7 +1,5 @@
 """Evaluates expressions in both databases, using the same Bolt client."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

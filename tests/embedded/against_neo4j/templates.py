@@ -3,8 +3,6 @@
 A placeholder is written as a parameter: ``left($a, $b)``. A template that begins with CREATE is a whole statement.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

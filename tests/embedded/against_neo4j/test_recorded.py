@@ -1,7 +1,5 @@
 """Compares Samyama with a sample of recorded Neo4j results."""
 
-from __future__ import annotations
-
 import itertools
 
 import msgspec

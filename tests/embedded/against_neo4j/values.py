@@ -3,8 +3,6 @@
 A value is identified by its Cypher expression, so a combination can be pasted into a shell.
 """
 
-from __future__ import annotations
-
 __all__ = ["BY_TYPE", "ENTITIES", "REPRESENTATIVES", "TEMPORAL_INPUTS", "TYPES", "VALUES"]
 
 #: Values by type name (see ``samyama._cypher.semantic.types``). The first one represents its type.

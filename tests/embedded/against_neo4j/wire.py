@@ -1,7 +1,5 @@
 """Renders Bolt values as canonical strings, without database-assigned ids."""
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 from typing import Any

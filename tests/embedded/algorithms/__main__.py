@@ -1,7 +1,5 @@
 """Compares the graph algorithms with a real GDS: ``make long NAME=against-gds``."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Statements for the comparison with GDS, on projections in which some properties are missing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

@@ -1,7 +1,5 @@
 """Graphs with planted communities, for algorithms without a unique result."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 

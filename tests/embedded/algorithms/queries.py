@@ -4,8 +4,6 @@ A graph has loops, parallel relationships, isolated nodes, gaps in its ids, and 
 identify a node by its property ``k``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from random import Random
@@ -294,7 +292,7 @@ def differs(ours: Any, theirs: Any) -> bool:
     if isinstance(ours, dict) and isinstance(theirs, dict):
         return ours.keys() != theirs.keys() or any(differs(ours[key], theirs[key]) for key in ours)
     if isinstance(ours, list) and isinstance(theirs, list):
-        return len(ours) != len(theirs) or any(map(differs, ours, theirs))
+        return len(ours) != len(theirs) or any(map(differs, ours, theirs, strict=True))
     if isinstance(ours, float) and isinstance(theirs, float):
         return repr(ours) != repr(theirs) and not math.isclose(
             ours, theirs, rel_tol=2e-6, abs_tol=1e-9

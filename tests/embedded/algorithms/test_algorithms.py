@@ -1,7 +1,5 @@
 """Graph algorithms on a single node: comparison with GDS, and invariants of nondeterministic results."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterator

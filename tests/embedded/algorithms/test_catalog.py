@@ -1,7 +1,5 @@
 """A projection's life cycle inside one statement or transaction."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Checks the algorithms against the LDBC Graphalytics validation graphs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

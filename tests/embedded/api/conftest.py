@@ -1,7 +1,5 @@
 """An in-memory database fixture."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

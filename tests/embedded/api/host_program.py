@@ -3,8 +3,6 @@
 Its arguments name the changes in order, with ``open`` among them. It writes what it has observed to ``report.json``.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

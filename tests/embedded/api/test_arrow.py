@@ -1,7 +1,5 @@
 """Results as Arrow tables and streams, and tables as parameters. pyarrow validates the bytes."""
 
-from __future__ import annotations
-
 import datetime as dt
 import decimal
 

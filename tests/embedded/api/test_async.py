@@ -1,7 +1,5 @@
 """The asynchronous API mirrors the blocking one, and never blocks the event loop or another session."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import inspect

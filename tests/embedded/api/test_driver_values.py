@@ -1,7 +1,5 @@
 """Parameters mean what they mean in Neo4j's driver, and values survive DataFrames. The driver is the oracle."""
 
-from __future__ import annotations
-
 import datetime as dt
 import io
 from collections.abc import Iterator

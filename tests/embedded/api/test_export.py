@@ -1,7 +1,5 @@
 """Conversion of results to the types of other libraries."""
 
-from __future__ import annotations
-
 import datetime as dt
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Changes to the host process's state do not affect a database's files or results."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """``import_tables`` creates the same graph as Cypher would, or nothing."""
 
-from __future__ import annotations
-
 import datetime as dt
 import uuid
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Opening, sharing, serving and closing an embedded database, and what that leaves on disk."""
 
-from __future__ import annotations
-
 import fcntl
 import gc
 import json

@@ -1,7 +1,5 @@
 """Values round-trip through Cypher literals."""
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 from typing import Any

@@ -1,7 +1,5 @@
 """Notebook rendering of results and plans. ``draw.js`` itself is tested with the console."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """An engine panic fails the statement with an ordinary exception, and the embedded database stays usable."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The embedded API rejects options and values that it would otherwise misread."""
 
-from __future__ import annotations
-
 import asyncio
 import datetime as dt
 from collections import namedtuple

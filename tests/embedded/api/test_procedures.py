@@ -1,7 +1,5 @@
 """Table and query procedures defined on an open database: behaviour, errors and visibility."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The engine inside a host process: logging, directory locking, forks and exit."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """PROFILE reports the memory of each operator and the consensus timeline of a write."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Procedures in Python: they stream, take part in the transaction of their caller, and can be interrupted."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Results, records and summaries of the embedded API behave like the driver's."""
 
-from __future__ import annotations
-
 import pickle
 import time
 

@@ -1,7 +1,5 @@
 """Vector indexes that are large enough for the approximate search, and the options of searches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

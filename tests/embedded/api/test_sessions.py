@@ -1,7 +1,5 @@
 """Sessions and transactions: commit, rollback, retries, timeouts and reuse after a failure."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Iterator

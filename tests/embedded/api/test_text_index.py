@@ -1,7 +1,5 @@
 """Substring search with a text index, checked against Python's string operations."""
 
-from __future__ import annotations
-
 import random
 from pathlib import Path
 

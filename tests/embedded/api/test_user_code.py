@@ -1,7 +1,5 @@
 """User-defined procedures and functions behave the same in-process and in workers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

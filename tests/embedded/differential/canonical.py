@@ -5,8 +5,6 @@ created them), labels and properties. ``-0.0`` is ``0.0`` and NaN is NaN. Unspec
 within bags, and float rounding.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence

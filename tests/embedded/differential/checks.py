@@ -1,7 +1,5 @@
 """The engine against the reference interpreter: read queries, queries that may fail, and writes."""
 
-from __future__ import annotations
-
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.check import Violation

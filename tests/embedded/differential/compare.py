@@ -1,7 +1,5 @@
 """Compares the results of the engine and the reference, and describes any difference."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

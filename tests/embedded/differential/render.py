@@ -1,7 +1,5 @@
 """Renders results as readable, deterministic tables."""
 
-from __future__ import annotations
-
 from tests.embedded.differential.canonical import Canonical
 from tests.embedded.differential.results import QueryResult
 

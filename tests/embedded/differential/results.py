@@ -1,7 +1,5 @@
 """A common result format for the engine and the reference: columns, rows or error, graph state and counters."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Hashable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Differential tests of the engine against the reference, with Hypothesis for exploration and shrinking."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -8,8 +8,6 @@ regenerates the results; review the diff.
 Rows are compared in the order returned, so use ORDER BY where order matters.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 import re

@@ -1,7 +1,5 @@
 """Graphs round-trip through `apoc.export.*` and import. `against_neo4j/cases` compares both with APOC."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

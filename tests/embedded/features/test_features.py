@@ -1,7 +1,5 @@
 """Runs the feature scripts, and keeps the table in docs/cypher/features.md in sync with them."""
 
-from __future__ import annotations
-
 import pytest
 from tests.embedded.features.scripts import Script, feature_table, load_all
 from tests.support import markdown

@@ -1,7 +1,5 @@
 """LOAD CSV over HTTP and HTTPS, against a real loopback server."""
 
-from __future__ import annotations
-
 import ssl
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Expression depth and length limits are generous, and exceeding them is an error rather than a crash."""
 
-from __future__ import annotations
-
 import pytest
 
 import samyama

@@ -1,7 +1,5 @@
 """Quantified patterns and shortest paths against every trail of small random graphs, found by brute force."""
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 

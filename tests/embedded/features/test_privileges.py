@@ -1,7 +1,5 @@
 """Every kind of privilege can be granted, shown as a command, and granted and revoked again by that command."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """SHOW FUNCTIONS and SHOW PROCEDURES match what can be called."""
 
-from __future__ import annotations
-
 import pytest
 from tests.embedded.against_neo4j.cases import case_files
 from tests.embedded.features.scripts import SETTINGS

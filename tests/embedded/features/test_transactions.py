@@ -1,7 +1,5 @@
 """SHOW TRANSACTIONS and TERMINATE TRANSACTIONS on statements that really run."""
 
-from __future__ import annotations
-
 import threading
 import time
 

@@ -1,7 +1,5 @@
 """Warnings reach the driver as notifications and as GQL status, and a client that does not want them gets none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A loopback web server for LOAD CSV, with valid, invalid and slow responses."""
 
-from __future__ import annotations
-
 import contextlib
 import gzip
 import ssl

@@ -3,8 +3,6 @@
 Seed 0 also records Neo4j's results for the tests.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import math

@@ -1,7 +1,5 @@
 """Generates documents and full-text queries, with the words and punctuation on which search engines tend to differ."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from itertools import islice

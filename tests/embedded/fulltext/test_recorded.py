@@ -1,7 +1,5 @@
 """Full-text hits and scores match Neo4j's, as recorded by ``make long NAME=fulltext SEED=0``."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

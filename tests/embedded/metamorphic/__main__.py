@@ -3,8 +3,6 @@
 Exit code: 0 no difference, 1 differences, 2 usage error.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import queue
 import sys

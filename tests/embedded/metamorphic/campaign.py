@@ -4,8 +4,6 @@ A case's number determines its graph, check and query. Each query runs on severa
 correct for all of them. A failing case is shrunk and reported to the caller.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import time
 import traceback

@@ -1,7 +1,5 @@
 """All checks by name."""
 
-from __future__ import annotations
-
 from tests.embedded.differential.checks import CHECKS as DIFFERENTIAL
 from tests.embedded.metamorphic.check import Check
 from tests.embedded.metamorphic.relations.components import Components

@@ -3,8 +3,6 @@
 Generating the query is separate from verifying it, so that a failing query can be shrunk and rerun.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Protocol
 

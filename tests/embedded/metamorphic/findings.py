@@ -1,7 +1,5 @@
 """Formats a finding as a report and as a regression case."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The test harness: a generated graph, loaded on demand into the engines and the reference."""
 
-from __future__ import annotations
-
 from tests.embedded.differential.results import Engine, Oracle
 from tests.embedded.metamorphic.three_nodes import ThreeNodes
 from tests.support.generators.graphs import GraphSpec

@@ -4,8 +4,6 @@ Such a query distributes over the concatenation of its inputs. Relations that pa
 this.
 """
 
-from __future__ import annotations
-
 import functools
 import pickle
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Rules and statistics may change the plan, but never the result. ``other_plans`` 
 process while it is active.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 import zlib

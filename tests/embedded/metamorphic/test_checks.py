@@ -1,7 +1,5 @@
 """A short run of ``make long NAME=metamorphic``, and fault injection to show that its checks can fail."""
 
-from __future__ import annotations
-
 import dataclasses
 from pathlib import Path
 from typing import Any

@@ -4,8 +4,6 @@ The index is exact, because the graph is small. The random graphs of the other c
 has its own graph.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

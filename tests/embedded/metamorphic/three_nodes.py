@@ -1,7 +1,5 @@
 """A cluster of three processes with the generated graph, queried over Bolt through the official driver."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """A campaign worker process: runs rounds of cases, and reports counts and findings."""
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import os

@@ -13,8 +13,6 @@ Then pairs or triples: `cypher` (one query), `before` (the plan made without the
 or only `same` where the rule must not apply. `--update` regenerates the plans; review the diff.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An id range scan matches a filtered full scan, and reads only its range."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A seek reads only as much of an index as is needed, and gives the rows of a scan or of a full sort."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

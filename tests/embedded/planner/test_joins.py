@@ -1,7 +1,5 @@
 """Joins whose right side does not fit into memory give the same rows as in-memory joins."""
 
-from __future__ import annotations
-
 import pytest
 
 import samyama

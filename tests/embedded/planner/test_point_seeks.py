@@ -1,7 +1,5 @@
 """An index finds the points that a scan finds, even at the poles and across the 180th meridian."""
 
-from __future__ import annotations
-
 from random import Random
 
 import samyama

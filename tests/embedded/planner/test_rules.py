@@ -1,7 +1,5 @@
 """Every rule has exactly one golden script, whose plans are up to date."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

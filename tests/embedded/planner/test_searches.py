@@ -1,7 +1,5 @@
 """Compares path searches with brute force, on random graphs with self-loops and parallel edges."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 

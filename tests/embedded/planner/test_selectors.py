@@ -1,7 +1,5 @@
 """Selectors choose the shortest of the paths that the same pattern has without a selector."""
 
-from __future__ import annotations
-
 import os
 from collections import Counter, defaultdict
 from random import Random

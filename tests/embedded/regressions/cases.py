@@ -10,8 +10,6 @@ such a case must fail, so that the line is removed with the fix). A test checks 
 reference interpreter.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs every regression case on the engine and on the reference."""
 
-from __future__ import annotations
-
 import pytest
 from tests.embedded.differential.render import table
 from tests.embedded.regressions.cases import Regression, load_all

@@ -1,7 +1,5 @@
 """A graph that fills several chunks, with missing values, mixed types, self-loops and one node with many neighbours."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import samyama

@@ -1,7 +1,5 @@
 """The column runtime with full-size chunks: its results, its errors, and when it is used."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

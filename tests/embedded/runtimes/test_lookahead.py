@@ -1,7 +1,5 @@
 """Prefetching in a long UNWIND over a large index must not change the statement's effects."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A statement is charged for all that it has allocated, and for nothing that it shares or has passed on."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

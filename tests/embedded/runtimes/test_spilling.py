@@ -1,7 +1,5 @@
 """Sorts, groupings and joins that do not fit into memory use the disk, and give the same rows in the same order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

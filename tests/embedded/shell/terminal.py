@@ -1,7 +1,5 @@
 """Drives a program through a pseudo-terminal."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re

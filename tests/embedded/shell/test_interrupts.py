@@ -1,7 +1,5 @@
 """Ctrl-C can arrive at any time, even while the shell is printing."""
 
-from __future__ import annotations
-
 import io
 import itertools
 import sys

@@ -1,7 +1,5 @@
 """The non-interactive shell: rows on stdout, diagnostics on stderr, and meaningful exit codes."""
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """The interactive shell."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -3,8 +3,6 @@
 Exit code: 0 all passed, 1 something failed, 2 usage error.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

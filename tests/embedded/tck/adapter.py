@@ -1,7 +1,5 @@
 """The TCK adapter interface: an adapter opens graphs, and a graph runs queries and reports its state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field

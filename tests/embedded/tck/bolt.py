@@ -4,8 +4,6 @@ Scenarios rotate through the nodes, so followers forward writes and serve reads.
 node, using a bookmark. Procedures are configured at startup, so different procedures need a different cluster.
 """
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The adapter that opens a fresh database in this process for every scenario."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """The literals of the suite's tables: ``(:A {k: 'v'})``, ``[:T]``, ``<(n)-[:T]->(m)>``, lists, maps, scalars."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

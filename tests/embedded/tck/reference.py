@@ -3,8 +3,6 @@
 If the reference disagrees with the TCK, the reference is wrong.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Reports a run: counts by folder, the failures, and a JSON document."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs one scenario and checks its expectations."""
 
-from __future__ import annotations
-
 import traceback
 from collections import Counter
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Parses Gherkin steps into actions and expectations. An unknown step is an error."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from typing import Any

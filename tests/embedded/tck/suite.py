@@ -1,7 +1,5 @@
 """Loads the TCK scenarios, expanding outlines and prepending backgrounds."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import io

@@ -1,7 +1,5 @@
 """Temporal values as text, the way the suite expects them; independent of the engine's toString()."""
 
-from __future__ import annotations
-
 from typing import Any
 
 __all__ = ["text"]

@@ -1,7 +1,5 @@
 """The TCK runner accepts correct results, and detects and classifies each kind of wrong one."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The whole openCypher TCK, including the scenario that it marks as ignored."""
 
-from __future__ import annotations
-
 import pytest
 from tests.embedded.tck.embedded import Embedded
 from tests.embedded.tck.report import side_by_side

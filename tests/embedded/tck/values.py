@@ -4,8 +4,6 @@ A scalar, list or map is itself; nodes, relationships and paths have classes her
 that is equal exactly when the suite calls two values the same: 1 is not 1.0, ``-0.0`` is ``0.0``, NaN is NaN.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """``make long NAME=campaign``: the whole product against a small model. ``README.md`` beside this file describes it."""
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

@@ -4,8 +4,6 @@ An allowed request must succeed. A forbidden one is tried once on each member th
 may fail with any error, because a member may have another reason to reject it first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, replace

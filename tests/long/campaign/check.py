@@ -1,7 +1,5 @@
 """Compares every database replica, and the catalog in ``system``, with the model."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.long.campaign.model import ADMIN, CONTENT, DEFAULT, Database

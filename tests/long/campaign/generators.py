@@ -1,7 +1,5 @@
 """Generates writes. A write's effect and database addressing are chosen independently of how it is sent."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

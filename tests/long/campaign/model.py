@@ -6,8 +6,6 @@ that is lost, duplicated, partially applied or applied to the wrong database lea
 allow.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ A seed draws only a few kinds of operations, and omits some operations of each. 
 interact often, which finds more bugs than drawing from all of them (Groce et al., "Swarm Testing", 2012).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Runs a plan on a multi-process cluster, and shrinks failing plans."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

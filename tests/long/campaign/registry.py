@@ -1,7 +1,5 @@
 """The operation registry. Functions in ``operations`` register with ``@operation()``."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Reports pairwise coverage: which operations ran on the same cluster."""
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The context of an operation: the cluster, the model, and clients that validate responses."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import time
@@ -10,7 +8,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.cluster.query_api.client import QueryConnection
 from tests.long.campaign.model import ADMIN, Model, User, Write
@@ -27,7 +25,6 @@ from samyama.testing.outcomes import COMMIT_FAILED, ErrorOutcome
 
 __all__ = ["LINEARIZABLE", "Finding", "Outcome", "Run", "Skip"]
 
-T = TypeVar("T")
 #: During a fault, a client waits this long for a response.
 FAULT_TIMEOUT_S = 3.0
 LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
@@ -85,7 +82,7 @@ class Run:
     #: Called with each statement and command, and its outcome.
     trace: Callable[[str], None] = lambda _: None
 
-    def pick(self, items: Iterable[T]) -> T:
+    def pick[T](self, items: Iterable[T]) -> T:
         """Return a random item. Raises: Skip: there is none."""
         if not (listed := list(items)):
             raise Skip

@@ -1,7 +1,5 @@
 """Randomizes cluster settings. The ranges come from the schema, so adding a setting takes one line."""
 
-from __future__ import annotations
-
 import math
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """A short run of ``make long NAME=campaign``, and tests of its model and shrinker."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -4,8 +4,6 @@ A query may take three times Neo4j's CPU time plus 50 ms, without compilation on
 query that takes longer than 50 ms here, and a sample of the others to compare results.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

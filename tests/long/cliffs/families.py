@@ -1,7 +1,5 @@
 """Generates families of equivalent queries, which should take about the same work."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from random import Random

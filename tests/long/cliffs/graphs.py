@@ -1,7 +1,5 @@
 """Graphs of several shapes. All have the same properties and indexes, so that any query fits any of them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass

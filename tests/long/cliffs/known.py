@@ -3,8 +3,6 @@
 ``test_cliffs.py`` bounds their work, and ``make bench NAME=neo4j`` compares their times with Neo4j's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The part of ``make long NAME=slow-queries`` that needs neither Neo4j nor a clock."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

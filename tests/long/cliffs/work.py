@@ -1,7 +1,5 @@
 """Measures the work of queries, and finds those whose work grows faster than that of an equivalent query."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Sequence

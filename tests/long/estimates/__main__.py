@@ -5,8 +5,6 @@ ten times more or fewer rows than estimated, the worst of each kind first. It ch
 0.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator

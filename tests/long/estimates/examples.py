@@ -1,7 +1,5 @@
 """An example data set: a social network with skewed distributions, and queries on it."""
 
-from __future__ import annotations
-
 __all__ = ["QUERIES", "SETUP"]
 
 #: A tenth of the people write most posts, comments form trees below posts, and some tags are used far more than others.

@@ -1,7 +1,5 @@
 """Compares the estimated rows of each step of a plan with the rows that PROFILE has counted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

@@ -5,8 +5,6 @@ pass here with the same result. ``expected.toml`` lists the deliberate differenc
 listed one that does not occur, is an error.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 import tomllib

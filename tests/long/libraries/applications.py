@@ -1,7 +1,5 @@
 """The applications that ``make long NAME=applications`` runs, and their tests."""
 
-from __future__ import annotations
-
 import shutil
 
 from tests.cluster.drivers.installed import FetchError, jars, node_packages

@@ -1,7 +1,5 @@
 """Installs Python packages from PyPI, each application into its own environment below ``target/libraries``."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

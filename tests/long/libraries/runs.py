@@ -1,7 +1,5 @@
 """Runs an application against one server: its own tests, or a script of ours that uses it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The three servers that each application runs against. Each is new and empty, and its clients have to log in."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass

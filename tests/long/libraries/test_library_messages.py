@@ -1,7 +1,5 @@
 """Errors contain the codes and phrases that libraries match on, as listed in ``messages.toml``."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

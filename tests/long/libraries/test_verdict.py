@@ -1,7 +1,5 @@
 """``make long NAME=applications`` detects each way in which an application can do worse here than on Neo4j."""
 
-from __future__ import annotations
-
 from tests.long.libraries.verdict import Outcome, differences, find_problems
 
 

@@ -1,7 +1,5 @@
 """Checks that everything that passes on Neo4j passes here with the same result."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import dataclass
 

@@ -4,15 +4,11 @@ A choice is an integer below a bound, and 0 is always the simplest. A case can b
 and minimized by simplifying that list (``shrink``).
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Sequence
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 __all__ = ["Choices", "Recorded", "Seeded", "shrink"]
-
-T = TypeVar("T")
 
 
 class Source(Protocol):
@@ -39,7 +35,7 @@ class Choices:
         """Both bounds are inclusive."""
         return low + self.below(high - low + 1)
 
-    def pick(self, options: Sequence[T]) -> T:
+    def pick[T](self, options: Sequence[T]) -> T:
         """Pick an option. List the simplest first."""
         return options[self.below(len(options))]
 
@@ -47,7 +43,7 @@ class Choices:
         """Return True with the given probability. Shrinks to False."""
         return self.below(100) >= 100 - percent
 
-    def weighted(self, *options: tuple[int, T]) -> T:
+    def weighted[T](self, *options: tuple[int, T]) -> T:
         """Pick from (weight, option) pairs. List the simplest first."""
         position = self.below(sum(weight for weight, _ in options))
         for weight, option in options:
@@ -56,7 +52,7 @@ class Choices:
             position -= weight
         raise AssertionError("unreachable: the draw is below the total weight")
 
-    def subset(self, options: Sequence[T], maximum: int) -> list[T]:
+    def subset[T](self, options: Sequence[T], maximum: int) -> list[T]:
         """Pick distinct options, preserving their order."""
         count = self.between(0, min(maximum, len(options)))
         selected = list(options)

@@ -1,7 +1,5 @@
 """Generates list, map, node and untyped expressions."""
 
-from __future__ import annotations
-
 from tests.support.generators.schema import KEYS
 from tests.support.generators.scope import Scope
 from tests.support.generators.writer import Writer

@@ -3,8 +3,6 @@
 As in ``queries``, each query has a deterministic result.
 """
 
-from __future__ import annotations
-
 from tests.support.generators.choices import Choices
 from tests.support.generators.patterns import Patterns
 from tests.support.generators.queries import Queries, Query

@@ -4,8 +4,6 @@ Each kind has productions: methods named after what they generate. ``Writer.risk
 through division by zero, overflow or a type error.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from tests.support.generators.collections import Collections

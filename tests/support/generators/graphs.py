@@ -1,7 +1,5 @@
 """Small graphs: up to twelve nodes, several labels, parallel relationships, loops, missing properties, mixed types."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from tests.support.generators.choices import Choices

@@ -1,7 +1,5 @@
 """Drives a generator from Hypothesis, which explores, saves and shrinks failing cases."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 __all__ = ["HypothesisSource"]

@@ -1,7 +1,5 @@
 """Generates path patterns, which may reuse bound variables."""
 
-from __future__ import annotations
-
 from tests.support.generators.choices import Choices
 from tests.support.generators.expressions import Expressions
 from tests.support.generators.schema import KEY_KINDS, KEYS, LABELS, TYPES

@@ -1,7 +1,5 @@
 """Generates boolean expressions."""
 
-from __future__ import annotations
-
 from tests.support.generators.schema import KEY_KINDS, KEYS, LABELS, VALUES
 from tests.support.generators.scope import Scope, element_kind
 from tests.support.generators.writer import Writer

@@ -4,8 +4,6 @@ Generation uses the scope and the schema, never the data. Results are determinis
 sorted, SKIP and LIMIT only follow a total order, and a list in unspecified order is a bag (see ``scope``).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from tests.support.generators.choices import Choices

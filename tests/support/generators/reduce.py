@@ -5,8 +5,6 @@ patterns, and its expressions are replaced by parts of themselves or by literals
 differently and is discarded.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator
 from typing import Any

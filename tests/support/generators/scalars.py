@@ -1,7 +1,5 @@
 """Generates numeric, string and temporal expressions."""
 
-from __future__ import annotations
-
 from tests.support.generators.scope import Scope
 from tests.support.generators.writer import Writer
 

@@ -4,8 +4,6 @@ Queries depend only on this schema, not on the generated graph, so they also loo
 kind of value, except ``m``, which is mixed.
 """
 
-from __future__ import annotations
-
 __all__ = ["KEYS", "KEY_KINDS", "LABELS", "TYPES", "VALUES"]
 
 LABELS = ("A", "B", "C")

@@ -5,8 +5,6 @@ A kind is one word: ``node``, ``relationship``, ``path``, ``integer``, ``list of
 measured and searched, but not compared, sorted, or indexed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 __all__ = ["COMPARABLE", "Names", "Scope", "element_kind"]

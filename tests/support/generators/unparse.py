@@ -3,8 +3,6 @@
 Every compound expression is parenthesized, so no precedence rules are needed here.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The base of the expression generators: picks a production for the requested kind, or a leaf at depth 0."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 

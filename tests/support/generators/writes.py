@@ -4,8 +4,6 @@ A property is set to the same value wherever the query sets it, or from the node
 Write clauses contain no subqueries, which could see what the clause did for other rows.
 """
 
-from __future__ import annotations
-
 from tests.support.generators.choices import Choices
 from tests.support.generators.queries import Queries, Query
 from tests.support.generators.schema import KEY_KINDS, KEYS, LABELS, TYPES, VALUES

@@ -3,8 +3,6 @@
 Integers have 64 bits and never wrap: overflow is an error. Floats are IEEE 754 doubles.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any, NoReturn
 

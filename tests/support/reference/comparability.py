@@ -6,8 +6,6 @@ and values, and entities by id. Durations and points have no order: the result i
 itself.
 """
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The evaluation context of a statement: graph, parameters, clock and procedures."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Mapping

@@ -3,8 +3,6 @@
 Three-valued and recursive. Different types are unequal; null gives null unless other elements differ.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.graph import Node, Path, Relationship

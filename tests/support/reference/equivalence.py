@@ -1,8 +1,6 @@
 """Equivalence, as in DISTINCT, grouping and UNION (CIP2016-06-14, "Equivalence"): like equality, but null is null and
 NaN is NaN, inside lists and maps too. Two values are equivalent if their keys are the same."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable
 from typing import Any

@@ -1,7 +1,5 @@
 """Query errors in the terms of the openCypher TCK (its README, "Error details"): type, phase and detail."""
 
-from __future__ import annotations
-
 from typing import NoReturn
 
 __all__ = ["CypherFailure", "fail", "fail_static"]

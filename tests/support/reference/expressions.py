@@ -3,8 +3,6 @@
 Evaluation is left to right, without short-circuiting. Almost every operator propagates null.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """The field names of temporal values and points are case-insensitive, as in Neo4j."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """String conversion for toString() and concatenation (openCypher 9, "toString"; TCK TypeConversion4)."""
 
-from __future__ import annotations
-
 import math
 from decimal import Decimal
 

@@ -4,8 +4,6 @@ Entities have identity: a node value *is* the node, so it always reflects the cu
 deleted entity is flagged, so that remaining references to it can be detected.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

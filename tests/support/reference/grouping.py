@@ -5,8 +5,6 @@ exactly one group, even for empty input. Aggregates skip nulls, ``count(*)`` cou
 equivalence.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.context import Context, Env

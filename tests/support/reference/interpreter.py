@@ -16,8 +16,6 @@ Not supported: LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration com
 tables.
 """
 
-from __future__ import annotations
-
 import functools
 import time
 from collections.abc import Mapping

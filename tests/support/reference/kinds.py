@@ -1,7 +1,5 @@
 """Maps values to the names of their Cypher types (CIP2016-06-14, section 2)."""
 
-from __future__ import annotations
-
 import math
 from typing import Any
 

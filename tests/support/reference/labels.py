@@ -4,8 +4,6 @@ Dynamic labels use the bindings known when the entity is reached. A value that d
 pattern is not supported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 from typing import Any
 

@@ -7,8 +7,6 @@ With REPEATABLE ELEMENTS relationships may be used again, and an ACYCLIC path ha
 is evaluated as soon as all its variables are bound, or at the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any

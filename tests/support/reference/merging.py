@@ -4,8 +4,6 @@ Row by row; each row sees what the rows before it did. Bound parts are reused, a
 cannot be matched, so it is an error.
 """
 
-from __future__ import annotations
-
 from tests.support.reference.context import Context, Env
 from tests.support.reference.errors import fail
 from tests.support.reference.expressions import evaluate

@@ -5,8 +5,6 @@ rank of the temporal types and of points is Neo4j's (Cypher manual, "Equality, o
 types").
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable

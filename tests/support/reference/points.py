@@ -1,7 +1,5 @@
 """Points, their components and distances (Neo4j Cypher manual, "Spatial values" and "Spatial functions")."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

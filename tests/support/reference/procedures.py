@@ -3,8 +3,6 @@
 A procedure is a table: a call gives the outputs of the rows whose inputs equal the arguments, null matching null.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.context import Context, Env, Procedure

@@ -5,8 +5,6 @@ if rows were neither grouped nor made distinct, the old ones too, which the new 
 repeats a projected one refers to the projected value.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The conditions inside SEARCH choose the entities among which the nearest are tak
 MATCH only filter afterwards, so there can be fewer rows than the limit.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

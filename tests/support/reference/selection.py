@@ -6,8 +6,6 @@ clause's predicates apply before selection. For selectors, inline predicates app
 after it.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The variables and rows passed between clauses (openCypher 9, section 2.2, "driving table")."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Generic traversal, comparison and rewriting of syntax trees."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable, Iterator
 from typing import Any

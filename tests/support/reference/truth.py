@@ -1,7 +1,5 @@
 """Three-valued logic (openCypher 9, section 2.3; TCK expressions/boolean): null is "not known"."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

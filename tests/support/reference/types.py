@@ -1,7 +1,5 @@
 """Types of values: ``valueType(x)`` and ``x IS :: TYPE`` (Neo4j Cypher manual, "Values and types")."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

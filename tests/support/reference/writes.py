@@ -5,8 +5,6 @@ A clause processes rows in order and items from left to right, and each sees the
 adjacent ``n.key = value`` items with the same ``n`` form one step, whose values are evaluated first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import groupby
 from typing import Any

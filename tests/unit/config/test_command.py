@@ -1,7 +1,5 @@
 """Messages and exit codes of ``samyama config``, and of ``samyama server`` startup errors."""
 
-from __future__ import annotations
-
 import json
 import re
 import socket

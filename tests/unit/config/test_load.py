@@ -1,7 +1,5 @@
 """Configuration layers: precedence, origins and validation errors."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """``python -m tests.unit.fuzz --minutes 60``: fuzzes the parser and the compiler."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections import Counter

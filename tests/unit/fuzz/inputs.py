@@ -4,8 +4,6 @@ The grammar mostly produces almost-valid Cypher. Edge cases include numbers arou
 unusual Unicode and unclosed delimiters.
 """
 
-from __future__ import annotations
-
 import functools
 
 from tests.support.generators.choices import Choices

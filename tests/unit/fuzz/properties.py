@@ -4,8 +4,6 @@ Only CypherError is raised, with an in-range offset and a matching line and colu
 error, time is roughly linear, and valid input round-trips through its syntax tree.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A short run of ``make long NAME=fuzz-cypher``, and parser edge cases."""
 
-from __future__ import annotations
-
 import pytest
 from tests.support.generators.choices import Choices, Seeded
 from tests.unit.fuzz.inputs import corpus, generate_input, mutate

@@ -1,7 +1,5 @@
 """The generators are deterministic, and their queries round-trip, shrink and often return rows."""
 
-from __future__ import annotations
-
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.support.generators.choices import Choices, Recorded, Seeded, shrink

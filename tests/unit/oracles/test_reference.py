@@ -1,7 +1,5 @@
 """Checks the reference interpreter against a fixed quarter of the openCypher TCK."""
 
-from __future__ import annotations
-
 import zlib
 
 import pytest

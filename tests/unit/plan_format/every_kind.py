@@ -1,7 +1,5 @@
 """One plan that holds every operator, expression and item of the plan format, with every field set."""
 
-from __future__ import annotations
-
 from typing import Any, get_args, get_type_hints
 
 import msgspec

@@ -4,8 +4,6 @@
 as hexadecimal digits. ``crates/exec/tests/hidden.rs`` runs them. ``--update`` regenerates the plans.
 """
 
-from __future__ import annotations
-
 from tests.support.paths import ROOT
 
 from samyama._cypher import plan

@@ -4,8 +4,6 @@
 ``crates/exec/tests/plan_document.rs`` reads the same file. ``--update`` regenerates it.
 """
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from tests.support.paths import ROOT

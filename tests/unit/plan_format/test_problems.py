@@ -1,7 +1,5 @@
 """Every GQL status that compilation can raise has its standard text in the Bolt server, which sends both."""
 
-from __future__ import annotations
-
 import re
 
 from tests.support.paths import ROOT

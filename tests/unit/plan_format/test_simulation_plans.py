@@ -4,8 +4,6 @@
 simulator would not test what is shipped.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

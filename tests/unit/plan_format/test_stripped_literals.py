@@ -1,7 +1,5 @@
 """The plan cache must strip exactly the parser's literals, or a query could get another query's plan."""
 
-from __future__ import annotations
-
 import pytest
 
 from samyama._cypher.compile import compile_plan

@@ -3,8 +3,6 @@
 Coverage is derived from the source of the campaign's operations, so it cannot be overstated.
 """
 
-from __future__ import annotations
-
 import ast as python
 import inspect
 from collections.abc import Iterator

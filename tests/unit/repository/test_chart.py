@@ -1,7 +1,5 @@
 """The Neo4j comparison chart and the quoted measurements match the benchmark results."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import asdict
 from typing import Any

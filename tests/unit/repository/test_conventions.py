@@ -1,7 +1,5 @@
 """Conventions that no linter checks: crate dependencies, links, declared dependencies and setting names."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -3,8 +3,6 @@
 This covers the derived encodings and the tags. ``crates/replica/src/encoding_tests.rs`` covers the handwritten ones.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

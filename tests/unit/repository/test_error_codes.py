@@ -1,7 +1,5 @@
 """The error code table matches the source code."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Updating an executable Markdown page changes only its results."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Generated pages are up to date, and list exactly the public API."""
 
-from __future__ import annotations
-
 import importlib
 import importlib.util
 

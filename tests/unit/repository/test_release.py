@@ -1,7 +1,5 @@
 """The workflows run only on GitHub, so these tests check what they expect of the repository."""
 
-from __future__ import annotations
-
 import re
 import tomllib
 

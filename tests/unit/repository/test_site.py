@@ -1,7 +1,5 @@
 """Pages that are written for GitHub keep their meaning on the site. `make site` builds the site itself."""
 
-from __future__ import annotations
-
 import pytest
 from tests.support.paths import ROOT
 from tools.build_site import translate_blocks, translate_links

@@ -1,7 +1,5 @@
 """`make verify` runs through ``tools/step.py``, so that program must never hide a failure."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

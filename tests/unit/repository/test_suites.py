@@ -1,7 +1,5 @@
 """The table of long suites and benchmarks agrees with the code, the documentation and the nightly workflow."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import subprocess

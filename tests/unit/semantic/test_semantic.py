@@ -5,8 +5,6 @@ classification, the GQL status, the message) or `variables` (the inferred types 
 regenerates the second blocks; review the diff.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """``samyama demo``."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

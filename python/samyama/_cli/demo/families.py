@@ -4,8 +4,6 @@ From J. F. Padgett and C. K. Ansell, "Robust action and the rise of the Medici, 
 Sociology 98 (1993). Wealth is in thousands of lira.
 """
 
-from __future__ import annotations
-
 __all__ = ["MARRIAGES", "WEALTH"]
 
 WEALTH = {

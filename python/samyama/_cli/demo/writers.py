@@ -1,7 +1,5 @@
 """Clients that write continuously and record which writes were acknowledged, and when."""
 
-from __future__ import annotations
-
 import itertools
 import secrets
 import threading

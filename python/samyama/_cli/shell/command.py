@@ -1,7 +1,5 @@
 """``samyama shell``: runs Cypher from a terminal, a pipe or a file."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 from pathlib import Path

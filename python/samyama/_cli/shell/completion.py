@@ -5,8 +5,6 @@ write. The text before the word determines the kind of name; if it does not, all
 kinds are offered.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Shows long results in a pager."""
 
-from __future__ import annotations
-
 import io
 import os
 import shlex

@@ -1,7 +1,5 @@
 """Prints the plans of EXPLAIN and PROFILE as a table: one row per operator, with its inputs indented below it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prints results as a table, as plain lines, as CSV, or as one JSON object per row."""
 
-from __future__ import annotations
-
 import csv
 import io
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ Rows go to standard output. On a terminal, messages about them go there too; oth
 to standard error, so that a pipe receives rows only.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -299,7 +297,7 @@ class Shell:
         """Call ``work``, reporting any error and raising :class:`StatementFailed` instead."""
         try:
             work()
-        except (StatementFailed, ExitShell, BrokenPipeError):
+        except StatementFailed, ExitShell, BrokenPipeError:
             # BrokenPipeError means that the reader of standard output has gone away.
             raise
         except CommandError as error:

@@ -1,7 +1,5 @@
 """Reads the shell's input from a terminal, with prompt, history, completion and Ctrl-C."""
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import suppress
@@ -144,7 +142,7 @@ class _LineEditor:
             word = before[self._readline.get_begidx() :]
             try:
                 found = complete(before, self._shell.names(), COMMANDS)
-            except (SamyamaError, OSError):
+            except SamyamaError, OSError:
                 found = []
             # Readline has its own word boundaries, so it may replace more or less than the completed word.
             self._found = _fit(word, found)

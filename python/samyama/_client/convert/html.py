@@ -1,7 +1,5 @@
 """Renders results as HTML tables for notebooks, without other libraries."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from html import escape
 from typing import Any

@@ -1,7 +1,5 @@
 """Encodes rows as readable but lossy JSON: temporal values become strings."""
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Writes values as Cypher text, either for display or as expressions that evaluate to the same value."""
 
-from __future__ import annotations
-
 import datetime as dt
 import math
 import re

@@ -3,8 +3,6 @@
 Needs ``anywidget``, and a build with the console. Without them, a notebook shows tables and text.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from functools import cache
@@ -75,7 +73,7 @@ def _widget() -> Any | None:
         import traitlets
 
         source = DRAW.read_text("utf-8")
-    except (ImportError, OSError):
+    except ImportError, OSError:
         return None
     members = {"_esm": WIDGET % json.dumps(source), "drawn": traitlets.Dict().tag(sync=True)}
     return type("Drawing", (anywidget.AnyWidget,), members)

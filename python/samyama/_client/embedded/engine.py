@@ -1,7 +1,5 @@
 """A node in this process. All handles of one directory share it, so that a notebook cell can run twice."""
 
-from __future__ import annotations
-
 import os
 import threading
 import weakref
@@ -72,7 +70,7 @@ class Engine:
     def is_running(self) -> bool:
         try:
             return not (self._is_stopped or self.node.wait(0))
-        except (OSError, RuntimeError, ValueError):
+        except OSError, RuntimeError, ValueError:
             return False
 
     def serve(self, bolt_port: int, http_port: int) -> Endpoints:

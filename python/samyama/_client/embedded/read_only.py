@@ -4,8 +4,6 @@ Recovery writes: it repairs a torn log and holds an election. On a private copy,
 recovery path and no write permission, and a writer only waits for the copy.
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

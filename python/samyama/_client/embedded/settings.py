@@ -1,7 +1,5 @@
 """The settings of an embedded database, whose defaults suit a single user's machine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from os import PathLike, fspath
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parses user and role commands, and SHOW of users, roles and privileges."""
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import PARAMETER, STRING

@@ -1,7 +1,5 @@
 """Parses the parts of expressions that are not operators: literals, names, calls, lists, maps, CASE and subqueries."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Parses clauses. Newer syntax is desugared to equivalent older clauses, such as LET to WITH."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from samyama._cypher import ast

@@ -1,7 +1,5 @@
 """Parses index and constraint commands, and SHOW and TERMINATE."""
 
-from __future__ import annotations
-
 import re
 
 from samyama._cypher import ast

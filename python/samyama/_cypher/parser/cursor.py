@@ -1,9 +1,7 @@
 """The parser's position in the tokens: looking ahead, accepting tokens, and reporting syntax errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
@@ -12,7 +10,6 @@ from samyama._cypher.lexer import EOF, INTERPOLATION, NAME, OPERATOR, QUOTED, TY
 
 __all__ = ["CHAIN_MAX", "DEPTH_MAX", "Cursor"]
 
-T = TypeVar("T")
 
 #: The maximum nesting depth of expressions, maps and subqueries. `(` counts as one level and `{a: ` as two.
 DEPTH_MAX = 1_500
@@ -175,7 +172,7 @@ class Cursor:
 
     accept_op = accept_word
 
-    def comma_separated(self, parse_item: Callable[[], T]) -> list[T]:
+    def comma_separated[T](self, parse_item: Callable[[], T]) -> list[T]:
         items = [parse_item()]
         while self.accept_op(","):
             items.append(parse_item())

@@ -1,7 +1,5 @@
 """Parses database and alias commands, and SHOW ALIASES."""
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import EOF, INTEGER, PARAMETER

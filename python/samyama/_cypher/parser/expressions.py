@@ -1,7 +1,5 @@
 """Parses expressions by the precedence of operators (CIP2021-08-10). All binary operators are left-associative."""
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher.lexer import INTEGER, NAME
 from samyama._cypher.parser.atoms import COMPARISONS, INTEGER_MAX, Atoms

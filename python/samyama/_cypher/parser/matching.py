@@ -1,7 +1,5 @@
 """Parses the parts of MATCH other than patterns: the match mode, path modes and SEARCH."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NoReturn
 

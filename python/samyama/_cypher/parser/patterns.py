@@ -1,7 +1,5 @@
 """Parses patterns: paths of nodes and relationships, and label expressions."""
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher import errors as e
 from samyama._cypher.lexer import FLOAT, INTEGER, NAME, OPERATOR, PARAMETER, QUOTED

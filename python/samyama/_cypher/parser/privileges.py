@@ -3,8 +3,6 @@
 A privilege on several labels or databases becomes several rows, as SHOW PRIVILEGES shows them.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from itertools import product
 from operator import sub
@@ -83,7 +81,7 @@ class Privileges(Clauses):
 
     def _check_combinations(self, start: int, count: int) -> None:
         span = slice(bisect_left(self.starts, start), self.at)
-        longest = max(map(sub, self.ends[span], self.starts[span]))
+        longest = max(map(sub, self.ends[span], self.starts[span], strict=True))
         count_max = min(COMBINATIONS_MAX, COMBINED_CHARACTERS_MAX // longest)
         if count > count_max:
             message = f"This command has {count} combinations of names, and the limit is {count_max}; split it"

@@ -1,7 +1,5 @@
 """Parses whole statements: queries, their composition by UNION, NEXT and WHEN, and commands."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._cypher import ast

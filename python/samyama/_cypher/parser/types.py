@@ -1,7 +1,5 @@
 """Parses types, and returns each in the engine's canonical spelling, such as ``ZONED DATETIME`` or ``A | B``."""
 
-from __future__ import annotations
-
 from samyama._cypher.errors import did_you_mean
 from samyama._cypher.lexer import INTEGER
 from samyama._cypher.parser.cursor import Cursor

@@ -1,7 +1,5 @@
 """Access paths: the scans and seeks from which a pattern can start."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial

@@ -1,7 +1,5 @@
 """Lists the scans and seeks with which a pattern can begin."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Plans administration commands as calls of the procedures in ``samyama._engine.admin``."""
 
-from __future__ import annotations
-
 import dataclasses
 from typing import Any
 

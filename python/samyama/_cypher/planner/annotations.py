@@ -4,8 +4,6 @@ The estimates use the same counts and assumptions as ``estimates``, but work on 
 a query graph.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

@@ -8,8 +8,6 @@ Other write clauses form a single-transaction stage without an inner plan. A cal
 transactions also has no inner plan.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

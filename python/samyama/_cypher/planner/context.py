@@ -1,7 +1,5 @@
 """Planner state for one compilation: text, catalog, slots, parameters and warnings."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from typing import Literal as Lit
 from typing import NoReturn

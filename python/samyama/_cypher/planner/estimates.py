@@ -6,8 +6,6 @@ and to have a fixed selectivity unless there is an index.
 The cost of a plan is the number of rows that its operators produce.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from samyama._cypher import plan as p

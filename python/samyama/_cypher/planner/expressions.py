@@ -1,7 +1,5 @@
 """Lowers syntax tree expressions to plan expressions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any

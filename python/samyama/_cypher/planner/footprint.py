@@ -5,8 +5,6 @@ name*. If the names are not known, as for a procedure, a deletion or a function 
 entity, the footprint contains any name, or is ``everything``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds the calls that use the projections of GDS, which are state outside the graph."""
 
-from __future__ import annotations
-
 import re
 
 from samyama._cypher import ast

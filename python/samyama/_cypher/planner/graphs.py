@@ -7,8 +7,6 @@ there, with the variables from outside as parameters.
     WITH $`@@x` AS `x` CALL (`x`) { MATCH (n {id: x}) RETURN n.name AS name } RETURN `name`
 """
 
-from __future__ import annotations
-
 from samyama._base.escaping import quoted_name
 from samyama._cypher import ast
 from samyama._cypher import plan as p

@@ -1,7 +1,5 @@
 """Selects the USING hints that the planner can follow, and adds a warning for each of the others."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._base import codes

@@ -4,8 +4,6 @@ Nodes and relationships become slots. Labels, property maps and WHERE conditions
 stays with its variable-length path, unless it uses variables that the same clause binds.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -9,8 +9,6 @@
 The rules in ``planner/rules`` choose among alternatives by cost. This module carries out their decisions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import cast
 

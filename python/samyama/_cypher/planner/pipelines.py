@@ -5,8 +5,6 @@ name, it must pass through all of those clauses before the next row starts. Wher
 (``samyama._engine.gds.undo``).
 """
 
-from __future__ import annotations
-
 from itertools import count, groupby, takewhile
 
 from samyama._cypher import ast

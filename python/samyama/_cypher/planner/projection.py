@@ -1,7 +1,5 @@
 """Plans WITH and RETURN: projection, aggregation, DISTINCT, ORDER BY, SKIP, LIMIT and WHERE."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama._cypher import ast

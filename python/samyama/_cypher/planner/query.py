@@ -3,8 +3,6 @@
 It adds an Eager operator between two clauses that could interfere with each other (``visibility``).
 """
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.context import Context, Names

@@ -8,8 +8,6 @@ A query can choose with Neo4j's prefix: ``CYPHER runtime=slotted`` runs row by r
 chunks on one thread, and ``parallel`` in chunks on all spare cores.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

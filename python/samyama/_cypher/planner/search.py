@@ -3,8 +3,6 @@
 The pattern is then matched starting from its results.
 """
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher import plan as p
 from samyama._cypher.planner.expressions import Lowering, add_filters

@@ -1,7 +1,5 @@
 """Plans SHOW and TERMINATE: a procedure or a table supplies the rows, and YIELD, WHERE and RETURN work on them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama._cypher import ast

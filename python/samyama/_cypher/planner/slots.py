@@ -4,8 +4,6 @@
 *not* needed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Plans whole statements. This is the entry point of the planner."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Adds the operators that follow one relationship of a pattern, beginning at a bound node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 
 from samyama._cypher import plan as p

@@ -1,7 +1,5 @@
 """Walks and rewrites the operators and expressions of a plan."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 

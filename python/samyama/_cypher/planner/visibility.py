@@ -7,8 +7,6 @@ begins if one of the two clauses writes and the other reads, or if both can writ
 A write clause can also read: MERGE searches for its pattern, and an expression can read a property.
 """
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher.semantic.signatures import BY_NAME, READS, Reads
 from samyama._cypher.tree import walk

@@ -1,7 +1,5 @@
 """Plans the write clauses: CREATE, MERGE, SET, REMOVE, DELETE and FOREACH."""
 
-from __future__ import annotations
-
 from itertools import pairwise, zip_longest
 
 from samyama._cypher import ast

@@ -1,7 +1,5 @@
 """The declarations of all procedures of a node, which the engine sends with each compilation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 

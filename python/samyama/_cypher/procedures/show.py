@@ -1,7 +1,5 @@
 """The SHOW commands. Each is a call of an internal procedure, most of which are in :mod:`samyama._engine.admin`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 __all__ = ["KINDS", "SYSTEM_COMMANDS", "SHOW_COMMANDS", "ShowCommand", "show_target"]

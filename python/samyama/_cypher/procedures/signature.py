@@ -3,8 +3,6 @@
 A signature looks like ``name(argument = default :: TYPE, ...) :: (column :: TYPE, ...)``.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

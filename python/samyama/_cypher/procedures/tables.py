@@ -1,7 +1,5 @@
 """The rows of SHOW FUNCTIONS and SHOW PROCEDURES, which are known before the statement runs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama._cypher.privileges import EXTENSION_PREFIXES

@@ -4,8 +4,6 @@ For each operator this module says which operands it accepts and which type the 
 executor computes the values.
 """
 
-from __future__ import annotations
-
 from samyama._cypher.semantic.types import (
     ANY,
     FLOAT,

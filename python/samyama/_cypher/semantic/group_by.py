@@ -1,7 +1,5 @@
 """Rewrites GROUP BY as a WITH that computes the keys and aggregates, followed by a projection of those."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from typing import Any, cast
 

@@ -5,8 +5,6 @@ query can contain. So after the analysis, equal names mean the same variable, an
 :func:`display_name` returns the name that the user wrote.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import NamedTuple

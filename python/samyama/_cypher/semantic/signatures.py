@@ -11,8 +11,6 @@ if the value is the same for every row, and separates a call that reads from a w
 The functions in the ``functions`` directory have a body in Cypher, which the planner inlines at each call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum

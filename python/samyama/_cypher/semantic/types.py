@@ -8,8 +8,6 @@ Null is accepted everywhere too, so it is not one of the alternatives. The liter
 type ``NULL``.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import lru_cache
 

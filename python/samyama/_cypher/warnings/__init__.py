@@ -7,8 +7,6 @@ Warnings apply to the user's query, not to procedure bodies or the plan. The pla
 itself reports hints that it cannot follow (``planner.hints``).
 """
 
-from __future__ import annotations
-
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.warnings.cartesian_product import check_products

@@ -5,8 +5,6 @@ variable, if WHERE has an equality between them, or if a property or an inline W
 count as joined if both use previously bound variables.
 """
 
-from __future__ import annotations
-
 from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context

@@ -1,7 +1,5 @@
 """Warns about deprecated syntax, which later Cypher versions may remove."""
 
-from __future__ import annotations
-
 import itertools
 
 from samyama._base import codes

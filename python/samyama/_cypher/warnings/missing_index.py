@@ -5,8 +5,6 @@ four times as long. A MATCH is planned as a join if possible, but an index is st
 to create.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from samyama._base import codes

@@ -1,16 +1,11 @@
 """The nodes of a query by their class. The tree is walked once for all kinds of warnings."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TypeVar
 
 from samyama._cypher import ast
 from samyama._cypher.tree import children
 
 __all__ = ["Nodes"]
-
-N = TypeVar("N", bound=ast.Node)
 
 
 class Nodes:
@@ -25,5 +20,5 @@ class Nodes:
             self._by_kind.setdefault(node.__class__, []).append(node)
             stack += children(node)
 
-    def of(self, kind: type[N]) -> Sequence[N]:
+    def of[N: ast.Node](self, kind: type[N]) -> Sequence[N]:
         return self._by_kind.get(kind, ())  # type: ignore[return-value]

@@ -1,7 +1,5 @@
 """Warns about unbounded paths, where the number of possible paths can be very large."""
 
-from __future__ import annotations
-
 from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context

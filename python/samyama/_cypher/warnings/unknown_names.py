@@ -4,8 +4,6 @@ Such names are often typos. There is no warning about a name that the statement 
 after the name is created, so the notification contains it, and the engine then omits the warning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from samyama._base import codes

@@ -1,7 +1,5 @@
 """Stores the size limits of the history in the data directory, so that tools which open it evict nothing."""
 
-from __future__ import annotations
-
 import errno
 import struct
 import zlib
@@ -24,7 +22,7 @@ def read_history_limits(directory: Path) -> tuple[int, int] | None:
     """Return the last ``bytes_max`` and ``unarchived_bytes_max``, or their maxima if the file is corrupt."""
     try:
         stored = (directory / _NAME).read_bytes()
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     if len(stored) > _LIMITS.size and stored == _with_checksum(stored[: _LIMITS.size]):
         return _LIMITS.unpack_from(stored)

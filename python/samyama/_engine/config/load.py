@@ -5,8 +5,6 @@ value is kept, so that ``samyama config show --origin`` can name the file, varia
 it.
 """
 
-from __future__ import annotations
-
 import difflib
 import os
 import re

@@ -1,7 +1,5 @@
 """Resolves the paths in the settings once, so that a later change of the working directory cannot redirect them."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -5,8 +5,6 @@ has none. A name ends in the unit of its value. ``docs/reference/configuration.m
 from this file.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Validates rules that the schema cannot express, mainly those involving several settings."""
 
-from __future__ import annotations
-
 import string
 from collections.abc import Iterator
 from urllib.parse import urlsplit

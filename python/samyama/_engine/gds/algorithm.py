@@ -1,10 +1,8 @@
 """The base class of algorithms. A subclass declares its configuration keys as fields."""
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Mapping
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 from samyama._engine.gds.configuration import Config, Name
 from samyama._engine.gds.engine import Array
@@ -13,8 +11,6 @@ from samyama._engine.gds.requests import Operation
 from samyama._engine.gds.results import NodeResult, Result
 
 __all__ = ["Algorithm", "Outcome", "Size", "Weighted", "seed_or_random"]
-
-T = TypeVar("T")
 
 
 class Size(NamedTuple):
@@ -58,7 +54,7 @@ class Algorithm(Config, kw_only=True):
         """Computes the result. Subclasses override this."""
         raise TypeError(f"{type(self).__name__} cannot run on {graph}")
 
-    def compute(self, graph: Subgraph, operation: Operation[T]) -> T:
+    def compute[T](self, graph: Subgraph, operation: Operation[T]) -> T:
         """Runs an operation with this algorithm's memory reservation."""
         size = Size(graph.node_count, graph.relationship_count, graph.engine.threads)
         return graph.engine.compute(operation, self.memory_bytes(size))

@@ -1,7 +1,5 @@
 """Exposes a projection's arrays to user procedures (``samyama._engine.procedures.graph_arrays``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter

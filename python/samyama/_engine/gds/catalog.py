@@ -1,7 +1,5 @@
 """The projections and running jobs of one database. The leader keeps them in memory until its leadership ends."""
 
-from __future__ import annotations
-
 import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager

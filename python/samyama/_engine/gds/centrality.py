@@ -1,7 +1,5 @@
 """Algorithms that score the importance of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, ClassVar
 

@@ -1,9 +1,7 @@
 """Reads the configuration map of a procedure. As in GDS, keys are case-insensitive."""
 
-from __future__ import annotations
-
 import difflib
-from typing import Annotated, Any, Literal, TypeVar
+from typing import Annotated, Any, Literal
 
 import msgspec
 from msgspec.structs import fields
@@ -62,9 +60,6 @@ class JobConfig(Config, kw_only=True):
             raise ValueError("`sudo` and `writeToResultStore` must be false")
 
 
-K = TypeVar("K", bound=Config)
-
-
 def read_all(config: Map | None, *kinds: type[Config]) -> list[Any]:
     """Returns an instance of each class. Null selects the default, and unknown keys are rejected."""
     known = {
@@ -93,7 +88,7 @@ def read_all(config: Map | None, *kinds: type[Config]) -> list[Any]:
         raise ProcedureError(f"invalid configuration: {str(error)[:500]}") from None
 
 
-def read(config: Map | None, kind: type[K]) -> K:
+def read[K: Config](config: Map | None, kind: type[K]) -> K:
     keys: K = read_all(config, kind)[0]
     return keys
 

@@ -1,7 +1,5 @@
 """The procedures that stream, write, drop and derive the properties and relationships of a projection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Declares the procedures ``gds.*`` by their signatures. They all run on the leader."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Summarizes numbers by their mean and percentiles. Unlike in GDS, the percentiles are exact."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from samyama._engine.gds import operations as ops

@@ -1,7 +1,5 @@
 """Node embedding algorithms."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

@@ -1,10 +1,7 @@
 """Runs the operations of ``crates/algorithms`` in the calling statement."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
-from typing import TypeVar
 
 from msgspec.structs import astuple
 
@@ -27,8 +24,6 @@ __all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
 _REARRANGING_FACTOR = 3
 _BYTES_MAX = 1 << 60
 
-T = TypeVar("T")
-
 
 class Engine:
     def __init__(self, context: Context, undo_log: UndoLog) -> None:
@@ -36,7 +31,7 @@ class Engine:
         self.threads = os.cpu_count() or 1
         self.gauge = ProgressGauge()
 
-    def compute(self, operation: Operation[T], memory_bytes: int | None = None) -> T:
+    def compute[T](self, operation: Operation[T], memory_bytes: int | None = None) -> T:
         """Reserves the memory of an operation, and runs it."""
         if memory_bytes is None:
             memory_bytes = _REARRANGING_FACTOR * _bytes_of(astuple(operation))

@@ -3,8 +3,6 @@
 As in GDS, a missing float fails every comparison, and a missing integer is the minimum integer.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from functools import partial, reduce
 
@@ -70,7 +68,7 @@ class _Predicate:
                 values = [self._numbers(operand) for operand in node.operands]
                 return reduce(
                     partial(self._combine, "AND"),
-                    map(self._combine, node.operators, values, values[1:]),
+                    map(self._combine, node.operators, values, values[1:], strict=False),
                 )
             case ast.HasLabels(entity=ast.Variable(name=self._variable)):
                 names, dynamic, other = label_parts(node.labels)

@@ -1,7 +1,5 @@
 """Generates the procedures of an algorithm: ``stream``, ``stats``, ``mutate``, ``write``, and their estimates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Any

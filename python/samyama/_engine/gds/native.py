@@ -1,7 +1,5 @@
 """Native projections, which select nodes by label and relationships by type."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Annotated, Any

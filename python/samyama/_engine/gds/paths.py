@@ -1,7 +1,5 @@
 """Algorithms that find paths from one node."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

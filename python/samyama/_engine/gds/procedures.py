@@ -1,7 +1,5 @@
 """Collects all ``gds.*`` procedures, and defines those that describe the library and its jobs."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The procedures that create, list and drop projections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

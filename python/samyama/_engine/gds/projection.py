@@ -1,11 +1,9 @@
 """Projections, which copy part of a graph into compact arrays, and the subgraphs on which algorithms run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any, TypeVar
+from typing import Any
 
 from samyama._core import PROJECTION_NAMES_MAX
 from samyama._engine.gds import operations as ops
@@ -26,8 +24,6 @@ __all__ = [
 ALL = "__ALL__"
 #: A projection has at most this many labels, types, and properties of each kind.
 NAMES_MAX = PROJECTION_NAMES_MAX
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -92,14 +88,14 @@ class Projection:
             arrays += [rels.adjacency, *(prop.values for prop in rels.properties.values())]
         return sum(array.memory_bytes for array in arrays)
 
-    def add(self, engine: Engine, table: dict[str, T], name: str, entry: T) -> None:
+    def add[T](self, engine: Engine, table: dict[str, T], name: str, entry: T) -> None:
         """Puts a new node property or type into its dictionary."""
         self.check_new(table, name)
         if not engine.undo_log.insert(table, name, entry):
             self.check_new(table, name)
         self.modified_at = datetime.now(UTC)
 
-    def remove(self, engine: Engine, table: dict[str, T], name: str) -> None:
+    def remove[T](self, engine: Engine, table: dict[str, T], name: str) -> None:
         engine.undo_log.remove(table, name)
         self.modified_at = datetime.now(UTC)
 
@@ -121,7 +117,7 @@ class Projection:
         return None if positions.count == self.ids.count else positions
 
 
-def select_entries(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str, T]:
+def select_entries[T](names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str, T]:
     """Returns the entries with these names. ``*`` stands for all."""
     table, names = dict(table), list(names)
     if missing := [name for name in names if name not in table and name != "*"]:

@@ -1,9 +1,5 @@
 """The requests of the graph algorithms. ``crates/py/src/algorithms.rs`` serves them."""
 
-from __future__ import annotations
-
-from typing import Generic, TypeVar
-
 from msgspec import Struct
 
 from samyama._core import EngineArray as Array
@@ -27,29 +23,28 @@ __all__ = [
     "TakeBatch",
 ]
 
-T = TypeVar("T")
 #: The arrays of ``PathForest`` in ``crates/algorithms/src/paths``: nodes, previous steps, costs and last steps.
 Forest = tuple[Array, Array, Array, Array]
 
 
-class Operation(Struct, Generic[T]):
+class Operation[T](Struct):
     """The input of an operation whose output has the type ``T``. See ``operations.py``."""
 
 
-class Compute(Request[T]):
+class Compute[T](Request[T]):
     operation: Operation[T]
     memory_bytes: int
     threads: int
     gauge: ProgressGauge
 
 
-class DescribeCaller(Request[tuple[T, ReadScope, str, str, str, int]]):
+class DescribeCaller[T](Request[tuple[T, ReadScope, str, str, str, int]]):
     """Returns the leader's catalog, the read scope, the database, the user's id and name, and the memory limit."""
 
     new_catalog: T
 
 
-class GetUndoLog(Request[tuple[T, int, list[int]]]):
+class GetUndoLog[T](Request[tuple[T, int, list[int]]]):
     """Returns the transaction's undo log, the number of its query, and the position of the call."""
 
     new_log: T

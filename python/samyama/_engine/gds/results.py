@@ -1,7 +1,5 @@
 """Algorithm results, and how they are streamed, added to the projection, or written to the database."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Any, ClassVar

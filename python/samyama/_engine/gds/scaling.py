@@ -1,7 +1,5 @@
 """Scales node properties into one feature vector."""
 
-from __future__ import annotations
-
 from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome
 from samyama._engine.gds.configuration import Config, Names, parse_names

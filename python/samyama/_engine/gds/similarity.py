@@ -1,7 +1,5 @@
 """Algorithms that find similar nodes."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 import msgspec

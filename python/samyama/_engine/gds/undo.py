@@ -4,18 +4,15 @@ They are undone when a statement runs again, or its transaction fails. The log a
 projection that a later row has replaced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 from samyama._engine.gds.requests import GetUndoLog
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["RelayedStatements", "UndoLog"]
 
-T = TypeVar("T")
 Table = dict[Any, Any]
 
 _RELAYED_STATEMENTS_MAX = 1_000
@@ -157,7 +154,7 @@ class UndoLog:
         else:
             self._log.forget(change)
 
-    def reuse(self, key: object, compute: Callable[[], T]) -> T:
+    def reuse[T](self, key: object, compute: Callable[[], T]) -> T:
         """Keeps a value that consecutive calls need, such as one for each row. A single call frees it at once."""
         last_key, value = self._log.reused
         if last_key != key:

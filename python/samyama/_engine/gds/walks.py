@@ -1,7 +1,5 @@
 """Random walks, and the embeddings that node2vec learns from them."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

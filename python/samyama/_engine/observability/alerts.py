@@ -4,8 +4,6 @@ The rules assume that the nodes of one cluster form one Prometheus job, whose na
 ``samyama``. ``tests/cluster/observability`` tests the expressions on sample series.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Literal, NamedTuple
 

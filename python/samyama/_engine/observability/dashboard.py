@@ -1,7 +1,5 @@
 """A dashboard for Grafana, as the JSON that Grafana imports. It shows one Prometheus job, which is one cluster."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, NamedTuple
 

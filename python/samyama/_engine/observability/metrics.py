@@ -1,7 +1,5 @@
 """Every metric of a node: name, type, unit, labels and meaning. The reference page is generated from this table."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 __all__ = ["HELP", "METRICS", "PREFIX", "Metric"]

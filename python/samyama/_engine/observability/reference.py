@@ -1,7 +1,5 @@
 """Renders the reference page of all metrics and alerts."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 from samyama._engine.observability.alerts import ALERTS

@@ -1,7 +1,5 @@
 """The interface between a Python procedure and its calling statement."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Derives the declaration of a procedure from a Python function."""
 
-from __future__ import annotations
-
 import datetime as dt
 import inspect
 import re

@@ -4,8 +4,6 @@ The engine runs the query for each call, with the privileges of the caller (``cr
 Definitions are not replicated: every node of a cluster must be configured with the same file.
 """
 
-from __future__ import annotations
-
 import tomllib
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """Derives a Cypher function declaration from a Python function."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import starmap

@@ -1,7 +1,5 @@
 """A graph projection as NumPy arrays."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import Any

@@ -4,8 +4,6 @@ Each call has a thread. It sends requests to the thread of its statement and wai
 the two runs at a time. The first reply has the arguments.
 """
 
-from __future__ import annotations
-
 import _thread
 import importlib
 import pkgutil

@@ -1,9 +1,7 @@
 """The requests that a Python procedure sends to its statement. ``crates/py/src/procedures.rs`` serves them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 
 from msgspec import Struct
 
@@ -26,20 +24,19 @@ __all__ = [
     "Yield",
 ]
 
-R = TypeVar("R")
 #: Column names and rows.
 Table = tuple[list[str], list[tuple[Any, ...]]]
 
 
-class Request(Struct, Generic[R]):
+class Request[R](Struct):
     """A request whose reply has the type ``R``."""
 
 
 class Send(Protocol):
-    def __call__(self, request: Request[R], /) -> R: ...
+    def __call__[R](self, request: Request[R], /) -> R: ...
 
 
-class _Query(Request[R]):
+class _Query[R](Request[R]):
     query: str
     parameters: dict[str, object]
 

@@ -1,7 +1,5 @@
 """Calls user-defined Python procedures and functions, in a worker or an embedded database."""
 
-from __future__ import annotations
-
 import importlib
 import re
 import threading
@@ -50,7 +48,7 @@ def checked_rows(
     send: Send,
     values: Sequence[object],
     database_uuid: str,
-) -> Generator[tuple[object, ...] | None, None, None]:
+) -> Generator[tuple[object, ...] | None]:
     """Calls the code. Its rows and the parameters of its queries are checked."""
     thread: int | None = threading.get_ident()
 
@@ -70,7 +68,7 @@ def checked_rows(
     try:
         for row in code.rows(context, values):
             checker = ValueChecker(database_uuid)
-            yield tuple(map(checker.convert, row, types))
+            yield tuple(map(checker.convert, row, types, strict=True))
             if (size_bytes := size_bytes + checker.size_bytes) > BATCH_BYTES:
                 size_bytes = 0
                 yield None

@@ -1,7 +1,5 @@
 """A node's user-defined procedures."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections.abc import Callable

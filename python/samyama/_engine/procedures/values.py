@@ -1,7 +1,5 @@
 """Validates values returned by user code, because the planner trusts a procedure's declared types."""
 
-from __future__ import annotations
-
 import datetime as dt
 from collections.abc import Mapping
 from typing import Any

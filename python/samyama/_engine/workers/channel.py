@@ -4,8 +4,6 @@ A message consists of a part count, the part sizes, a pickle, and its out-of-ban
 program and nothing is persisted, so the format is unversioned.
 """
 
-from __future__ import annotations
-
 import io
 import pickle
 import socket

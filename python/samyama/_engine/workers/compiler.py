@@ -6,8 +6,6 @@ The planner (``crates/session/src/compile/planner.rs``) decides how many compila
 with how much memory.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import sys
@@ -134,7 +132,7 @@ def _outcome(
         return plan
     except CypherError as error:
         message, fields = error.message, {name: getattr(error, name) for name in _FIELDS}
-    except (MemoryError, SystemError):
+    except MemoryError, SystemError:
         raise
     except Exception as error:
         message, fields = f"{type(error).__name__}: {error}", {}
@@ -151,7 +149,7 @@ def _serve(channel: Channel) -> None:
                 channel.send((outcome, data_bytes() - initial_bytes <= RETAINED_BYTES_MAX))
                 # The node has reserved the memory of the next request.
                 limit_memory(sys.maxsize)
-    except (MemoryError, SystemError):
+    except MemoryError, SystemError:
         # Python 3.11 raises SystemError if it cannot allocate a frame.
         os._exit(OUT_OF_MEMORY)
 

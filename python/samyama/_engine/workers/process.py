@@ -1,7 +1,5 @@
 """The life cycle of a worker: :class:`WorkerProcess` is the node's side, and the functions are the worker's."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import resource

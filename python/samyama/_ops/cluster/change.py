@@ -5,11 +5,8 @@ is complete when every running database has its intended placement. Steps are id
 leader of ``system``, so an interrupted command resumes when it is run again.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Container, Iterator, Sequence
-from typing import TypeVar
 
 import msgspec
 
@@ -40,7 +37,6 @@ class Progress(msgspec.Struct, frozen=True, kw_only=True):
 
 
 OnProgress = Callable[[Progress | str], None]
-T = TypeVar("T")
 
 
 class Members:
@@ -92,7 +88,7 @@ class Members:
         """Return whether a node is a member. Raises: TimeoutError."""
         return self.wait_for(lambda _, leader: any(member.id == id for member in leader.members))
 
-    def wait_for(
+    def wait_for[T](
         self,
         work: Callable[[ClusterState, NodeStatus], T],
         advice: str = "Run the same command again",

@@ -8,8 +8,6 @@ All files are readable only by their owner::
     DIRECTORY/node-1/         samyama.toml, certificate.pem, key.pem, ca.pem, secret
 """
 
-from __future__ import annotations
-
 import base64
 import secrets
 import tomllib

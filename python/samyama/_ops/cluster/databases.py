@@ -1,7 +1,5 @@
 """Groups the cluster state by database, and decides whether a node can be stopped safely."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

@@ -1,7 +1,5 @@
 """Turns the cluster state into findings, each with advice."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Literal

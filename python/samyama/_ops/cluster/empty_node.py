@@ -1,7 +1,5 @@
 """Serves the HTTP port of a node that has no data, and does not know yet whether its cluster exists."""
 
-from __future__ import annotations
-
 import socket
 import socketserver
 import ssl

@@ -1,7 +1,5 @@
 """Prepares a node's first start: it either joins a cluster, or may bootstrap one."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 import time

@@ -1,7 +1,5 @@
 """Creates a database in a running cluster from a seed: a snapshot of its initial graph."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path

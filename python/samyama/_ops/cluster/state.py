@@ -1,7 +1,5 @@
 """Collects the status of every member of a cluster, starting from any of them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """Finalizes a rolling upgrade."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._base.cluster_version import CLUSTER_VERSION_MAX

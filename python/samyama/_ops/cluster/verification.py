@@ -1,7 +1,5 @@
 """Verifies replicas online: each against its own fingerprint, and the fingerprints against each other."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,7 +1,5 @@
 """The exception for corrupt files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from samyama.errors import CheckFailed

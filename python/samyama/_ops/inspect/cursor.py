@@ -1,18 +1,13 @@
 """A sequential, bounds-checked byte reader whose errors report the offset."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 
 __all__ = ["Cursor"]
-
-T = TypeVar("T")
 
 
 class Cursor:
@@ -110,7 +105,7 @@ class Cursor:
         """Read a boolean, or the byte that says whether an optional value follows."""
         return self.variant((False, True), "boolean")
 
-    def variant(self, variants: Sequence[T], what: str) -> T:
+    def variant[T](self, variants: Sequence[T], what: str) -> T:
         """Read a byte, and return the item at that position."""
         if (tag := self.u8()) >= len(variants):
             raise self.corruption(f"unknown {what} {tag}")

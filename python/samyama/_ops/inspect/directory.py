@@ -1,7 +1,5 @@
 """Checks a whole data directory, and rebuilds the graphs that it holds."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from contextlib import suppress

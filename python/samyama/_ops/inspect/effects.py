@@ -1,7 +1,5 @@
 """Effects: single changes to a graph, as data. ``docs/format/effects.md`` describes the format."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

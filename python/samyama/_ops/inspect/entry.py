@@ -3,8 +3,6 @@
 ``docs/format/entry.md`` describes the format.
 """
 
-from __future__ import annotations
-
 import struct
 from pathlib import Path
 

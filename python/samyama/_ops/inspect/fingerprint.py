@@ -3,8 +3,6 @@
 ``docs/format/fingerprint.md`` defines facts and hashes.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterable, Iterator
 from enum import IntEnum

@@ -1,7 +1,5 @@
 """A minimal in-memory graph: just enough to apply effects, compute fingerprints and look up entities."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

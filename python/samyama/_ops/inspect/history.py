@@ -1,7 +1,5 @@
 """Verifies the checksums of a history file (``docs/format/history.md``)."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from samyama._ops.inspect.corruption import Corruption

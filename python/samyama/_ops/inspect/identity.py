@@ -1,7 +1,5 @@
 """Reads ``IDENTITY``, ``PEERS``, ``GENERATIONS``, ``CLOCK`` and ``REPLICAS`` (``docs/format/identity.md``)."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Iterator
 from contextlib import contextmanager

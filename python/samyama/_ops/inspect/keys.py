@@ -6,8 +6,6 @@ Key eviction is part of the replicated state, so all nodes must follow the same 
 second time, to check that replaying the log gives the table that the engine wrote into its snapshot.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import msgspec

@@ -3,8 +3,6 @@
 ``docs/format/wal.md`` describes the format and the rules that are checked here.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Joins the parts of entries that are too large for one proposal. ``docs/format/entry.md`` has the rules."""
 
-from __future__ import annotations
-
 from enum import Enum
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Reads single records of the log. ``docs/format/wal.md`` describes them."""
 
-from __future__ import annotations
-
 import struct
 from enum import IntEnum
 

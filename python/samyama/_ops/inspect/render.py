@@ -1,7 +1,5 @@
 """Formats inspection results as text and as JSON."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -279,7 +277,7 @@ def _show_keyed(keyed: Keyed) -> str:
 def _show_time(ms: int) -> str:
     try:
         return datetime.fromtimestamp(ms / 1000, UTC).isoformat(timespec="milliseconds")
-    except (OverflowError, ValueError, OSError):
+    except OverflowError, ValueError, OSError:
         return f"{ms} ms"
 
 

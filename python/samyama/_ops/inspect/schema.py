@@ -1,7 +1,5 @@
 """Reads indexes and constraints from effects and snapshots. ``docs/format/effects.md`` describes them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from samyama._ops.inspect.cursor import Cursor

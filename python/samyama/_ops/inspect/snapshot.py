@@ -4,8 +4,6 @@
 ``snapshot_content.md``.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from array import array

@@ -3,8 +3,6 @@
 ``docs/format/effects.md`` describes the format.
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Any
 from uuid import UUID

@@ -1,7 +1,5 @@
 """Determines what is recoverable for each database in a corrupt directory, and builds the new directory."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Iterator

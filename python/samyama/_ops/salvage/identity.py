@@ -1,7 +1,5 @@
 """Finds out which node a directory belongs to, even if its ``IDENTITY`` file is lost."""
 
-from __future__ import annotations
-
 import secrets
 import struct
 from contextlib import suppress

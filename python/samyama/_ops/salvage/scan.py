@@ -1,7 +1,5 @@
 """Reads every record with valid checksums from a corrupt log, including those after the corruption."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import suppress

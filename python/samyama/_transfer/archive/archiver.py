@@ -5,8 +5,6 @@ Snapshots and the lists of members and databases are fetched in the background, 
 archiver has no state but the archive: it can be killed at any time, and two can write to it concurrently.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 import time
@@ -15,7 +13,6 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from samyama import _core
 from samyama._base import codes
@@ -38,7 +35,6 @@ from samyama.errors import AuthError, Rejected, SamyamaError, Unavailable
 
 __all__ = ["Archiver"]
 
-T = TypeVar("T")
 
 #: How often the members are looked up.
 MEMBERS_EVERY_S = 10
@@ -215,7 +211,7 @@ class Archiver:
             for database, progress in self.status.items()
         )
 
-    def _attempt(self, task: str, work: Callable[[], T]) -> T | None:
+    def _attempt[T](self, task: str, work: Callable[[], T]) -> T | None:
         """Run ``work``. Log a failure when it starts, periodically, and on recovery."""
         try:
             result = work()

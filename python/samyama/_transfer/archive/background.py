@@ -3,14 +3,11 @@
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
-from typing import TypeVar
 
 __all__ = ["in_background"]
 
-T = TypeVar("T")
 
-
-def in_background(work: Callable[[], T]) -> Future[T]:
+def in_background[T](work: Callable[[], T]) -> Future[T]:
     """Run ``work`` on a daemon thread."""
     future: Future[T] = Future()
 

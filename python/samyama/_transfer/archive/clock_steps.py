@@ -1,7 +1,5 @@
 """Refuses a recovery target that commit times cannot resolve, because a clock jumped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import cache, partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Keeps the archive of one database up to date. One thread at a time uses a follower."""
 
-from __future__ import annotations
-
 import bisect
 import logging
 import time

@@ -1,7 +1,5 @@
 """The databases of an archive: which ones the store and the cluster have, and what has expired."""
 
-from __future__ import annotations
-
 import math
 import time
 

@@ -1,7 +1,5 @@
 """The objects of an archive and their names (``docs/format/archive.md``)."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterator

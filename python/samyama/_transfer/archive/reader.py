@@ -1,7 +1,5 @@
 """Reads an archive: builds a cluster backup for a point in time, lists transactions, or verifies it."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
@@ -121,7 +119,7 @@ class Archive:
         replay = self._replay(database)
         try:
             state = replay.state_at(until)
-        except (Rejected, CorruptBackup):
+        except Rejected, CorruptBackup:
             # The log files cannot show that a database did not change while it was stopped. `system` can.
             if stopped_us is None or (stopped := replay.stopped_state(stopped_us, until)) is None:
                 raise
@@ -182,7 +180,7 @@ class Archive:
                 self._write(database, until, directory, stopped_us.get(database.name))
                 for database in selected
             ]
-        except (Rejected, CorruptBackup):
+        except Rejected, CorruptBackup:
             self.notes += ["--exclude-database restores the rest of the cluster."] * (name is None)
             raise
         backup = self._finish(

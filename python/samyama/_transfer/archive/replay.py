@@ -1,7 +1,5 @@
 """Builds a database's graph at a point in time, from a snapshot and the later log files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -47,7 +45,7 @@ class Target:
             return cls(number=int(text))
         try:
             return cls(time_us=(datetime.fromisoformat(text) - EPOCH) // timedelta(microseconds=1))
-        except (ValueError, TypeError):
+        except ValueError, TypeError:
             raise ValueError(
                 f"invalid target `{text}`: expected a transaction number, or a time with an offset,"
                 " such as 2026-12-29T14:02:00Z"

@@ -1,7 +1,5 @@
 """The retention period. It is stored in the archive, so that omitting ``--keep`` never shortens it."""
 
-from __future__ import annotations
-
 import errno
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Downloads a snapshot from the cluster into the archive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from samyama._base.directory import scratch_directory

@@ -1,7 +1,5 @@
 """Fetches history ranges and transactions from the members of a cluster."""
 
-from __future__ import annotations
-
 import threading
 from typing import NamedTuple, TypedDict
 

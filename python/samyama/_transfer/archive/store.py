@@ -4,8 +4,6 @@ All methods raise OSError, and FileNotFoundError for an object that does not exi
 Writes are atomic.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

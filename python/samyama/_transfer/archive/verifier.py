@@ -1,7 +1,5 @@
 """Reads the archive back while it is written, so that nobody relies on a restore that would fail."""
 
-from __future__ import annotations
-
 import logging
 import math
 import time

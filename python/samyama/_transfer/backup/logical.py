@@ -3,8 +3,6 @@
 It holds the graph and schema of one database, without users, privileges or element ids. Any later version can read it.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import gzip
 import hashlib

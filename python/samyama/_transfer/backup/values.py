@@ -5,8 +5,6 @@ JSON's own types are written unchanged, and integers and floats stay distinct (`
 be confused with a property value, because a property is never a map.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 from typing import Any

@@ -1,7 +1,5 @@
 """Converts Arrow arrays to the three layouts that the engine reads: 64-bit numbers, strings, and lists of those."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 from uuid import UUID

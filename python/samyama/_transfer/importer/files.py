@@ -1,7 +1,5 @@
 """Reads CSV, Parquet and Arrow files as batches of columns."""
 
-from __future__ import annotations
-
 import codecs
 import csv
 import io

@@ -1,7 +1,5 @@
 """Parses ``--nodes`` and ``--relationships``, and resolves the keys by which relationships refer to nodes."""
 
-from __future__ import annotations
-
 import glob
 from dataclasses import dataclass, field, replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parses header fields in neo4j-admin's syntax: ``name:type(ID space){option: value}``."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import dataclass

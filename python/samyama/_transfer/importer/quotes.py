@@ -3,8 +3,6 @@
 pyarrow accepts any quotes: it reads ``"a"b`` as ``ab``, and an unterminated quote consumes the rest of the file.
 """
 
-from __future__ import annotations
-
 import codecs
 import re
 from typing import IO

@@ -1,7 +1,5 @@
 """Decides what happens to the rows that an import rejects."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Collection

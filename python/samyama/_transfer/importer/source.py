@@ -1,7 +1,5 @@
 """Encodes CSV, Parquet and Arrow files as a seed."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -66,7 +64,7 @@ class FileSource:
 def _cell(scalar: Any) -> Any:
     try:
         return scalar.as_py()
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         # Python's times have a smaller range and precision than Arrow's.
         return getattr(scalar, "value", None)
 

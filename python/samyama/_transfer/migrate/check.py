@@ -1,7 +1,5 @@
 """The read-only commands ``migrate check`` and ``migrate compare``."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from itertools import chain

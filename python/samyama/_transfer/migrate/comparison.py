@@ -8,8 +8,6 @@ Nodes with equal labels and properties have equal hashes. A relationship that le
 is therefore not noticed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

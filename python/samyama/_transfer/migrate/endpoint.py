@@ -1,7 +1,5 @@
 """A Neo4j or Samyama database, remote or embedded. Only ``write`` modifies it."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor

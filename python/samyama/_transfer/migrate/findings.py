@@ -1,7 +1,5 @@
 """The results of a compatibility check, and the errors that abort a migration."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

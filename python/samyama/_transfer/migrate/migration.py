@@ -1,7 +1,5 @@
 """Runs the steps of a migration. The new database and its roles appear together, after all checks."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import dataclass, field
 

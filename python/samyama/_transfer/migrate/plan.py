@@ -3,8 +3,6 @@
 Every statement for the target is first tried in an empty in-memory database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

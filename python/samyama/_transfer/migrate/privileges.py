@@ -1,7 +1,5 @@
 """Reads a server's roles. The source's commands are untrusted, so they are parsed and regenerated, never run."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator
@@ -73,7 +71,7 @@ def parse_commands(names: list[str], commands: list[str]) -> Roles:
     for command in commands:
         try:
             parsed = list(_parse_command(_IMMUTABLE.sub(r"\1 ", command)))
-        except (CypherError, ValueError):
+        except CypherError, ValueError:
             unsupported.append(command)
             continue
         for role, privilege in parsed:

@@ -1,7 +1,5 @@
 """Finds an application's unsupported queries and procedures, without running them on any data."""
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

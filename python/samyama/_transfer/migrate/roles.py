@@ -6,8 +6,6 @@
 - A DENY that cannot be copied is a problem. It also limits the other roles of its users, so no role is safe without it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 

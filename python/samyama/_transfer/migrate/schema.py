@@ -1,7 +1,5 @@
 """Reads the indexes and constraints of a database, tests them on Samyama, and compares them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -4,8 +4,6 @@ A key gets one column for each type among its values. Values that no common Parq
 written as the strings that ``samyama import`` parses. Column names use that command's header syntax.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from dataclasses import dataclass

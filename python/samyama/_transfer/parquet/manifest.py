@@ -1,7 +1,5 @@
 """The manifest of an export (``docs/format/export.md``)."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 from typing import Literal

@@ -1,7 +1,5 @@
 """Writes an export: one Parquet file per label set and per relationship type, and a manifest."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

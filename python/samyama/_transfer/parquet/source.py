@@ -1,7 +1,5 @@
 """Reads an export. Its manifest replaces the column headers, which cannot express every property key."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import IO

@@ -1,7 +1,5 @@
 """Reads a selection as Arrow tables with a fixed schema."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -6,8 +6,6 @@ test: the server rejected the request (:class:`BoltFailure`), or the connection 
 unknown (:class:`ConnectionLost`).
 """
 
-from __future__ import annotations
-
 import array
 import fcntl
 import math

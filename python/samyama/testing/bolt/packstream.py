@@ -4,8 +4,6 @@ Structures are not turned into nodes or dates but stay as they are on the wire (
 a tag and fields), so a test sees exactly what was sent.
 """
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass, field
 from typing import Any

@@ -19,8 +19,6 @@ serializable, but not in the order of real time. If there is none of these eight
 is strictly serializable, as far as the edges show.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field

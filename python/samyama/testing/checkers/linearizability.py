@@ -14,8 +14,6 @@ Search time is exponential in the number of overlapping operations of unknown ou
 aborts, which counts as a failed run. So use few such operations per key, and change keys often.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence

@@ -22,8 +22,6 @@ The check cannot see values that nobody ever read, or an order that no read show
 every key at the end (``final``).
 """
 
-from __future__ import annotations
-
 import itertools
 from bisect import bisect_right
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """Models of single objects (a register, a counter) as state machines, for the search in :mod:`linearizability`."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from typing import Any, Literal, Protocol

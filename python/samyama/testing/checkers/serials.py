@@ -4,8 +4,6 @@ The reported outcome determines how often a number may appear. *Acknowledged*: e
 not applied): never. *Unknown*: at most once. Anything else is a database bug.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 Both checks need a monotonically increasing number, such as a counter that every writer increments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Faults that silently change a node's state: a flipped bit in memory, and a disk from an older copy."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

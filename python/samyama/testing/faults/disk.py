@@ -5,8 +5,6 @@ needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, whi
 :func:`can_mount` report whether they can be used here.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import os

@@ -1,7 +1,5 @@
 """The base class of faults: each is injected into a running cluster, undone, and verified."""
 
-from __future__ import annotations
-
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Sequence

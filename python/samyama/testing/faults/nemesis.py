@@ -1,7 +1,5 @@
 """Draws faults from a random seed, applies them to a cluster one after another, and records them."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ They need ``Cluster(..., links=True)``. As evidence they use the counters of the
 that data were held back, delayed, dropped, or that connections were reset.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from abc import abstractmethod

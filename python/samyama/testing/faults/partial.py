@@ -1,7 +1,5 @@
 """Faults that leave a process running: a wrong clock, stuck threads, and a log that nobody reads."""
 
-from __future__ import annotations
-
 import ctypes
 import random
 import signal

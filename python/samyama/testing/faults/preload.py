@@ -1,7 +1,5 @@
 """Builds the small C libraries that inject faults, and loads them into nodes with ``LD_PRELOAD``."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

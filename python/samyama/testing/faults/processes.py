@@ -1,7 +1,5 @@
 """Process faults: kill, graceful stop and pause."""
 
-from __future__ import annotations
-
 import random
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The tests of a module share one node, and each gets a new database."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A database and its archive, for the tests in this folder."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Archiving and restoring databases that were stopped or dropped."""
 
-from __future__ import annotations
-
 import shutil
 import threading
 import time

@@ -1,7 +1,5 @@
 """Archiving to a directory: restore points, retention and corruption."""
 
-from __future__ import annotations
-
 import errno
 import json
 import re

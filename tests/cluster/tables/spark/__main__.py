@@ -3,8 +3,6 @@
 Arguments are passed on to pytest.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The data source in a real Spark against three members. Only ``make long NAME=spark`` runs this file."""
 
-from __future__ import annotations
-
 import datetime as dt
 import os
 import signal

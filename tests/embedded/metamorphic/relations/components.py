@@ -1,7 +1,5 @@
 """Counts of a connected pattern over a disjoint union of graphs are the sums of the counts. (GSlicer.)"""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import clauses_of

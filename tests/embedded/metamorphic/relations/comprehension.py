@@ -1,7 +1,5 @@
 """``[x IN list WHERE p | e]`` folds into ``reduce(acc = [], x IN list | CASE WHEN p THEN acc + [e] ELSE acc END)``."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of

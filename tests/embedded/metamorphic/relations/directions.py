@@ -1,7 +1,5 @@
 """``(a)-[r]-(b)`` is the union of ``(a)-[r]->(b)`` and ``(a)<-[r]-(b)``, with self-loops counted once."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

@@ -3,8 +3,6 @@
 ``RETURN DISTINCT x`` = ``WITH x, count(*) AS c RETURN x`` = ``RETURN x UNION RETURN x``; DISTINCT is idempotent.
 """
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of

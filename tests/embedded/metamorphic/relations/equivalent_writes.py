@@ -3,8 +3,6 @@
 MERGE is idempotent. CREATE followed by DELETE, a SET to the current value, and a manually undone write are no-ops.
 """
 
-from __future__ import annotations
-
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness

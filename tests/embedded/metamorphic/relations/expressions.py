@@ -5,8 +5,6 @@
 ``(p OR q) AND NOT (p AND q)``. (Dinkel.)
 """
 
-from __future__ import annotations
-
 import dataclasses
 from functools import reduce
 

@@ -1,7 +1,5 @@
 """Indexes never change the result of a query."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import append_return, compare_engines

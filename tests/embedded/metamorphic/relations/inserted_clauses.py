@@ -1,8 +1,6 @@
 """Pass-through clauses may be inserted anywhere: ``WITH *``, ``UNWIND [1] AS x`` with a new name,
 ``CALL (*) { RETURN 1 AS x }``, ``WITH * WHERE true``. (Dinkel; GRev.)"""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, fresh_name, tree_of

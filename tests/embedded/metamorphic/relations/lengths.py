@@ -1,7 +1,5 @@
 """``-[*1..3]-`` is the disjoint union of ``-[*1]-``, ``-[*2]-`` and ``-[*3]-``."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

@@ -3,8 +3,6 @@
 Each query runs twice: with a fresh plan, and with a cached one.
 """
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import differ

@@ -1,7 +1,5 @@
 """OPTIONAL MATCH returns the rows of MATCH, plus one null-padded row for each unmatched input row."""
 
-from __future__ import annotations
-
 import dataclasses
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

@@ -4,8 +4,6 @@ So the rows of ``WHERE p``, ``WHERE NOT p`` and ``WHERE p IS NULL`` are the rows
 DISTINCT values. (Slutz's idea for SQL; Kamm and others, GDBMeter, ISSTA 2023, for graphs.)
 """
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import (

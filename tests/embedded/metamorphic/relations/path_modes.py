@@ -3,8 +3,6 @@
 Its acyclic paths are its trails without a repeated node.
 """
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent

@@ -3,8 +3,6 @@
 ``AND`` is commutative in three-valued logic, so the sides of the WHERE are swapped too.
 """
 
-from __future__ import annotations
-
 import dataclasses
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

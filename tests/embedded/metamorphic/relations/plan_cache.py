@@ -4,8 +4,6 @@ Compares literals with parameters, fresh plans with both cache levels, and white
 different literals runs in between.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

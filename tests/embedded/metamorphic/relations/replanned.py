@@ -1,7 +1,5 @@
 """Disabling rules or distorting statistics never changes a result."""
 
-from __future__ import annotations
-
 import re
 
 from tests.embedded.differential.compare import compare

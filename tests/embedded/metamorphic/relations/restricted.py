@@ -4,8 +4,6 @@ The check draws privileges, runs a query as a user who has them, and runs the sa
 second graph from which everything hidden was removed. The results must be equal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 

@@ -4,8 +4,6 @@ They are compared as in :mod:`~tests.embedded.metamorphic.relations.restricted`.
 be equal as well: they depend on all documents, so they could leak hidden ones.
 """
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.relations.restricted import compare_with_visible

@@ -1,7 +1,5 @@
 """A follower hides from a user what the leader hides: privileges are part of the replicated log."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.relations.restricted import compare_with_visible

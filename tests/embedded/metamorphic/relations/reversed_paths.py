@@ -3,8 +3,6 @@
 Named paths and relationship lists are excluded, because they expose the direction. (GraphGenie, ICSE 2024.)
 """
 
-from __future__ import annotations
-
 import dataclasses
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

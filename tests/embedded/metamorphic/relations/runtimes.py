@@ -1,7 +1,5 @@
 """The column runtime returns the rows of the row runtime in the same order, on any number of threads."""
 
-from __future__ import annotations
-
 import itertools
 
 from tests.embedded.metamorphic.check import Inconclusive, Violation

@@ -1,7 +1,5 @@
 """Results do not depend on creation order or ids."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import compare_engines

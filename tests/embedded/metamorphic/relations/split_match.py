@@ -1,7 +1,5 @@
 """Splitting a MATCH in two only adds rows that use a relationship twice; filtering them out restores equality."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """``EXISTS { q }`` is ``COUNT { q } > 0``; a bare pattern as a predicate is EXISTS of it; COUNT is COLLECT's size."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of

@@ -3,8 +3,6 @@
 Only equal rows tie, so each page is deterministic.
 """
 
-from __future__ import annotations
-
 from tests.embedded.differential.results import QueryResult
 from tests.embedded.metamorphic.check import Inconclusive, Violation
 from tests.embedded.metamorphic.harness import Harness

@@ -1,7 +1,5 @@
 """Wrapping a query in ``CALL { }`` and returning its columns does not change its rows."""
 
-from __future__ import annotations
-
 from tests.embedded.metamorphic.check import Violation
 from tests.embedded.metamorphic.harness import Harness
 from tests.embedded.metamorphic.linear import check_equivalent, tree_of

@@ -3,8 +3,6 @@
 The model is updated after each command, because a randomized limit may abort the operation at the next one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace

@@ -3,8 +3,6 @@
 Each node of a batch has one relationship, to itself, so it is its own component.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import Any

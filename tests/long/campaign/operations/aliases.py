@@ -1,7 +1,5 @@
 """Aliases and composite databases. Once they exist, all other operations also name databases through them."""
 
-from __future__ import annotations
-
 from tests.long.campaign.check import check_rows
 from tests.long.campaign.generators import draw_use, draw_write
 from tests.long.campaign.model import CONTENT

@@ -1,7 +1,5 @@
 """Cluster backups, with and without faults, and restores from them."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from dataclasses import replace
 

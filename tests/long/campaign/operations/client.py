@@ -1,7 +1,5 @@
 """Writes through ``samyama.connect``, which retries across failovers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

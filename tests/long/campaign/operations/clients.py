@@ -1,7 +1,5 @@
 """Failing statements and disconnecting clients. Neither may change data or leak resources."""
 
-from __future__ import annotations
-
 from tests.long.campaign.generators import draw_address, draw_batch, draw_write, new_batch
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run

@@ -1,7 +1,5 @@
 """Transactions that are open at the same time."""
 
-from __future__ import annotations
-
 from tests.long.campaign.generators import UPDATES, draw_batch, new_batch
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Finding, Run, Skip

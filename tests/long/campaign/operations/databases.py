@@ -1,7 +1,5 @@
 """Commands that create, change, stop and drop databases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

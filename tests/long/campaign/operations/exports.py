@@ -1,7 +1,5 @@
 """APOC's exports and imports. A batch is exported, and imported under a new number, into any database."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Process and disk faults. One is active at a time, for a few steps."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Commands that export and import databases, or inspect a node's files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pyarrow as pa

@@ -1,7 +1,5 @@
 """Time-travel reads, archiving and change feed mirrors, interleaved with all other operations."""
 
-from __future__ import annotations
-
 import json
 import struct
 import subprocess

@@ -1,7 +1,5 @@
 """Writes with idempotency keys, which take effect once however often they are sent."""
 
-from __future__ import annotations
-
 import time
 
 from tests.long.campaign.generators import draw_write

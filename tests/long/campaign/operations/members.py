@@ -1,7 +1,5 @@
 """Commands that inspect and change cluster membership."""
 
-from __future__ import annotations
-
 import json
 import shutil
 

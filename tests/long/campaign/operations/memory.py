@@ -1,7 +1,5 @@
 """Deletions that make the nodes defragment their graphs."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from tests.long.campaign.generators import DELETE, new_batch

@@ -1,7 +1,5 @@
 """Network faults between nodes. In a run with these operations, the connections go through proxies."""
 
-from __future__ import annotations
-
 from tests.long.campaign.operations.faults import inject
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip

@@ -1,7 +1,5 @@
 """Procedures and functions in worker processes (``tests/long/campaign/user_code.py``), and results as Arrow streams."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Nodes that fail halfway, and the oracle that the tools tell the truth about them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Indexes and constraints, and searches in them."""
 
-from __future__ import annotations
-
 from tests.long.campaign.generators import draw_address, draw_write, new_batch
 from tests.long.campaign.model import Batch, Database
 from tests.long.campaign.registry import operation

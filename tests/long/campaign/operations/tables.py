@@ -1,7 +1,5 @@
 """Databases as tables: exports, partitioned reads, and retried partition writes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Writes, small and large, in every way in which a client can send them; and reads of what they have written."""
 
-from __future__ import annotations
-
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Records the steps of a script in ``steps.jsonl``. The scripts run in the environments of their applications."""
 
-from __future__ import annotations
-
 import json
 import traceback
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Graphiti with fake models: episodes, each search recipe, communities, and the removal of an episode."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import re

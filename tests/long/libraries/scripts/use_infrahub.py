@@ -4,8 +4,6 @@ The real API server runs, with Redis as its cache and NATS as its message bus. W
 There is no task worker, no Git repository and no web page.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

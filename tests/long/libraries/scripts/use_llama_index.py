@@ -1,7 +1,5 @@
 """LlamaIndex with fake models: its property graph store, its vector store, and its store of triples."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

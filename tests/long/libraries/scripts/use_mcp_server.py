@@ -1,7 +1,5 @@
 """Neo4j's MCP server, called over its standard input as an assistant calls it."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -3,8 +3,6 @@
 Each takes the non-null values of a group.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Conversions between types (openCypher 9, "Scalar functions"; Neo4j Cypher manual; TCK expressions/typeConversion)."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

@@ -1,8 +1,6 @@
 """Functions of lists, maps and entities (openCypher 9, "List functions", "Scalar functions"; TCK expressions/list,
 expressions/graph, expressions/path)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any, NoReturn

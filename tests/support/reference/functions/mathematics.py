@@ -1,7 +1,5 @@
 """Functions of numbers (Neo4j Cypher manual, "Mathematical functions"; TCK expressions/mathematical)."""
 
-from __future__ import annotations
-
 import decimal
 import math
 from collections.abc import Callable

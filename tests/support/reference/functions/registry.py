@@ -1,7 +1,5 @@
 """Functions by name."""
 
-from __future__ import annotations
-
 import uuid
 from typing import Any
 

@@ -1,7 +1,5 @@
 """String functions (Neo4j Cypher manual, "String functions"; TCK expressions/string). Indexes count code points."""
 
-from __future__ import annotations
-
 import unicodedata
 from typing import Any, NoReturn
 

@@ -1,7 +1,5 @@
 """Temporal functions by name (CIP2015-08-06; TCK expressions/temporal). The clock is fixed within a statement."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.context import Context

@@ -1,7 +1,5 @@
 """Compile-time checks of scopes, types and clause order (TCK, errors at compile time)."""
 
-from __future__ import annotations
-
 from tests.support.reference.context import Context
 from tests.support.reference.errors import fail_static
 from tests.support.reference.procedures import find, yielded_columns

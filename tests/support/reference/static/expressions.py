@@ -1,7 +1,5 @@
 """Type inference and checking for expressions (CIP2016-06-14; TCK expressions/*, compile time)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Function signatures: arity, argument types and result type."""
 
-from __future__ import annotations
-
 import inspect
 
 from tests.support.reference.errors import fail_static

@@ -3,8 +3,6 @@
 A pattern variable keeps one type throughout the query: node, relationship, relationship list or path.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.reference.errors import fail_static

@@ -1,7 +1,5 @@
 """Compile-time checks of WITH and RETURN: names, aggregation and scoping (TCK clauses/return*, with*)."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.reference.errors import fail_static

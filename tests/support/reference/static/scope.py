@@ -4,8 +4,6 @@ There are few types, because only definite errors may be rejected. ``any`` (para
 mixed lists) is always accepted.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.support.reference.errors import fail_static

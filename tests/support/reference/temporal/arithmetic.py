@@ -1,7 +1,5 @@
 """Arithmetic on instants and durations (CIP2015-08-06, 3.7; TCK Temporal8)."""
 
-from __future__ import annotations
-
 from tests.support.reference.temporal.calendar import add_months
 from tests.support.reference.temporal.construct import convert, in_zone, zone_of
 from tests.support.reference.temporal.values import (

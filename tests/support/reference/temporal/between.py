@@ -4,8 +4,6 @@ An operand without a date or zone takes it from the other. If both have zones, t
 the first. The result is whole months, whole days and a remainder, all with the same sign.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.errors import fail

@@ -1,7 +1,5 @@
 """The proleptic Gregorian calendar over days since 1970-01-01, and the ISO 8601 week calendar (CIP2015-08-06, 3.1)."""
 
-from __future__ import annotations
-
 from tests.support.reference.errors import fail
 
 __all__ = [

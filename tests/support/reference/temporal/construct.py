@@ -1,7 +1,5 @@
 """Constructors from maps and from other temporal values (CIP2015-08-06, 3.2-3.3; TCK Temporal1, Temporal3)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, NoReturn
 

@@ -1,7 +1,5 @@
 """Formats temporal values (CIP2015-08-06, 4; TCK Temporal6): ISO 8601."""
 
-from __future__ import annotations
-
 from tests.support.reference.temporal.calendar import year_month_day
 from tests.support.reference.temporal.values import (
     DAY_NS,

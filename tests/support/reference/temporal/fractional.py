@@ -4,8 +4,6 @@ A month is 2,629,746 seconds (a 400th of the Gregorian cycle's 4,800 months), a 
 a fraction is computed in floats, in Neo4j's order of operations, so that the last digit matches.
 """
 
-from __future__ import annotations
-
 import math
 
 from tests.support.reference.errors import fail

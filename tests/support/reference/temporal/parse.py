@@ -1,7 +1,5 @@
 """Parses temporal values (CIP2015-08-06, 3.2; TCK Temporal2): basic and extended ISO 8601."""
 
-from __future__ import annotations
-
 import re
 from typing import NoReturn
 

@@ -1,7 +1,5 @@
 """Components of temporal values, as in ``d.year`` (CIP2015-08-06, 3.5; TCK Temporal5)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.reference.errors import fail

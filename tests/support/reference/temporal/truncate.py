@@ -1,7 +1,5 @@
 """``date.truncate(unit, value, fields)`` and related functions (CIP2015-08-06, 3.6; TCK Temporal9)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

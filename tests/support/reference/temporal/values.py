@@ -4,8 +4,6 @@ A local datetime is one number: nanoseconds since 1970-01-01T00:00 on that clock
 effect at that time, and the name of the zone if there is one. Years run from -999,999,999 to 999,999,999.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.support.reference.errors import fail

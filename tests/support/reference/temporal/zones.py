@@ -5,8 +5,6 @@ depend on where the tests run. ``zoneinfo`` covers the years 1 to 9999: before t
 them the rules repeat every 400 years.
 """
 
-from __future__ import annotations
-
 import datetime as dt
 import functools
 import importlib.resources

@@ -14,8 +14,6 @@ tests use it to compare results.
 A rule must never change the result of a query.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

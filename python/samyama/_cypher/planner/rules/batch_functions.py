@@ -10,8 +10,6 @@ The rule does not apply where that could call the function for a row that the qu
 Nor does it apply to a plan that drops a GDS projection, whose rows may take turns using one name.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

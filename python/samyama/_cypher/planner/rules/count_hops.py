@@ -16,8 +16,6 @@ It does not apply
 - if there are other aggregates whose result depends on duplicate rows.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -10,8 +10,6 @@ It does not apply
 - if there can be several rows before the MATCH, because each would count.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama._cypher import plan as p

@@ -7,8 +7,6 @@ returns a row.
 The rule does not apply to a sort with a limit, which keeps few rows.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -14,8 +14,6 @@ operators around the Apply are compared with everything inside it.
 The rule keeps the Eager if a footprint is not known, as for procedures, and for dynamic properties and labels.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -5,8 +5,6 @@ The executor chooses at run time. All predicates stay in the plan.
 The rule does not apply to ``$any(...)``, or if the labels depend on something that is not bound yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -14,13 +14,11 @@ The rule does not apply
 - to MATCH clauses that can find the same relationship, if one of them must not repeat a relationship itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import copy
 from dataclasses import replace
 from itertools import combinations, product
-from typing import TypeGuard, TypeVar, cast
+from typing import TypeGuard, cast
 
 from samyama._cypher import ast
 from samyama._cypher.planner.query_graph import type_names
@@ -34,7 +32,6 @@ __all__ = ["apply"]
 #: Planning takes more than linear time in the size of a pattern.
 PATHS_MAX = 6
 PROJECTIONS_MAX = 4
-N = TypeVar("N", bound=ast.Node)
 _Element = ast.NodePattern | ast.RelationshipPattern
 _PLAIN = (
     ast.Variable,
@@ -110,7 +107,7 @@ def _is_property_chain(root: ast.Expr) -> bool:
     )
 
 
-def _inline(root: N, projections: list[ast.Projection]) -> N:
+def _inline[N: ast.Node](root: N, projections: list[ast.Projection]) -> N:
     """Returns a copy that uses the variables from before these projections."""
     if not projections:
         return root

@@ -13,8 +13,6 @@ If a relationship is followed from its right end, its direction is reversed.
 There is no choice for a shortest path, which needs both ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._cypher.planner.estimates import Estimates

@@ -9,8 +9,6 @@ The rule does not apply to a node that was not bound before, because there is no
 with.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from samyama._cypher import plan as p

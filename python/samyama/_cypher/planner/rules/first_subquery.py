@@ -7,8 +7,6 @@ on several cores without one.
 The rule does not apply to a statement that writes, or to a subquery that follows another clause.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from samyama._cypher import plan as p

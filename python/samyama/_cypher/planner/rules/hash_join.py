@@ -23,8 +23,6 @@ The rule does not apply
 - if an index seek for each row is cheaper.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ The predicates stay as a filter above the scan, which therefore may return extra
 The rule applies only to bounds that are parameters or literals.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -7,8 +7,6 @@ The rule does not apply if the value depends on the node itself, or on something
 yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._cypher import plan as p

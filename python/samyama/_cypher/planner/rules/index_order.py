@@ -18,8 +18,6 @@ The rule does not apply
 - if the seek runs for several rows, because the order restarts for each.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

@@ -16,8 +16,6 @@ The rule does not apply
 - to indexes that are not ordered.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

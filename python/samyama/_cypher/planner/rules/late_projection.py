@@ -13,8 +13,6 @@ The rule does not apply
 - to random columns, and to those that depend on the LOAD CSV position.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

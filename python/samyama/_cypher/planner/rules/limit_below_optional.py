@@ -13,8 +13,6 @@ The rule does not apply
   safe.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

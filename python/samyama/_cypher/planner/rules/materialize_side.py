@@ -15,8 +15,6 @@ The rule does not apply
 - if more than ``ROWS_MAX`` rows would be kept.
 """
 
-from __future__ import annotations
-
 from samyama._cypher.planner.rules.hash_join import BUILD_COST, ROWS_MAX, ROWS_MIN
 
 __all__ = ["is_cheaper"]

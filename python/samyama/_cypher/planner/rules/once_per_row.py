@@ -14,8 +14,6 @@ The rule does not apply
 - to random values, which are new for each node.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -10,8 +10,6 @@ longer fail the query.
 The rule does not apply if a position is computed. A negative position counts from the end, so it sets no limit.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from samyama._cypher import plan as p

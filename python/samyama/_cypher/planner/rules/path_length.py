@@ -6,8 +6,6 @@ length instead. A list that only ``size()`` reads is not reversed either.
 The rule does not apply if anything else uses the path, or if it has a fixed length.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import reduce
 from typing import Any

@@ -9,8 +9,6 @@ All other predicates are tested on whole paths. Pushed-down predicates are reche
 the path.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

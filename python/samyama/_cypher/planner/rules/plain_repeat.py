@@ -7,8 +7,6 @@ The rule does not apply if the pattern has more than one relationship, or if one
 or to paths other than trails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence, Set
 from dataclasses import replace
 

@@ -19,8 +19,6 @@ The rule does not apply
 - if the path has a name that is used.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

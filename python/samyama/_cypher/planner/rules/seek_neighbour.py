@@ -9,8 +9,6 @@ The rule does not apply
 - if many rows with few neighbours would all seek the same value, because a filter is faster then.
 """
 
-from __future__ import annotations
-
 from samyama._cypher import plan as p
 from samyama._cypher.planner.access import Access
 from samyama._cypher.planner.estimates import DEFAULT_LIST_LENGTH, Estimates

@@ -11,8 +11,6 @@ these rows.
 There is no choice if a hint names the start point, or if only one is possible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from samyama._cypher.planner.access import Access

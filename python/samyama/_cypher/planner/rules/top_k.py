@@ -11,8 +11,6 @@ The rule does not apply if rows can be dropped or repeated in between, as by a W
 also does not apply to a sort that already has a limit.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from samyama._cypher import plan as p

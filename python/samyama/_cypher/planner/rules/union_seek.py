@@ -15,8 +15,6 @@ The rule does not apply
 - to more than ``ALTERNATIVES_MAX`` alternatives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from samyama._cypher import plan as p

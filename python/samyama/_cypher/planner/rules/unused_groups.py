@@ -7,8 +7,6 @@ with ``plain_repeat``. That search reads the relationships of a node one by one,
 The pattern keeps its operator if a condition reads one of its nodes.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

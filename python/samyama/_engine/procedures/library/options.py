@@ -1,7 +1,5 @@
 """Checks the configuration map of a procedure. A key is obeyed or rejected, never ignored."""
 
-from typing import TypeVar
-
 import msgspec
 
 from samyama._engine.procedures import Map, ProcedureError
@@ -13,10 +11,7 @@ class Options(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     """Base class for options. Its fields are the configuration keys."""
 
 
-T = TypeVar("T", bound=Options)
-
-
-def read_options(config: Map | None, kind: type[T]) -> T:
+def read_options[T: Options](config: Map | None, kind: type[T]) -> T:
     try:
         # JavaScript sends whole numbers as floats.
         return msgspec.convert(dict(config or {}), kind, strict=False)

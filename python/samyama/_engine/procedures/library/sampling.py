@@ -22,7 +22,7 @@ class Counts:
     patterns: dict[tuple[str, str], tuple[int, int]] = field(default_factory=dict)
 
     @classmethod
-    def read(cls, context: Context) -> "Counts":
+    def read(cls, context: Context) -> Counts:
         counts = cls()
         for label, kind, count, incoming in map(dict.values, context.call("engine.counts")):
             if kind is None:

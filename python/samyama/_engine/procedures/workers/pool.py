@@ -4,8 +4,6 @@ All open calls of a session share its worker. So a statement never waits for a s
 inner transactions or the subqueries of a composite query. Killing a worker affects no other client.
 """
 
-from __future__ import annotations
-
 import pickle
 import socket
 import threading

@@ -4,8 +4,6 @@ Its argument is a socket descriptor, over which it receives its settings, report
 receives one socket per call.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import gc
 import hashlib

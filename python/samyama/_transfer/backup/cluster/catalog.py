@@ -1,7 +1,5 @@
 """The content of a snapshot of ``system`` (``docs/format/system.md``)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any

@@ -3,8 +3,6 @@
 A restore uses ordinary commands, so that privileges, checks and the audit log apply to it as to any other change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import replace
 from typing import Any

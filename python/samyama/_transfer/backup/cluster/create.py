@@ -1,7 +1,5 @@
 """Takes the backup of a running cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime

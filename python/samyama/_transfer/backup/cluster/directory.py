@@ -1,12 +1,10 @@
 """The directory of a cluster backup: a file ``NAME.graph`` for each database, and ``MANIFEST``, which lists them."""
 
-from __future__ import annotations
-
 import hashlib
 from datetime import UTC, datetime
 from functools import cached_property
 from pathlib import Path
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 
@@ -31,8 +29,6 @@ __all__ = [
 
 MANIFEST = "MANIFEST"
 FORMAT, VERSION = "samyama-cluster-backup", 1
-
-T = TypeVar("T")
 
 
 class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -87,7 +83,7 @@ def dump_checked(content: msgspec.Struct) -> bytes:
     return _with_checksum(msgspec.json.format(msgspec.json.encode(content)))
 
 
-def load_checked(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
+def load_checked[T](content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
     """Parse the output of :func:`dump_checked`, checking its format and version. Raises: CorruptBackup."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:

@@ -1,7 +1,5 @@
 """Downloads one database from a cluster, including every write acknowledged before the download."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from pathlib import Path
 

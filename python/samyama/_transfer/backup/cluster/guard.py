@@ -1,7 +1,5 @@
 """Makes commands conditional on the state of a database. Its name alone may have been reused since it was read."""
 
-from __future__ import annotations
-
 from samyama._client.session import Transaction
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama.errors import Rejected

@@ -4,8 +4,6 @@ The copy gets a new Raft group. A forced membership change of the old group woul
 form a second majority.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Each database is seeded from its file, and stays read-only until the last step. 
 accepted no writes, and running it again continues with the missing databases.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
