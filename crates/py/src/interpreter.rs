@@ -1,8 +1,7 @@
 //! Keeps Rust code from running Python code while the interpreter shuts down.
 //!
-//! Before 3.14, Python terminates a thread that waits for the GIL during shutdown by unwinding its stack,
-//! which aborts the process if the stack has Rust frames. This affects engine threads and the application's
-//! daemon threads.
+//! Python blocks a thread forever if it waits for the GIL during shutdown, with whatever locks it holds. This
+//! affects engine threads and the application's daemon threads.
 
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};

@@ -1,7 +1,7 @@
 """Stops other threads' work before the interpreter shuts down.
 
-Before 3.14, Python ends a thread that needs the GIL during its shutdown by unwinding its stack. If native code is on
-that stack, the process aborts or hangs. So the exit waits for a short time until such threads have returned.
+Python blocks a thread forever if it needs the GIL during shutdown. If that thread holds a lock of native code, the
+process hangs. So the exit waits for a short time until such threads have returned.
 """
 
 import atexit

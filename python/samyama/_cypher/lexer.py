@@ -44,10 +44,9 @@ TYPOGRAPHIC = {
     **dict.fromkeys(map(chr, [0x27E9, 0x3009, 0xFE65, 0xFF1E]), ">"),
 }
 #: Digits, with an optional underscore between two of them (``1_000``).
-_DIGITS = r"[0-9](?>_?[0-9])*+"
+_DIGITS = r"[0-9](?:_?[0-9])*+"
 #: Repeated groups are possessive, because the engine would otherwise keep a backtracking point for each repetition.
-#: They are also atomic, because Python before 3.11.5 does not undo a repetition that fails halfway.
-_SPACE = r"(?>\s+|//[^\r\n]*|/\*.*?\*/)*+"
+_SPACE = r"(?:\s+|//[^\r\n]*|/\*.*?\*/)*+"
 _SPACES = re.compile(_SPACE, re.DOTALL)
 #: Matches one token and the white space after it. The matching group identifies the token kind.
 _PATTERN = re.compile(
@@ -57,9 +56,9 @@ _PATTERN = re.compile(
     | (?P<name>[^\W\d]\w*)
     | (?P<number>0[xX][0-9a-zA-Z_]* | 0[oO][0-9a-zA-Z_]*
         | (?:DIGITS\.DIGITS|\.DIGITS|DIGITS)(?:[eE][+-]?DIGITS)?(?:[a-zA-Z_]\w*)?)
-    | (?P<quoted>`[^`]*(?>``[^`]*)*+`)
-    | (?P<string>'[^'\\]*(?>\\.[^'\\]*)*+' | "[^"\\]*(?>\\.[^"\\]*)*+")
-    | (?P<parameter>\$(?:\w+|`(?>[^`]+|``)*+`))
+    | (?P<quoted>`[^`]*(?:``[^`]*)*+`)
+    | (?P<string>'[^'\\]*(?:\\.[^'\\]*)*+' | "[^"\\]*(?:\\.[^"\\]*)*+")
+    | (?P<parameter>\$(?:\w+|`(?:[^`]+|``)*+`))
     | (?P<operator>\.\.|<=|>=|<>|=~|\+=|::|\|\||/(?!\*)|[-+*%^=<>()\[\]{},.:;|&!?$])
     | (?P<typeset>[TYPOGRAPHIC])
     | (?P<unreadable>.)
@@ -77,7 +76,7 @@ _ESCAPE = re.compile(
 #: The operator that opens an interpolated string. Strings and expressions in braces follow it in turn.
 INTERPOLATION = 's"'
 _FRAGMENTS = {
-    quote: re.compile(rf"((?>[^{quote}{{}}\\]+|\\.)*+)([{quote}{{])", re.DOTALL) for quote in "'\""
+    quote: re.compile(rf"((?:[^{quote}{{}}\\]+|\\.)*+)([{quote}{{])", re.DOTALL) for quote in "'\""
 }
 _SURROGATES = range(0xD800, 0xE000)
 _SIMPLE = {

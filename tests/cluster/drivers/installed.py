@@ -30,8 +30,8 @@ __all__ = [
 
 CACHE = ROOT / "target/drivers"
 PYTHON = ("6.4.1", "5.28.8")
-JAVASCRIPT = "6.3.0"
-JAVA = "6.2.1"
+JAVASCRIPT = "6.3.2"
+JAVA = "6.3.0"
 GO = "v5.28.4"
 CYPHER_SHELL = "5.26.30"
 #: The browser automation library, and the web libraries that run in the browser.

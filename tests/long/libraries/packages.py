@@ -16,7 +16,7 @@ __all__ = ["CACHE", "environment", "sources"]
 
 CACHE = ROOT / "target/libraries"
 #: It installs in seconds what takes pip many minutes.
-UV = "0.13.15"
+UV = "0.14.0"
 _INDEX = "https://pypi.org/simple/"
 
 

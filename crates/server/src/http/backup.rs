@@ -80,7 +80,6 @@ pub async fn respond(
     Ok(response)
 }
 
-#[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
 pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, ErrorResponse> {
     Arc::clone(&handlers.downloads)
         .try_acquire_owned()

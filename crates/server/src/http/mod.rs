@@ -256,7 +256,7 @@ async fn serve_requests(
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(HEADER_BYTES_MAX);
     // hyper stops reading while it has bytes of a later request, and would then miss a disconnect.
     let (mut received, writer) = tokio::io::split(stream);
-    let (reader, mut read_ahead) = tokio::io::simplex(HEADER_BYTES_MAX);
+    let (reader, mut read_ahead) = tokio::io::duplex(HEADER_BYTES_MAX);
     let disconnected = async {
         drop(tokio::io::copy(&mut received, &mut read_ahead).await);
         drop(read_ahead.shutdown().await);

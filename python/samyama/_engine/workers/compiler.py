@@ -149,8 +149,7 @@ def _serve(channel: Channel) -> None:
                 channel.send((outcome, data_bytes() - initial_bytes <= RETAINED_BYTES_MAX))
                 # The node has reserved the memory of the next request.
                 limit_memory(sys.maxsize)
-    except MemoryError, SystemError:
-        # Python 3.11 raises SystemError if it cannot allocate a frame.
+    except MemoryError:
         os._exit(OUT_OF_MEMORY)
 
 

@@ -12,11 +12,9 @@ from pathlib import Path
 from tests.long.libraries.packages import CACHE, environment
 from tests.support.paths import ROOT
 
-#: GraphFrames needs typing-extensions on Python 3.11, and does not declare it.
 ENGINES = (
     "pyspark==4.3.0",
     "graphframes-py==0.12.3",
-    "typing-extensions==4.16.0",
     "dask==2026.11.0",
     "duckdb==2.0.1",
 )
