@@ -5,6 +5,8 @@ Use :func:`open` for an embedded database, and :func:`connect` (or any Neo4j dri
 The examples assume ``import samyama`` and an empty database, ``db = samyama.open()``.
 """
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING, Any
 
 from samyama._client.base import BaseDatabase

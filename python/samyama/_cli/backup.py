@@ -1,5 +1,7 @@
 """``samyama backup`` and ``samyama restore``."""
 
+from __future__ import annotations
+
 from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path

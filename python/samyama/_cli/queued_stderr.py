@@ -1,5 +1,7 @@
 """Sends what a server's Python code prints through the engine's log queue, which never blocks."""
 
+from __future__ import annotations
+
 import io
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr

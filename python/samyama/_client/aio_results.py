@@ -1,5 +1,7 @@
 """Results for ``asyncio``, and the worker that runs blocking calls on a thread."""
 
+from __future__ import annotations
+
 import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor

@@ -1,5 +1,7 @@
 """Query results, fetched in batches. Names follow Neo4j's driver."""
 
+from __future__ import annotations
+
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager

@@ -5,6 +5,8 @@
 - After any failure, including an exception from a signal handler, the backend is reset.
 """
 
+from __future__ import annotations
+
 import weakref
 from typing import TYPE_CHECKING, Any, Protocol
 

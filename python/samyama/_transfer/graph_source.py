@@ -1,5 +1,7 @@
 """The graph scanner: reads a whole database in one read transaction."""
 
+from __future__ import annotations
+
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import TYPE_CHECKING, Any

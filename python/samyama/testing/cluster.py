@@ -1,5 +1,7 @@
 """Runs a local multi-process cluster with its own ports and directories."""
 
+from __future__ import annotations
+
 import base64
 import os
 import secrets

@@ -14,6 +14,8 @@ Pytest does not load them automatically. Name this module in ``conftest.py``::
 ``samyama_cluster_links`` (whether links can be cut; default true).
 """
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

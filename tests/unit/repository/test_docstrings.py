@@ -51,7 +51,7 @@ def function_gaps(function: Any, class_examples: str = "") -> Iterator[str]:
         yield f"{name}: the docstring is missing"
     if mismatches := arguments(function) ^ entries(text, "Args"):
         yield f"{name}: Args and the signature differ in {sorted(mismatches)}"
-    has_result = inspect.signature(function).return_annotation is not None
+    has_result = inspect.signature(function).return_annotation not in (None, "None")
     if has_result and not (text.startswith("Return ") or section(text, "Returns")):
         yield f"{name}: Returns is missing"
     raised = set(re.findall(r"^ +raise ([A-Z]\w+)", inspect.getsource(function), re.MULTILINE))

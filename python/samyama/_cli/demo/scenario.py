@@ -1,5 +1,7 @@
 """The demonstration, one function per step. Every claim is checked before it is printed."""
 
+from __future__ import annotations
+
 import json
 import logging
 import time

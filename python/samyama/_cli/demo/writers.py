@@ -1,5 +1,7 @@
 """Clients that write continuously and record which writes were acknowledged, and when."""
 
+from __future__ import annotations
+
 import itertools
 import secrets
 import threading

@@ -1,5 +1,7 @@
 """The shell's own commands, which are lines that begin with ``:``."""
 
+from __future__ import annotations
+
 import os
 import shlex
 import sys

@@ -1,5 +1,7 @@
 """Reads the shell's input from a terminal, with prompt, history, completion and Ctrl-C."""
 
+from __future__ import annotations
+
 import os
 import re
 from contextlib import suppress

@@ -1,5 +1,7 @@
 """Reads the Arrow streams that the engine writes (``crates/arrow``)."""
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 

@@ -1,5 +1,7 @@
 """Converts results to pandas data frames."""
 
+from __future__ import annotations
+
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -1,5 +1,7 @@
 """Converts the nodes and relationships of a result to a networkx graph."""
 
+from __future__ import annotations
+
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 

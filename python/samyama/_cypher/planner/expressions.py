@@ -1,5 +1,7 @@
 """Lowers syntax tree expressions to plan expressions."""
 
+from __future__ import annotations
+
 from collections.abc import Callable, Sequence
 from functools import cache
 from typing import TYPE_CHECKING, Any

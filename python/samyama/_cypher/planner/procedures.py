@@ -1,5 +1,7 @@
 """Plans a procedure CALL from the procedure's declaration."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from samyama._cypher import ast

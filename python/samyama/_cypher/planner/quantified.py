@@ -5,6 +5,8 @@ needed. Outside the pattern, its variables are lists. If only the node after the
 there and goes backwards, and the lists are reversed afterwards.
 """
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

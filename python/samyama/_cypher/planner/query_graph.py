@@ -3,6 +3,8 @@
 Nodes and relationships are slots. Every condition on them is a predicate, which lists the slots it needs.
 """
 
+from __future__ import annotations
+
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -6,6 +6,8 @@ apply it early. The WHERE of the clause applies after the selection, which makes
 ends alone.
 """
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

@@ -22,6 +22,8 @@ This package evaluates nothing, does not check the types of parameters, and give
 come from ``samyama._cypher.warnings``.
 """
 
+from __future__ import annotations
+
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

@@ -4,6 +4,8 @@ It follows openCypher 9's rules for implicit grouping keys, as the TCK tests the
 WithOrderBy4.
 """
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any

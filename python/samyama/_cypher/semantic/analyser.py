@@ -1,5 +1,7 @@
 """The state that the modules of the semantic analysis share: the text, the names in use and the types found."""
 
+from __future__ import annotations
+
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field

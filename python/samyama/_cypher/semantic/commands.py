@@ -1,5 +1,7 @@
 """Checks commands: SHOW with its YIELD, WHERE and RETURN, and the expressions in schema commands."""
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from samyama._cypher import ast

@@ -4,6 +4,8 @@ The planner and the executor therefore have no code for NEXT, WHEN and braces. T
 it depends on the variables in scope.
 """
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from samyama._cypher import ast

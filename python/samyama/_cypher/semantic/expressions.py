@@ -4,6 +4,8 @@ Nothing is evaluated. An error that depends on a value, such as a list index tha
 left to the executor. The TCK expects some of these errors at run time even if the value is a literal.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable
 from functools import reduce
 from typing import TYPE_CHECKING, Any, ClassVar

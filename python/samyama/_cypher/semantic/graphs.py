@@ -4,6 +4,8 @@ A statement on a standard database runs on a single graph. On a composite databa
 graph that it names. The enclosing query processes their rows and has no graph.
 """
 
+from __future__ import annotations
+
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 

@@ -5,6 +5,8 @@ can refer to any part of the pattern. Inside a quantified path pattern a variabl
 or relationship; outside, it is the list of them.
 """
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -4,6 +4,8 @@ Afterwards the call is complete: it has all arguments, and its YIELD names every
 used.
 """
 
+from __future__ import annotations
+
 from typing import TYPE_CHECKING
 
 from samyama._cypher import ast

@@ -5,6 +5,8 @@ is replaced by the projected variable. The same happens in WHERE if the old vari
 visible there. So the planner has to handle only one form.
 """
 
+from __future__ import annotations
+
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 

@@ -1,5 +1,7 @@
 """Checks queries: the order of clauses, UNION, and which variables each clause passes on."""
 
+from __future__ import annotations
+
 from functools import reduce
 from typing import TYPE_CHECKING
 

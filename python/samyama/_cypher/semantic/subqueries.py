@@ -1,5 +1,7 @@
 """Checks CALL { }: which variables it imports and returns, and the options of IN TRANSACTIONS."""
 
+from __future__ import annotations
+
 import re
 from typing import TYPE_CHECKING
 

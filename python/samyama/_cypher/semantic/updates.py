@@ -1,5 +1,7 @@
 """Checks write clauses: what CREATE and MERGE can introduce, and what SET, REMOVE and DELETE accept."""
 
+from __future__ import annotations
+
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -78,11 +78,11 @@ class CompilerPool:
                 raise _unavailable("it was cancelled")
 
         worker, is_reusable = self._acquire(), False
-        outcome: bytes | dict[str, Any]
         try:
             channel = Channel(worker.control, check)
             channel.send((__version__, memory_bytes_max, arguments))
-            outcome, is_reusable = channel.receive()
+            reply: tuple[bytes | dict[str, Any], bool] = channel.receive()
+            outcome, is_reusable = reply
         except ConnectionError:
             if (status := worker.exit_status()) == f"exit code {OUT_OF_MEMORY}":
                 return None
