@@ -132,7 +132,7 @@ def _outcome(
         return plan
     except CypherError as error:
         message, fields = error.message, {name: getattr(error, name) for name in _FIELDS}
-    except MemoryError, SystemError:
+    except MemoryError:
         raise
     except Exception as error:
         message, fields = f"{type(error).__name__}: {error}", {}
