@@ -397,8 +397,7 @@ fn degree(
     let mut count = 0;
     for (dirs, name) in relationship_filter(filter) {
         context.step()?;
-        let selected: SmallVec<_, 2> =
-            dirs.iter().copied().filter(|dir| directions.contains(dir)).collect();
+        let selected: SmallVec<_, 2> = dirs.iter().copied().filter(|dir| directions.contains(dir)).collect();
         count += degree_of(*node, &selected, name, context);
     }
     Ok(Value::Integer(count as i64))
