@@ -92,12 +92,13 @@ pub fn purge() {
     unsafe { libmimalloc_sys::mi_collect(true) };
 }
 
-/// Runs `free` on a new thread. When that exits, mimalloc returns the freed memory that an idle process would
-/// otherwise keep forever.
+/// Runs `free` on a new thread, and then returns the memory whose purge delay has expired. mimalloc checks for that
+/// only while it is called, so an idle process would keep the memory forever.
 pub fn purge_in_background(free: fn()) {
     let run = move || {
         free();
-        drop(std::hint::black_box(vec![0_u8; 64]));
+        // SAFETY: See `purge`.
+        unsafe { libmimalloc_sys::mi_collect(false) };
     };
     // If the thread cannot be spawned, a later call retries.
     drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
