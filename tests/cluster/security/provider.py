@@ -54,4 +54,5 @@ class Provider:
         """Return a signed token."""
         algorithm, private = self.keys[key]
         claims = self.claims(user, lifetime_s, **extra)
-        return jwt.PyJWS().encode(json.dumps(claims).encode(), private, algorithm, {"kid": key})
+        signer = jwt.Key.load(private, algorithm)
+        return jwt.PyJWS().encode(json.dumps(claims).encode(), signer, algorithm, {"kid": key})
