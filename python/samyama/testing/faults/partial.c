@@ -5,6 +5,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <semaphore.h>
 #include <signal.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -47,6 +48,12 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
         control->clock_offset_s.hits++;
     }
     return result;
+}
+
+/* The deadline is on the shifted clock, and the kernel's is not. Python's locks use this if built for an old glibc. */
+int sem_timedwait(sem_t *semaphore, const struct timespec *deadline) {
+    struct timespec real = {deadline->tv_sec - control->clock_offset_s.value, deadline->tv_nsec};
+    return sem_clockwait(semaphore, CLOCK_REALTIME, &real);
 }
 
 ssize_t write(int fd, const void *bytes, size_t count) {
