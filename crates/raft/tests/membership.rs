@@ -355,6 +355,26 @@ fn an_abandoned_joint_membership_is_completed() {
 }
 
 #[test]
+fn a_repeated_step_does_not_succeed_before_it_is_committed() {
+    let mut cluster = Cluster::new(3, |config| {
+        // The leader's lease must outlast the crashes.
+        (config.election_timeout_ms_min, config.election_timeout_ms_max) = (2_000, 3_000);
+    });
+    let step = Change::Add { id: 4, address: join(&mut cluster, 4) };
+    cluster.write("x");
+    let leader = cluster.leader();
+    let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
+    others.iter().for_each(|id| cluster.crash(*id));
+    let first = request_change(&cluster, leader, step.clone());
+    assert!(matches!(first, Err(ChangeError::Unknown(_))), "{first:?}");
+    let second = request_change(&cluster, leader, step.clone());
+    assert!(matches!(second, Err(ChangeError::Retryable(_) | ChangeError::NotLeader { .. })), "{second:?}");
+    assert!(cluster.members[&leader].node.status().change.is_some());
+    cluster.start(others[0]);
+    change(&cluster, &step).unwrap();
+}
+
+#[test]
 fn changes_that_would_lose_quorum_are_rejected() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");

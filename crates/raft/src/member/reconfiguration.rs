@@ -3,8 +3,8 @@
 //! A new node is added as a learner ([`Change::Add`]) and catches up by snapshot and log. Then it is made a
 //! voter ([`Change::Promote`]), which can replace another member in the same step. A node is removed by
 //! [`Change::Remove`]. Each step can be repeated if its response was lost: a step that is already done
-//! succeeds. Voters change by joint consensus: a majority of the old voters and a majority of the new voters
-//! must both agree.
+//! succeeds. If a majority of the old voters could miss a majority of the new ones, the change goes through
+//! joint consensus, in which both must agree. Otherwise it takes one entry.
 //!
 //! One task executes all steps, so the changes of one leader never overlap. Changes of two leaders do not
 //! overlap either: an entry is appended only if the membership is still the one that was checked. A joint
@@ -109,9 +109,7 @@ pub(crate) async fn serve<T: Runtime>(
             }
             Ok(None) => return,
             Err(_) => {
-                let current = metrics(&inner);
-                let is_joint = current.membership_config.membership().get_joint_config().len() > 1;
-                if is_joint && inner.watched.writer_ready.borrow().is_some() {
+                if is_joint::<T>(&metrics(&inner)) && inner.watched.writer_ready.borrow().is_some() {
                     match leave_joint(&inner).await {
                         Ok(()) => tracing::info!("completed an interrupted membership change"),
                         Err(error) => {
@@ -124,6 +122,23 @@ pub(crate) async fn serve<T: Runtime>(
     }
 }
 
+fn is_joint<T: Runtime>(metrics: &Metrics<T>) -> bool {
+    metrics.membership_config.membership().get_joint_config().len() > 1
+}
+
+fn is_committed<T: Runtime>(metrics: &Metrics<T>) -> bool {
+    metrics.membership_config.log_id() == metrics.committed_membership_config.log_id()
+}
+
+/// Returns whether the log ends in the middle of a membership change.
+pub(super) fn is_unfinished<T: Runtime>(metrics: &Metrics<T>) -> bool {
+    is_joint::<T>(metrics) || !is_committed::<T>(metrics)
+}
+
+fn earlier_change_pending() -> ChangeError {
+    ChangeError::Retryable("an earlier change is not committed yet: retry once a quorum is available".into())
+}
+
 async fn execute<T: Runtime>(inner: &Arc<MemberState<T>>, change: &Change) -> ChangeOutcome {
     inner.prepare_to_write().await;
     let current = metrics(inner);
@@ -132,7 +147,10 @@ async fn execute<T: Runtime>(inner: &Arc<MemberState<T>>, change: &Change) -> Ch
             leader: current.current_leader.filter(|leader| *leader != inner.id),
         });
     }
-    if current.membership_config.membership().get_joint_config().len() > 1 {
+    // An uncommitted entry can still be lost, so it must not make a repeated step look done.
+    let wait = inner.raft.wait(Some(PROBE_TIMEOUT));
+    let committed = wait.metrics(is_committed::<T>, "the membership to commit").await;
+    if is_joint::<T>(&committed.map_err(|_| earlier_change_pending())?) {
         leave_joint(inner).await?;
     }
     let view = MembershipView::new(inner);
@@ -582,9 +600,7 @@ fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>)
             "leadership was lost during the change: check the membership and retry".into(),
         ),
         ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => {
-            ChangeError::Retryable(
-                "an earlier change is not committed yet: retry once a quorum is available".into(),
-            )
+            earlier_change_pending()
         }
         ClientWriteError::ChangeMembershipError(other) => ChangeError::Rejected(other.to_string()),
         ClientWriteError::PreconditionFailed(_) => {

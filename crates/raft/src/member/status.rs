@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use openraft::{Instant as _, ServerState};
 
+use super::reconfiguration::is_unfinished;
 use super::state::{MemberState, Metrics, metrics};
 use crate::runtime::Runtime;
 use crate::{LogIndex, MemberId, MemberStatus, RaftStatus, Role};
@@ -63,8 +64,7 @@ fn next_id<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> MemberId
 
 fn change<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> Option<String> {
     let in_progress = inner.watched.change.lock().clone();
-    let is_joint = metrics.membership_config.membership().get_joint_config().len() > 1;
-    in_progress.or_else(|| is_joint.then(|| "the voters are being changed".to_owned()))
+    in_progress.or_else(|| is_unfinished::<T>(metrics).then(|| "the members are being changed".to_owned()))
 }
 
 fn members<T: Runtime>(

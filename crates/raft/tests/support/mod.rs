@@ -116,7 +116,8 @@ impl Member {
 
     /// Simulates a crash: no peer is notified, and nothing is flushed.
     pub fn crash(mut self) {
-        self.runtime.take().unwrap().shutdown_background();
+        // Without waiting, the node could still answer a request.
+        self.runtime.take().unwrap().shutdown_timeout(Duration::from_secs(10));
     }
 
     pub fn payloads(&self) -> Vec<String> {

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 
 use super::heartbeats::QuiesceStatus;
 use crate::log::Vote;
+use crate::member::reconfiguration::is_unfinished;
 use crate::member::state::{MemberState, Metrics, metrics};
 use crate::messages::{LedGroup, Request};
 use crate::runtime::Runtime;
@@ -261,8 +262,7 @@ impl IdleDetector {
             self.since = None;
             return inner.heartbeats.withdraw(inner.group);
         };
-        let membership = current.membership_config.membership();
-        let is_changing = membership.get_joint_config().len() > 1 || inner.watched.change.lock().is_some();
+        let is_changing = is_unfinished::<T>(current) || inner.watched.change.lock().is_some();
         let (now, seen) =
             (T::now(), (*inner.watched.applied.borrow(), inner.idle.writes.load(Ordering::SeqCst)));
         let is_busy = inner.idle.is_lease_requested.swap(false, Ordering::Relaxed) || is_changing;
