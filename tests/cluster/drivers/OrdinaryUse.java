@@ -178,7 +178,9 @@ public class OrdinaryUse {
         int failed = 0;
         try (Driver driver = GraphDatabase.driver("neo4j://" + arguments[0], AuthTokens.none(), logging)) {
             var names = CHECKS.keySet().stream().map(OrdinaryUse::quoted).toList();
-            System.out.println("{\"driver\": \"neo4j-java-driver 6.2.1\", \"checks\": " + names + "}");
+            var jar = org.neo4j.driver.Driver.class.getProtectionDomain().getCodeSource().getLocation();
+            var library = jar.getPath().replaceAll(".*/|\\.jar$", "");
+            System.out.println("{\"driver\": \"" + library + "\", \"checks\": " + names + "}");
             for (var check : CHECKS.entrySet()) {
                 String error = "null";
                 try {

@@ -161,7 +161,7 @@ def cypher_shell() -> list[str]:
     """The command that runs Neo4j's own shell. Raises: FetchError."""
     directory = f"cypher-shell-{CYPHER_SHELL}"
     libraries = jars(directory, "org.neo4j", "cypher-shell", CYPHER_SHELL)
-    return ["java", "-cp", libraries, "org.neo4j.shell.Main"]
+    return ["java", "--enable-native-access=ALL-UNNAMED", "-cp", libraries, "org.neo4j.shell.Main"]
 
 
 def neo4j_browser() -> str:
