@@ -53,7 +53,8 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 /* The deadline is on the shifted clock, and the kernel's is not. Python's locks use this if built for an old glibc. */
 int sem_timedwait(sem_t *semaphore, const struct timespec *deadline) {
     struct timespec real = {deadline->tv_sec - control->clock_offset_s.value, deadline->tv_nsec};
-    return sem_clockwait(semaphore, CLOCK_REALTIME, &real);
+    int (*real_sem_timedwait)(sem_t *, const struct timespec *) = dlsym(RTLD_NEXT, "sem_timedwait");
+    return real_sem_timedwait(semaphore, &real);
 }
 
 ssize_t write(int fd, const void *bytes, size_t count) {
