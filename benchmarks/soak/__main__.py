@@ -14,7 +14,7 @@ from pathlib import Path
 
 import psutil
 
-from benchmarks.live_traffic.load import LiveLoad, execute
+from benchmarks.live_traffic.load import LiveLoad, Samples, execute
 from benchmarks.soak.chart import Series, draw
 from benchmarks.soak.cycle import TIMEOUT_S, run_cycle, setup, traffic
 from samyama.testing import Cluster, Node
@@ -49,7 +49,22 @@ def _sample(cluster: Cluster, figures: Figures, began_s: float, stop: threading.
                     figures[DISK][name].append((at_s, _disk_bytes(node) / 1e6))
 
 
-def _soak(cluster: Cluster, nodes: int, duration_s: float) -> Figures:
+def _report_progress(figures: Figures, samples: Samples, chart: Path) -> None:
+    """Print the latest figures and redraw the chart, so that a run that fails still leaves one."""
+    elapsed_s, p99_ms = figures[LATENCY]["clients"][-1]
+    latest = {
+        name: " / ".join(f"{series[-1][1]:,.0f}" for series in figures[name].values())
+        for name in (MEMORY, DISK)
+    }
+    print(
+        f"{elapsed_s / 60:.1f} min: p99 {p99_ms:,.0f} ms, memory {latest[MEMORY]} MB, "
+        f"disk {latest[DISK]} MB, failures: {samples.failures}",
+        file=sys.stderr,
+    )
+    chart.write_text(draw(figures))
+
+
+def _soak(cluster: Cluster, nodes: int, duration_s: float, chart: Path) -> Figures:
     figures: Figures = {name: defaultdict(list) for name in GROWTH_MAX}
     pattern, stop = traffic(nodes), threading.Event()
     with ExitStack() as stack:
@@ -63,12 +78,9 @@ def _soak(cluster: Cluster, nodes: int, duration_s: float) -> Figures:
         for cycle in itertools.count():
             work = partial(run_cycle, cluster, admin, nodes, cycle)
             samples = load.run_during(work, WORKERS, pattern.rate_per_s)
-            elapsed_s, p99_ms = time.monotonic() - began_s, samples.latency_ms(0.99)
-            figures[LATENCY]["clients"].append((elapsed_s, p99_ms))
-            print(
-                f"{elapsed_s / 60:.1f} min: p99 {p99_ms:,.0f} ms, failures: {samples.failures}",
-                file=sys.stderr,
-            )
+            elapsed_s = time.monotonic() - began_s
+            figures[LATENCY]["clients"].append((elapsed_s, samples.latency_ms(0.99)))
+            _report_progress(figures, samples, chart)
             # Each third needs a cycle.
             if elapsed_s >= duration_s and cycle >= 2:
                 break
@@ -104,8 +116,7 @@ def main() -> None:
     # The driver logs each retry.
     logging.getLogger("neo4j").setLevel(logging.CRITICAL)
     with Cluster(3, settings=SETTINGS) as cluster:
-        figures = _soak(cluster, options.nodes, 60 * options.minutes)
-    options.chart.write_text(draw(figures))
+        figures = _soak(cluster, options.nodes, 60 * options.minutes, options.chart)
     print("| median | of | middle third | last third |\n| --- | --- | --- | --- |")
     growing = [
         f"{name} of {source}"
