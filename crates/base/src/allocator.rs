@@ -92,16 +92,11 @@ pub fn purge() {
     unsafe { libmimalloc_sys::mi_collect(true) };
 }
 
-/// Runs `free` on a new thread, and then returns the memory whose purge delay has expired. mimalloc checks for that
-/// only while it is called, so an idle process would keep the memory forever.
-pub fn purge_in_background(free: fn()) {
-    let run = move || {
-        free();
-        // SAFETY: See `purge`.
-        unsafe { libmimalloc_sys::mi_collect(false) };
-    };
-    // If the thread cannot be spawned, a later call retries.
-    drop(std::thread::Builder::new().name("samyama-return".into()).spawn(run));
+/// Releases the empty pages that this thread owns, and returns the memory whose purge delay has expired. mimalloc does
+/// both only while it is called, so an idle thread would keep that memory forever.
+pub fn collect() {
+    // SAFETY: See `purge`.
+    unsafe { libmimalloc_sys::mi_collect(false) };
 }
 
 /// Turns transparent huge pages off for the process. Existing ones remain. With them, the sparse heap of each thread

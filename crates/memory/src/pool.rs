@@ -288,7 +288,11 @@ pub async fn run_measurements(pool: Arc<MemoryPool>, entity_count: impl Fn() -> 
         pool.with_measurement(|stats| stats.released -= stats.released / 32);
         if round.is_multiple_of(MEASUREMENTS_PER_PURGE) {
             // Startup, bulk writes and deletes all free unreserved memory, so the pool cannot tell whether there is any.
-            allocator::purge_in_background(trim_caches);
+            // Periodic tasks go to the pool's idle threads in turn. That keeps them alive, and lets each release its pages.
+            drop(tokio::task::spawn_blocking(move || {
+                trim_caches();
+                allocator::collect();
+            }));
         }
     }
 }
