@@ -157,8 +157,9 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
     with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
         [node] = cluster.nodes
         initial_bytes = sum(consumers(node).values())
-        # Every 500th string repeats, and so is interned.
-        grow = """UNWIND range(1, 20000) AS i WITH i, randomUUID() AS text
+        # Every 500th string repeats, and so is interned. The strings are almost as long as that allows, so that a
+        # quarter of the graph exceeds the 30 to 40 MiB that the threads of a used node keep, whatever its size.
+        grow = """UNWIND range(1, 20000) AS i WITH i, randomUUID() + left($text, 76) AS text
             CREATE (:Text {text: text, again: CASE WHEN i % 500 = 0 THEN text END})"""
         for _ in range(60):
             run(node, grow)
