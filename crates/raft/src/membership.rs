@@ -177,13 +177,15 @@ impl ClusterMembership {
         }
     }
 
-    /// Records which incarnation has responded at the address of a node.
-    pub(crate) fn record_response(&self, id: MemberId, incarnation: u64) {
-        if self.incarnation(id).is_some_and(|known| known != incarnation) {
-            self.state.lock().rejected.insert(id);
-        } else {
+    /// Records which incarnation has responded at the address of a node. Returns false if another one was expected.
+    pub(crate) fn record_response(&self, id: MemberId, incarnation: u64) -> bool {
+        let is_expected = self.incarnation(id).is_none_or(|known| known == incarnation);
+        if is_expected {
             self.state.lock().rejected.remove(&id);
+        } else {
+            self.state.lock().rejected.insert(id);
         }
+        is_expected
     }
 
     /// Returns whether another incarnation responded to the last call to a node.

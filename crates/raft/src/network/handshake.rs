@@ -27,6 +27,7 @@ use super::proof::{HandshakeSide, NONCE_BYTES, Nonce, PROOF_BYTES, Transcript, e
 use super::secrets::Secrets;
 use super::stream::HandshakeStream;
 use crate::config::tls::PeerTls;
+use crate::identity::KnownPeers;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::version::{ClusterVersion, NodeVersion};
 use crate::{ClusterId, MemberId};
@@ -194,8 +195,12 @@ impl Credentials {
         incarnation: u64,
         text: &str,
     ) -> io::Result<()> {
-        self.cluster_membership.record_response(to, incarnation);
+        let is_expected = self.cluster_membership.record_response(to, incarnation);
         if status == REMOVED {
+            // An earlier cluster at the same addresses has the same id, and may have removed a node with this node's id.
+            if !is_expected {
+                return Err(rejected(KnownPeers::disk_changed_message(to)));
+            }
             self.cluster_membership.record_removal(text);
         }
         if status != ACCEPTED {

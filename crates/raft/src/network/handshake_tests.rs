@@ -14,10 +14,10 @@ use super::handshake::{CallerIdentity, Credentials, HELLO_BYTES, MAGIC};
 use super::secrets::Secrets;
 use super::stream::HandshakeStream;
 use super::{Channel, PEER_PROTOCOL_VERSION, PeerStream};
-use crate::MemberId;
 use crate::identity::{Identity, KnownPeers};
 use crate::membership::ClusterMembership;
 use crate::types::MemberRecord;
+use crate::{MemberId, MembershipState};
 
 const CLUSTER: [u8; 16] = [7; 16];
 
@@ -233,6 +233,19 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
     };
     let reason = node(2, &[], false).authorize(&hello).unwrap_err().into_message();
     assert!(reason.contains("is not a member yet"), "{reason}");
+}
+
+#[tokio::test]
+async fn only_the_known_disk_of_a_peer_can_report_a_removal() {
+    for (known_incarnation, is_believed) in [(102, true), (77, false)] {
+        let (caller, callee) = (node(1, &["a"], false), node(2, &["a"], false));
+        caller.cluster_membership.check(2, known_incarnation).unwrap();
+        let alone = BTreeMap::from([(2, MemberRecord::default())]);
+        callee.cluster_membership.record_committed(&Membership::new(vec![[2].into()], alone).unwrap());
+        let failure = call(&caller, &callee).await.0.map(drop).unwrap_err().to_string();
+        assert_eq!(failure.contains("node 1 was removed"), is_believed, "{failure}");
+        assert_eq!(caller.cluster_membership.membership_state() == MembershipState::Member, !is_believed);
+    }
 }
 
 #[tokio::test]
