@@ -15,13 +15,16 @@ from samyama._cli.connection import (
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._client.admin import Admin
-from samyama._client.retry import Poll
+from samyama._client.retry import Poll, RetryPolicy
 from samyama._ops.cluster.change import Members
 from samyama._ops.cluster.databases import stop_blockers
 from samyama._ops.cluster.state import HTTPS, ClusterState, fetch_state
 from samyama.errors import Rejected, Unreachable
 
 __all__ = ["can_stop", "promote", "rebuild"]
+
+#: A node that is silent for longer is not merely slow, and `can-stop` must not delay its restart.
+_SILENCE_S_MAX = 30
 
 
 def _find(node: str, addresses: tuple[str, ...]) -> tuple[ClusterState, int]:
@@ -58,8 +61,9 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     \b
     Example: samyama cluster can-stop 2 --timeout-s 300 10.0.0.1:7474
     """
+    retry = RetryPolicy(min(max(timeout_s, 0), _SILENCE_S_MAX))
     for _ in Poll(timeout_s):
-        state, id = _find(node, addresses)
+        state, id = retry.call(lambda: _find(node, addresses))
         blockers = stop_blockers(state, id)
         if all(blocker.is_permanent for blocker in blockers):
             break

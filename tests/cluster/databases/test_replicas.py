@@ -1,7 +1,9 @@
 """The lifecycle of database replicas, and what the tools report about them."""
 
 import json
+import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -141,6 +143,16 @@ def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster
     rejected = run_cli(cluster, "can-stop", other)
     assert rejected.exit_code == 1
     assert "database three would be unavailable" in rejected.output
+
+    # A stop hook knows only its own node, and has to outlast a slow response.
+    (slow := cluster.node(int(other))).pause()
+    with ThreadPoolExecutor(1) as later:
+        later.submit(time.sleep, 3)
+        later.submit(slow.resume)
+        later.submit(cluster.node(int(down)).start)
+        hook = ["cluster", "can-stop", slow.http, "--timeout-s", str(TIMEOUT_S)]
+        allowed = CliRunner().invoke(main, hook)
+    assert allowed.exit_code == 0, allowed.output
 
 
 def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> None:
