@@ -25,8 +25,9 @@ from tools.render_chart import RENDERED, render
 import samyama
 from samyama._client.admin import Admin
 from samyama._engine.config.schema import Settings
-from samyama._ops.cluster.joining import IdentityWatch
+from samyama._ops.cluster.joining import IdentityWatch, resolve_identity
 from samyama.errors import Rejected
+from samyama.testing import Cluster
 from samyama.testing.node import Node, wait_until
 from samyama.testing.reaper import Reaper
 
@@ -253,3 +254,30 @@ def test_a_volume_that_is_mounted_late_is_not_reset(tmp_path: Path) -> None:
     hidden.rename(path)
     watch.discard_identity()
     assert not (path / "IDENTITY").exists()
+
+
+def test_a_node_whose_certificate_is_for_peers_rejoins_without_tls(tmp_path: Path) -> None:
+    trustme.CA().issue_cert("node").private_key_and_cert_chain_pem.write_to_path(tmp_path / "pem")
+    tls = dict.fromkeys(("certificate_file", "key_file"), str(tmp_path / "pem"))
+    with Cluster(1) as cluster:
+        settings = {
+            "node": {"data_directory": str(tmp_path / "data")},
+            "listen": {"http": "127.0.0.1:0"},
+            "cluster": {"rejoin": [cluster.nodes[0].http]},
+            "tls": tls | {"clients": "off"},
+        }
+        assert resolve_identity(msgspec.convert(settings, Settings), pytest.fail).node.id == 101
+
+
+def test_a_waiting_node_ignores_that_another_cluster_has_used_its_id(tmp_path: Path) -> None:
+    samyama.open(tmp_path).close()
+    shutil.rmtree(tmp_path / "groups", ignore_errors=True)
+    with Cluster(1, spares=1) as other:
+        member = other.join(replaces=1)
+        node, cluster = {"data_directory": str(tmp_path)}, {"rejoin": [member.http]}
+        answers = [False, True, True]
+        watch = IdentityWatch(
+            msgspec.convert({"node": node, "cluster": cluster}, Settings), answers.pop
+        )
+        wait_until("the watch to end", lambda: watch.is_rejected or not answers)
+        assert not watch.is_rejected
