@@ -83,8 +83,9 @@ def replace(first: str, addresses: tuple[str, ...], timeout_s: float) -> None:
         # An earlier replacement was lost before it became a voter.
         for id in old[1:]:
             remove_member(members, id)
-    removed = "".join(f"; node {id} was removed" for id in old)
-    _report(members, f"node {node.id} is a voting member{removed}")
+    removed = "; ".join(f"node {id} was removed" for id in old)
+    outcome = removed or "nothing was replaced, because no other member has its address"
+    _report(members, f"node {node.id} is a voting member; {outcome}")
 
 
 @click.command()
@@ -164,10 +165,14 @@ def _measure(progress: Progress) -> tuple[int, int, str]:
 def _report(members: Members, message: str, *, has_grown: bool = False) -> None:
     echo(message)
     try:
-        _, leader = members.state()
+        state, leader = members.state()
     except Unavailable:
         return
-    voters = [str(member.id) for member in leader.members if member.voter]
+    voters = [
+        str(member.id) if member.id in state.addresses else f"{member.id} (not responding)"
+        for member in leader.members
+        if member.voter
+    ]
     count = len(voters)
     echo(f"voters: {', '.join(voters)}")
     if has_grown and count == 2:

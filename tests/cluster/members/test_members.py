@@ -161,6 +161,7 @@ def test_invalid_changes_and_changes_that_lose_quorum_are_rejected() -> None:
             (("remove", "9"), "there is no node 9; members are 1, 2 and 3"),
             (("add", other.nodes[0].http), "belongs to cluster"),
             (("replace", "9", cluster.start_spare().http), "there is no node 9"),
+            (("replace", "1", cluster.node(3).http), "is a voter already"),
         ):
             rejected = cluster_command(*arguments, leader.http)
             assert rejected.returncode == 4, rejected.stdout + rejected.stderr
@@ -169,6 +170,9 @@ def test_invalid_changes_and_changes_that_lose_quorum_are_rejected() -> None:
         assert unreachable.returncode == 3
         down, up = cluster.followers("system")
         down.kill()
+        mistaken = cluster_command("replace", up.http, leader.http).stdout
+        assert "nothing was replaced" in mistaken
+        assert f"{down.id} (not responding)" in mistaken
         rejected = cluster_command("remove", str(up.id), leader.http)
         assert rejected.returncode == 4
         assert f"node {down.id} does not respond: bring it back first" in rejected.stderr

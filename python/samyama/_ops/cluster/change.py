@@ -129,6 +129,12 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     # If the new node is a member and the old one is not, an earlier command has already done this.
     if instead_of is not None and instead_of not in ids and node.id not in ids:
         raise Rejected(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
+    voters = {member.id: member.peer for member in leader.members if member.voter}
+    if node.id in voters and instead_of in voters and voters[instead_of] != node.peer:
+        raise Rejected(
+            f"node {node.id} at {new} is a voter already, so no node would take the place of node {instead_of}:"
+            f" give the address of the new node, or run `samyama cluster remove {instead_of}`"
+        )
     # Fail early: the leader would only reject the last step, leaving the new node a learner.
     stopped = next((entry.name for entry in leader.placements if entry.is_stopped), None)
     if instead_of in ids and stopped is not None:
@@ -136,7 +142,7 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
             f"database {stopped} is stopped, and only a running database can be moved:"
             f" START DATABASE {stopped} first, or drop it"
         )
-    if not any(member.id == node.id and member.voter for member in leader.members):
+    if node.id not in voters:
         body = {"id": node.id, "peer": node.peer, "bolt": node.bolt, "http": node.http}
         members.step("add", body)
         _wait_until_caught_up(members, node.id)
