@@ -375,7 +375,7 @@ def _print_databases(console: Console, state: ClusterState) -> None:
 def _print_versions(console: Console, state: ClusterState) -> None:
     """Show the cluster version and, during an upgrade, what each node supports."""
     text = f"cluster version {state.version}"
-    if any(status.cluster_version_max != state.version for status in state.statuses):
+    if any(status.cluster_version_max > (state.version or 0) for status in state.statuses):
         supported = (f"{node.cluster_version_max} on node {node.id}" for node in state.statuses)
         text += f", not finalized; the newest supported is {', '.join(supported)}"
     console.print()

@@ -46,6 +46,14 @@ def messages(cluster: ClusterState) -> list[str]:
     return [f"{finding.severity}: {finding.text}" for finding in diagnose(cluster)]
 
 
+def test_a_node_that_is_too_old_is_not_blamed_on_the_network_or_rolled_back_to() -> None:
+    upgraded = {"version": "2", "cluster_version": 2, "cluster_version_max": 2}
+    actual = state(node(1, **upgraded), node(2, **upgraded), node(3, is_cut_off=True))
+    assert messages(actual) == [
+        "warning: node 3 is locked out: the cluster has version 2, and its release supports at most 1"
+    ]
+
+
 def test_a_healthy_cluster_has_no_findings() -> None:
     assert diagnose(state(node(1), node(2), node(3))) == []
     assert diagnose(state(node(1, size=1))) == []

@@ -141,6 +141,7 @@ def _failures(state: ClusterState) -> Iterator[Finding]:
             status.is_cut_off
             and status.membership_state == "member"
             and state.leader not in (None, status)
+            and status not in state.outdated
         ):
             yield Finding(
                 severity="critical" if leads else "warning",
@@ -353,7 +354,15 @@ def _replicas(database: DatabaseState, responding: set[int]) -> Iterator[Finding
 
 def _versions(state: ClusterState) -> Iterator[Finding]:
     versions = Counter(status.version for status in state.statuses if status.version)
-    if len(versions) > 1:
+    if state.outdated:
+        for status in state.outdated:
+            yield Finding(
+                severity="warning",
+                text=f"node {status.id} is locked out: the cluster has version {state.version}, and its release"
+                f" supports at most {status.cluster_version_max}",
+                advice="upgrade it; a finalized upgrade cannot be rolled back",
+            )
+    elif len(versions) > 1:
         yield Finding(
             severity="note",
             text="the nodes run different versions: "

@@ -67,6 +67,11 @@ class ClusterState(msgspec.Struct, frozen=True, kw_only=True):
         return max((status.cluster_version for status in self.statuses), default=None)
 
     @property
+    def outdated(self) -> list[NodeStatus]:
+        """The nodes that are locked out, because their release does not support the cluster version."""
+        return [node for node in self.statuses if node.cluster_version_max < (self.version or 0)]
+
+    @property
     def can_finalize(self) -> bool:
         """Whether every member responds, and supports a newer cluster version."""
         return all(
