@@ -2,9 +2,10 @@
 
 import shutil
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
+from tests.cluster.steady import STEADY
 from tests.support.command import cluster_command, samyama_command
 
 from samyama._client.admin import Admin
@@ -104,6 +105,27 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
         last.restart()
         assert run_query(last, COUNT) == 300 + 4 * 20 + 10
         assert not cluster.panics()
+
+
+def test_a_step_is_retryable_until_a_new_leader_has_committed_an_entry() -> None:
+    with (
+        Cluster(3, spares=1, links=True, settings=STEADY) as cluster,
+        ThreadPoolExecutor(1) as threads,
+    ):
+        new = cluster.start_spare()
+        leader, (successor, other) = cluster.leader(database="system"), cluster.followers("system")
+        for node in (leader, other):
+            cluster.links.delay(successor.id, node.id, 100)
+        threads.submit(Admin(leader.http).transfer_leadership, successor.id, database="system")
+        body = {"id": new.id, "peer": new.peer, "bolt": new.bolt, "http": new.http}
+
+        def is_added() -> bool:
+            with suppress(Unavailable):
+                Admin(successor.http).change_membership("add", body)
+                return True
+            return False
+
+        wait_until("the step to succeed", is_added, interval_s=0.005)
 
 
 def test_the_only_node_is_replaced() -> None:

@@ -602,6 +602,9 @@ fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>)
         ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => {
             earlier_change_pending()
         }
+        ClientWriteError::ChangeMembershipError(ChangeMembershipError::UncommittedLeaderLog(_)) => {
+            ChangeError::Retryable("the new leader has not committed an entry yet: retry".into())
+        }
         ClientWriteError::ChangeMembershipError(other) => ChangeError::Rejected(other.to_string()),
         ClientWriteError::PreconditionFailed(_) => {
             ChangeError::Retryable("the membership changed concurrently: check it and retry".into())
