@@ -8,15 +8,16 @@ use itertools::Itertools;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics::Fatal;
 use samyama_graph::Value;
-use samyama_raft::version::{ClusterVersion, NEWEST_VERSION};
+use samyama_raft::version::{ClusterVersion, FIRST_VERSION, NEWEST_VERSION};
 
 use crate::controller::{member_reports, run_command};
 use crate::node::NodeContext;
+use crate::security::CATCH_UP_TIMEOUT;
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 pub enum FinalizeError {
-    /// The operator has to act first.
+    /// The operator has to act first. The upgrade is certainly not finalized.
     Refused(String),
     Retryable(String),
 }
@@ -40,27 +41,37 @@ pub async fn finalize(
             .map(|(id, _)| format!("node {id}"))
             .join(", ")
     };
-    let committed = node_context.version().active().max(node_context.catalog().cluster_version);
-    match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
-        // A refusal would suggest that a rollback is still possible.
-        _ if committed >= target => Ok(target),
-        (silent, _) if !silent.is_empty() => Err(FinalizeError::Refused(format!(
-            "no response from {silent}: every member must be running, or be removed from the cluster"
-        ))),
-        (_, old) if !old.is_empty() => Err(FinalizeError::Refused(format!(
-            "cluster version {target} is too new for {old}: upgrade every node first"
-        ))),
-        _ if has_old_archiver => Err(FinalizeError::Refused(
-            "the archiver runs an older release, and could not continue: upgrade it first".into(),
-        )),
-        _ => {
-            let raising =
-                run_command(node_context, "admin.raiseVersion", vec![Value::Integer(target.into())]);
-            raising.await.map_err(FinalizeError::Retryable)?;
-            let raised = node_context.version().raise(target).await;
-            raised.map(|()| target).map_err(|error| FinalizeError::Retryable(error.to_string()))
-        }
+    let is_finalized =
+        || node_context.version().active().max(node_context.catalog().cluster_version) >= target;
+    let refusal =
+        match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
+            _ if is_finalized() => return Ok(target),
+            (silent, _) if !silent.is_empty() => {
+                format!(
+                    "no response from {silent}: every member must be running, or be removed from the cluster"
+                )
+            }
+            (_, old) if !old.is_empty() => {
+                format!("cluster version {target} is too new for {old}: upgrade every node first")
+            }
+            _ if has_old_archiver => {
+                "the archiver runs an older release, and could not continue: upgrade it first".into()
+            }
+            _ => return raise(node_context, target).await.map(|()| target),
+        };
+    // A refusal implies that a rollback is still possible, so no earlier attempt may be pending. This write changes
+    // nothing, but waits for all before it.
+    raise(node_context, FIRST_VERSION).await?;
+    if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
+        return Err(FinalizeError::Retryable("this node cannot confirm that it leads `system`".into()));
     }
+    if is_finalized() { Ok(target) } else { Err(FinalizeError::Refused(refusal)) }
+}
+
+async fn raise(node_context: &Arc<NodeContext>, version: ClusterVersion) -> Result<(), FinalizeError> {
+    let arguments = vec![Value::Integer(version.into())];
+    run_command(node_context, "admin.raiseVersion", arguments).await.map_err(FinalizeError::Retryable)?;
+    node_context.version().raise(version).await.map_err(|error| FinalizeError::Retryable(error.to_string()))
 }
 
 /// Activates the version in the catalog, until the node stops. Stops a node that is too old for it.

@@ -232,6 +232,10 @@ def _upgrade_cluster(work: Path, next_build: Path) -> None:
             archiver.wait()
             stack.enter_context(_using(next_build))
             archiver = stack.enter_context(_archiver(cluster, archive))
+            run("backup", cluster.uri, "--to", work / "unfinalized")
+            with _using(Path(_own_path())):
+                run("backup", "verify", work / "unfinalized")
+                run("history", archive)
             for step in (upgrade.finalize, upgrade.reject_old_builds):
                 _step(step, upgrade, clients)
         keys = sorted(f"{c.number}-{number}" for c in clients for number in range(c.acknowledged))
@@ -243,11 +247,35 @@ def _upgrade_cluster(work: Path, next_build: Path) -> None:
         archiver.wait()
         run("archive", cluster.uri, "--to", archive, "--once")
         run("backup", "verify", archive)
+        run("backup", cluster.uri, "--to", work / "finalized")
         run("restore", archive, "--to", cluster.uri, "--database=neo4j", "--as=copy")
         assert (
             sorted(row[0] for row in driver.execute_query(facts, database_="copy").records) == keys
         )
     print(f"the graph, the feed and the archive have all {len(keys):,} writes")
+
+
+def _restore_before_finalization(work: Path, next_build: Path) -> None:
+    """The files of the finalized cluster are kept from old tools, and from a cluster that can still roll back."""
+    sources = (work / "finalized", work / "archive")
+    for source in sources:
+        assert "needs a newer release" in run("backup", "verify", source, code=4)
+    # The leader must outlast its quorum, to be the one that answers.
+    raft = {"election_timeout_ms_min": 8_000, "election_timeout_ms_max": 9_000}
+    with secure_cluster(3, None, raft=raft) as cluster, _using(next_build):
+        upgrade = Upgrade(cluster, next_build)
+        upgrade.upgrade()
+        for source in sources:
+            assert "finalize` first" in run("restore", source, "--to", cluster.uri, code=4)
+        # Without a quorum, an earlier attempt may be pending, so a refusal would be unfounded.
+        for node in cluster.followers("system"):
+            node.kill()
+        assert "do not roll back" in upgrade.command("finalize", "--timeout-s=2", code=1)
+        cluster.start()
+        upgrade.command("wait")
+        upgrade.command("finalize")
+        run("restore", work / "finalized", "--to", cluster.uri)
+    print("a backup of the new version was restored only after a finalization")
 
 
 _OPEN = """import samyama, sys
@@ -308,6 +336,7 @@ def main(rounds: int) -> None:
     next_build = next_release.build()
     with tempfile.TemporaryDirectory() as work:
         _upgrade_cluster(Path(work), next_build)
+        _restore_before_finalization(Path(work), next_build)
         _upgrade_embedded(Path(work), next_build, rounds)
 
 

@@ -2,10 +2,10 @@
 
 import json
 import shutil
-from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
+import msgspec
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.security.tenants import PASSWORD, administer, secure_cluster
@@ -13,7 +13,9 @@ from tests.cluster.versions.fixtures import FIXTURES, content
 from tests.cluster.versions.next_release import CHANGES, apply
 
 import samyama
+from samyama._base.exit_codes import Exit
 from samyama._ops.inspect.checksum import crc32c
+from samyama._transfer.backup.cluster.directory import dump_checked
 from samyama.testing import StartFailed
 
 pytestmark = pytest.mark.cluster
@@ -51,13 +53,14 @@ def test_a_cluster_is_restored(files: Path, source: str) -> None:
         assert content(cluster.nodes[0]) == json.loads((files / "content.json").read_text())
 
 
-def test_a_directory_of_a_later_version_is_rejected_untouched(files: Path) -> None:
-    def checksums() -> Iterator[tuple[Path, int]]:
-        return ((file, crc32c(file.read_bytes())) for file in data.rglob("*") if file.is_file())
+def checksums(directory: Path) -> dict[Path, int]:
+    return {file: crc32c(file.read_bytes()) for file in directory.rglob("*") if file.is_file()}
 
+
+def test_a_directory_of_a_later_version_is_rejected_untouched(files: Path) -> None:
     data, stored = files / "data", b"SAMYVERS\1\0\xff"
     (data / "VERSION").write_bytes(stored + crc32c(stored).to_bytes(4, "little"))
-    before, advice = dict(checksums()), "cluster version 255, but .* newer release"
+    before, advice = checksums(data), "cluster version 255, but .* newer release"
     with (
         closing(secure_cluster(1, files.parent)) as cluster,
         pytest.raises(StartFailed, match=advice),
@@ -66,7 +69,26 @@ def test_a_directory_of_a_later_version_is_rejected_untouched(files: Path) -> No
     with pytest.raises(OSError, match=advice):
         samyama.open(data)
     assert "cluster version 255" in run("log", "verify", data, code=1)
-    assert dict(checksums()) == before
+    assert checksums(data) == before
+
+
+@pytest.mark.parametrize(
+    ("name", "field"), [("backup/MANIFEST", "cluster_version"), ("archive/ARCHIVE", "version")]
+)
+def test_a_later_backup_or_archive_is_not_taken_for_corrupt(
+    files: Path, name: str, field: str
+) -> None:
+    file = files / name
+    fields = json.loads(file.read_bytes().rpartition(b"\nsha256")[0]) | {field: 255, "new": 1}
+    file.write_bytes(dump_checked(msgspec.defstruct("Later", list(fields))(**fields)))
+    before = checksums(source := file.parent)
+    with secure_cluster(1, files.parent) as cluster:
+        commands = [("backup", "verify", source), ("restore", source, "--to", cluster.uri)]
+        if source.name == "archive":
+            commands.append(("archive", cluster.uri, "--to", source, "--once"))
+        for command in commands:
+            assert "needs a newer release" in run(*command, code=Exit.REJECTED)
+    assert checksums(source) == before
 
 
 def test_the_patch_for_the_next_release_still_applies() -> None:

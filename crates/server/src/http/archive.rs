@@ -167,10 +167,15 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let corrections: Vec<_> =
         corrections.map(|period| (period.from_us, period.until_us, period.offset_us)).collect();
     let archive = handlers.node_context.catalog().archive.clone();
-    json(
-        json!({ "cluster": cluster, "archive": archive.as_deref(), "now_us": now_us, "corrections": corrections, "databases": databases })
-            .to_string(),
-    )
+    let response = json!({
+        "cluster": cluster,
+        "cluster_version": handlers.node_context.version().active(),
+        "archive": archive.as_deref(),
+        "now_us": now_us,
+        "corrections": corrections,
+        "databases": databases,
+    });
+    json(response.to_string())
 }
 
 /// Sends the transactions after a number.

@@ -17,7 +17,7 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
 
     Raises: Rejected: a member is down or too old. TimeoutError: the outcome is unknown, and a retry is safe.
     """
-    version, obstacle, may_have_committed = None, "system has no leader", False
+    version, obstacle = None, "system has no leader"
     for _ in Poll(timeout_s):
         state = fetch_state(addresses, login)
         if version is not None:
@@ -29,12 +29,7 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
             try:
                 version = Admin(state.addresses[state.leader.id], login).finalize_upgrade(timeout_s)
             except (Unavailable, Unreachable) as error:
-                obstacle, may_have_committed = str(error), True
-            except Rejected as error:
-                # A refusal would suggest that a rollback is still possible.
-                if not may_have_committed:
-                    raise
-                obstacle = f"an earlier attempt may have succeeded, but now: {error}"
+                obstacle = str(error)
             if version is not None and version < CLUSTER_VERSION_MAX:
                 raise Rejected(
                     f"the cluster has version {version}, and no running member supports {CLUSTER_VERSION_MAX}, the"
@@ -43,4 +38,6 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
             if version is not None and version == state.version:
                 # It was active before. A member that is down stores it when it returns.
                 return version
-    raise TimeoutError(f"{obstacle}; run the command again")
+    raise TimeoutError(
+        f"{obstacle}. The upgrade may have been finalized: do not roll back, but run the command again"
+    )

@@ -14,6 +14,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 
+from msgspec.structs import replace
+
 from samyama import _core
 from samyama._base import codes
 from samyama._client.admin import Member, list_members
@@ -349,6 +351,7 @@ class Archiver:
         self._collect()
         valid = self._exchange(pool)
         if valid:
+            self._attempt("the cluster version", partial(self._record_version, valid))
             self._attempt("the listing", self._followers.reload_after_pause)
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):
@@ -513,14 +516,24 @@ class Archiver:
             self._written, self._stored_status = written, status
             self._stored_corrections = self._clock.corrections
 
+    def _record_version(self, reports: list[Report]) -> None:
+        """Keep older releases from reading newer formats, which they would take for corruption."""
+        version = max(report.cluster_version for report in reports)
+        if version > self._marker.cluster_version:
+            # The marker of another archive must not be overwritten.
+            self._check_marker()
+            marker = replace(self._marker, cluster_version=version)
+            layout.write_marker(self._store, marker)
+            self._marker = marker
+
     def _check_marker(self) -> None:
         try:
             marker = layout.read_marker(self._store)
         except CorruptBackup as error:
-            layout.repair_marker(self._store, self._marker)
+            layout.write_marker(self._store, self._marker)
             self._followers[SYSTEM].report_failure(str(error))
             return
-        if marker != self._marker:
+        if marker.id != self._marker.id:
             raise Rejected(f"{self._store} has become another archive")
 
     def _expire(self) -> None:

@@ -35,7 +35,7 @@ __all__ = [
     "read_marker",
     "short_fingerprint",
     "claim",
-    "repair_marker",
+    "write_marker",
     "list_timelines",
     "read_status",
     "time_of",
@@ -270,6 +270,8 @@ class Marker(msgspec.Struct, forbid_unknown_fields=True):
     id: str
     #: The highest Raft group when the archive began. The members retain the whole history of later databases.
     last_group: int
+    #: The highest version that the cluster has had while it was archived.
+    cluster_version: int = 1
 
 
 class ForeignArchive(Rejected):
@@ -282,14 +284,14 @@ class ForeignArchive(Rejected):
 
 
 def read_marker(store: Store) -> Marker:
-    """Raises: CorruptBackup, OSError."""
+    """Raises: CorruptBackup, OSError. Rejected: the archive needs a newer release."""
     try:
         return load_checked(store.read(MARKER), Marker, FORMAT, f"{store}/{MARKER}")
     except FileNotFoundError:
         raise CorruptBackup(f"{store}/{MARKER} is missing, so this is not an archive") from None
 
 
-def repair_marker(store: Store, marker: Marker) -> None:
+def write_marker(store: Store, marker: Marker) -> None:
     store.write(MARKER, dump_checked(marker))
 
 

@@ -60,6 +60,7 @@ class Registration(TypedDict):
 
 class Report(NamedTuple):
     cluster: str
+    cluster_version: int
     #: The id of the archive for which the member retains its history.
     archive: str | None
     now_us: int
@@ -76,6 +77,7 @@ class Report(NamedTuple):
 
 class _Response(msgspec.Struct):
     cluster: str
+    cluster_version: int
     archive: str | None
     now_us: int
     corrections: list[ClockCorrection]
@@ -120,7 +122,13 @@ def request_report(
     }
     skew_us = max(0, sent_us - response.now_us, response.now_us - now_us())
     return Report(
-        response.cluster, response.archive, response.now_us, sources, skew_us, response.corrections
+        response.cluster,
+        response.cluster_version,
+        response.archive,
+        response.now_us,
+        sources,
+        skew_us,
+        response.corrections,
     )
 
 

@@ -26,6 +26,7 @@ class Catalog:
     privileges: list[dict[str, Any]]
     #: The highest Raft group that any database has had.
     last_group: int
+    cluster_version: int
 
     @classmethod
     def read(cls, file: Path) -> Catalog:
@@ -42,6 +43,7 @@ class Catalog:
             {role["name"]: role.get("formerNames", []) for role in nodes("Role")},
             nodes("Privilege"),
             max((cluster["lastGroup"] for cluster in nodes("Cluster")), default=0),
+            max((cluster.get("version", 1) for cluster in nodes("Cluster")), default=1),
         )
 
     @property

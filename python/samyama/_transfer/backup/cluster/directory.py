@@ -8,6 +8,7 @@ from typing import Annotated
 
 import msgspec
 
+from samyama._base.cluster_version import CLUSTER_VERSION_MAX
 from samyama._base.database_names import SYSTEM_DATABASE
 from samyama._base.directory import create_private, sync_directory, sync_file
 from samyama._core import LoadedGraph
@@ -17,6 +18,7 @@ from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.errors import ChecksumMismatch, CorruptBackup
 from samyama._transfer.pipeline import Progress
+from samyama.errors import Rejected
 
 __all__ = [
     "BackupDirectory",
@@ -61,6 +63,8 @@ class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 class _Header(msgspec.Struct, kw_only=True):
     format: str
     version: int
+    #: The graphs and logs that this file belongs to may use the formats of this version.
+    cluster_version: int = 1
 
 
 class _Manifest(_Header, kw_only=True, forbid_unknown_fields=True):
@@ -84,12 +88,21 @@ def dump_checked(content: msgspec.Struct) -> bytes:
 
 
 def load_checked[T](content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
-    """Parse the output of :func:`dump_checked`, checking its format and version. Raises: CorruptBackup."""
+    """Parse the output of :func:`dump_checked`, checking its format and version.
+
+    Raises: CorruptBackup. Rejected: it is intact, but too new.
+    """
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
         raise ChecksumMismatch(f"{name}: checksum mismatch")
     try:
         header = msgspec.json.decode(text, type=_Header)
+        is_later_format = header.format == expected[0] and header.version > expected[1]
+        if is_later_format or header.cluster_version > CLUSTER_VERSION_MAX:
+            raise Rejected(
+                f"{name} needs a newer release of Samyama: it has format {header.version}, and cluster version"
+                f" {header.cluster_version}"
+            )
         if (header.format, header.version) != expected:
             raise CorruptBackup(
                 f"{name}: expected format {expected[0]} {expected[1]}, got {header.format} {header.version}"
@@ -104,7 +117,12 @@ def write_manifest(directory: Path, databases: list[str], program: str, began: d
     graphs = [SavedGraph.of(name, graph_path(directory, name)) for name in databases]
     began = began.astimezone(UTC).replace(microsecond=0)
     manifest = _Manifest(
-        format=FORMAT, version=VERSION, program=program, began=began, graphs=graphs
+        format=FORMAT,
+        version=VERSION,
+        cluster_version=Catalog.read(graph_path(directory, SYSTEM_DATABASE)).cluster_version,
+        program=program,
+        began=began,
+        graphs=graphs,
     )
     with create_private(directory / MANIFEST) as file:
         file.write(dump_checked(manifest))
@@ -122,7 +140,7 @@ def _read_manifest(path: Path) -> _Manifest:
 
 
 class BackupDirectory:
-    """A cluster backup on disk. Raises: CorruptBackup: its manifest is missing or corrupt."""
+    """A cluster backup on disk. Raises: CorruptBackup: its manifest is missing or corrupt. Rejected: it is too new."""
 
     def __init__(self, path: Path) -> None:
         manifest = _read_manifest(path / MANIFEST)

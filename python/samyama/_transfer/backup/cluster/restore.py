@@ -165,7 +165,14 @@ class Restore:
         return self._backup.seed(name)
 
     def _current_catalog(self) -> Catalog:
-        return download_catalog(self._seeder.members, self._timeout_s)
+        """Raises: Rejected: the backup may use features that a member, or a rollback, would not know."""
+        current = download_catalog(self._seeder.members, self._timeout_s)
+        if current.cluster_version < self._saved.cluster_version:
+            raise Rejected(
+                f"the backup has cluster version {self._saved.cluster_version}, but this cluster has only"
+                f" {current.cluster_version}: upgrade it, and run `samyama cluster finalize` first"
+            )
+        return current
 
     def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
         """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
