@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import click
+from tests.cluster.bounds.ledger import GROW
 from tests.cluster.history.archives import background, run
 from tests.cluster.security.tenants import PASSWORD, administer, secure_cluster
 from tests.cluster.versions import next_release
@@ -293,6 +294,20 @@ def _is_upgraded(data: Path) -> bool:
     return False
 
 
+def _fail_to_open_embedded(data: Path, next_build: Path) -> None:
+    """The old release is needed most if the next one cannot open the directory."""
+    with samyama.open(data) as db:
+        for _ in range(20):
+            db.execute(GROW, {"text": "x" * 1_000}).consume()
+    script = "import samyama, sys; samyama.open(sys.argv[1], settings={'limits.memory_bytes_max': 10**8})"
+    with _using(next_build):
+        failed = subprocess.run(
+            [sys.executable, "-c", script, data], capture_output=True, check=False
+        )
+    assert b"is quarantined" in failed.stderr, failed
+    samyama.open(data).close()
+
+
 def _upgrade_embedded(work: Path, next_build: Path, rounds: int) -> None:
     """Kill the next release at random times while it opens a directory of this one."""
     states, duration_s = [], 0.0
@@ -337,6 +352,7 @@ def main(rounds: int) -> None:
     with tempfile.TemporaryDirectory() as work:
         _upgrade_cluster(Path(work), next_build)
         _restore_before_finalization(Path(work), next_build)
+        _fail_to_open_embedded(Path(work, "large"), next_build)
         _upgrade_embedded(Path(work), next_build, rounds)
 
 

@@ -71,11 +71,6 @@ pub async fn load_databases(
             "could not initialize the database `system`; set log.level to info for details",
         ));
     }
-    // An embedded database has no operator to finalize its upgrade.
-    let is_old = node_context.version().active() < NEWEST_VERSION;
-    if is_old && config.is_embedded() && cluster.members.len() == 1 && !node_context.settings.is_read_only {
-        finalize_when_leading(node_context).await?;
-    }
     reconcile(node_context, &config);
     tokio::spawn(watch_catalog(Arc::clone(node_context), Arc::clone(&config)));
     node_context.manage_replicas(Arc::new(DatabaseHost::new(node_context, Arc::clone(&config))));
@@ -88,11 +83,23 @@ pub async fn load_databases(
         }
     }
     node_context.memory.finish_startup();
-    match node_context.database(DEFAULT_DATABASE) {
-        // An embedded database has no other node to fall back on.
-        DatabaseLookup::Quarantined(_, reason) if config.is_embedded() => {
-            Err(io::Error::other(format!("the database {DEFAULT_DATABASE} is quarantined, because {reason}")))
-        }
-        _ => Ok(()),
+    if !config.is_embedded() {
+        return Ok(());
     }
+    // An embedded database has no other node to fall back on.
+    if let DatabaseLookup::Quarantined(_, reason) = node_context.database(DEFAULT_DATABASE) {
+        return Err(io::Error::other(format!(
+            "the database {DEFAULT_DATABASE} is quarantined, because {reason}"
+        )));
+    }
+    // Nor has it an operator to finalize its upgrade. The old release may open a database that this one cannot.
+    let is_old = node_context.version().active() < NEWEST_VERSION;
+    let has_loaded_all = node_context
+        .catalog()
+        .standard_databases()
+        .all(|record| node_context.quarantined(record.group).is_none());
+    if is_old && has_loaded_all && cluster.members.len() == 1 && !node_context.settings.is_read_only {
+        finalize_when_leading(node_context).await?;
+    }
+    Ok(())
 }
