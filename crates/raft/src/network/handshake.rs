@@ -30,7 +30,7 @@ use crate::config::tls::PeerTls;
 use crate::identity::KnownPeers;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::version::{ClusterVersion, NodeVersion};
-use crate::{ClusterId, MemberId};
+use crate::{ClusterId, MemberId, MembershipState};
 
 /// The layout of the handshake. Everything after it depends on the cluster version ([`crate::version`]).
 pub const PEER_PROTOCOL_VERSION: u16 = 17;
@@ -310,6 +310,14 @@ impl Credentials {
             return other(format!("channel {channel} is unknown"));
         };
         self.version.negotiate(to, (from, active..=newest)).map_err(PeerRejection::Other)?;
+        // Its first response would raise the version of the cluster, which only a finalization may do.
+        if self.version.active() > active
+            && self.cluster_membership.membership_state() == MembershipState::Waiting
+        {
+            return other(format!(
+                "the directory of node {to} has a later cluster version than node {from}: start it with an empty one"
+            ));
+        }
         self.cluster_membership.admit(from, incarnation)?;
         if channel == Channel::Stream && !self.cluster_membership.is_member(from) {
             return other(format!("node {from} is not a member yet, so it cannot forward writes"));

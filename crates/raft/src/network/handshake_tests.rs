@@ -271,6 +271,24 @@ async fn nodes_connect_if_they_have_a_cluster_version_in_common() {
     }
 }
 
+#[test]
+fn a_node_that_waits_to_be_added_cannot_raise_the_cluster_version() {
+    let identity = Identity { cluster: CLUSTER, node: 2, incarnation: 9, initial_member: false };
+    let waiting = Credentials {
+        version: Arc::new(crate::version::NodeVersion::supporting(2..=2)),
+        cluster_membership: Arc::new(ClusterMembership::new(
+            identity,
+            Arc::new(KnownPeers::load(None).unwrap()),
+        )),
+        ..node(2, &[], false)
+    };
+    for (versions, is_accepted) in [((1, 2), false), ((2, 2), true)] {
+        let caller =
+            CallerIdentity { versions, ..CallerIdentity::new(&node(1, &[], false), 2, Channel::Append) };
+        assert_eq!(waiting.authorize(&caller).is_ok(), is_accepted);
+    }
+}
+
 #[tokio::test]
 async fn a_node_of_another_protocol_version_is_rejected_with_both_versions() {
     for version in [PEER_PROTOCOL_VERSION - 1, PEER_PROTOCOL_VERSION + 1] {
