@@ -86,8 +86,9 @@ impl NodeVersion {
     pub(crate) fn open(&self, disk: &Arc<dyn Disk>) -> io::Result<()> {
         let invalid =
             |reason| io::Error::new(io::ErrorKind::InvalidData, format!("{}: {reason}", disk.describe(FILE)));
-        let stored = read_value(&**disk, FILE, MAGIC, FILE_FORMAT)?
-            .ok_or_else(|| invalid("corrupt: copy the file from another member, or from a backup".into()))?;
+        let stored = read_value(&**disk, FILE, MAGIC, FILE_FORMAT)?.ok_or_else(|| {
+            invalid("corrupt: delete the file, and start the release that last ran here".into())
+        })?;
         self.check(stored).map_err(invalid)?;
         self.active.fetch_max(stored, Ordering::AcqRel);
         *self.disk.lock() = Some(Arc::clone(disk));

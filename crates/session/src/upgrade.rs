@@ -55,7 +55,7 @@ pub async fn finalize(
                 format!("cluster version {target} is too new for {old}: upgrade every node first")
             }
             _ if has_old_archiver => {
-                "the archiver runs an older release, and could not continue: upgrade it first".into()
+                "the archiver runs an older release, and could not continue: upgrade it, or stop it and wait a minute".into()
             }
             _ => return raise(node_context, target).await.map(|()| target),
         };

@@ -82,12 +82,12 @@ class Admin:
             return response.status, self._read(response)
 
     def status(self, timeout_s: float = 2.0) -> NodeStatus:
-        return self._get_json("/status", _STATUS, timeout_s)
+        return self.get_json("/status", _STATUS, timeout_s)
 
     def fingerprints(
         self, database: str = DEFAULT_DATABASE, timeout_s: float = 2.0
     ) -> Fingerprints:
-        return self._get_json(f"/fingerprints?database={database}", _FINGERPRINTS, timeout_s)
+        return self.get_json(f"/fingerprints?database={database}", _FINGERPRINTS, timeout_s)
 
     def transfer_leadership(
         self, to: int | None, timeout_s: float = 10.0, database: str = DEFAULT_DATABASE
@@ -159,7 +159,8 @@ class Admin:
                 raise self._error(response.status, body)
             yield None
 
-    def _get_json[T](self, path: str, decoder: msgspec.json.Decoder[T], timeout_s: float) -> T:
+    def get_json[T](self, path: str, decoder: msgspec.json.Decoder[T], timeout_s: float = 2.0) -> T:
+        """Return a decoded page."""
         code, body = self.get(path, timeout_s)
         if code in (401, 403, 429, 503):
             raise self._error(code, body)

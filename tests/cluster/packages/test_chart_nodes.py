@@ -186,6 +186,7 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     shutil.rmtree(nodes[1].directory)
     new = pods.start(chart, 2)
     await_question(new)
+    assert "Connection refused" in new.log_text()
     assert [Admin(new.http_url).get(f"/health/{probe}")[0] for probe in ("live", "ready")] == [
         200,
         503,

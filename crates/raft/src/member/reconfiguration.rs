@@ -269,7 +269,7 @@ async fn add<T: Runtime>(
     if !inner.cluster_membership.is_available(id) {
         return rejected(format!(
             "node ids cannot be reused, and {id} is not new: start the node with an empty directory and an \
-             id of {} or higher",
+             id of {} or higher. With cluster.rejoin, it does that by itself: retry once it has restarted",
             inner.cluster_membership.ids_max() + 1
         ));
     }

@@ -104,7 +104,7 @@ class Members:
                         replica.applied,
                         replica.snapshot_bytes[0] if replica.snapshot_bytes else -1,
                     )
-                    if reached > best.get((replica.database, replica.id), (-1, -1)):
+                    if reached > best.get((replica.database, replica.id), (0, -1)):
                         best[replica.database, replica.id] = reached
                         poll.reset()
                         progressed_at = time.monotonic()

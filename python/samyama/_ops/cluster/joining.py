@@ -43,6 +43,9 @@ class _Discovery(msgspec.Struct):
     samyama_cluster: _RunningCluster | None
 
 
+_DISCOVERY = msgspec.json.Decoder(_Discovery)
+
+
 def check_bootstrap(settings: Settings, *, is_requested: bool) -> None:
     """Keep a wiped first node from serving an empty database. Only a node with a secret can have added members.
 
@@ -105,18 +108,18 @@ def _with_stored_id(settings: Settings, directory: Path) -> Settings:
 
 def _await_clusters(settings: Settings, on_wait: Callable[[str], None]) -> list[_RunningCluster]:
     """Wait until a node reports a cluster, or all have reported none. A silent one may have the only data."""
-    silent, reported = list(settings.cluster.rejoin), None
+    silent = dict.fromkeys(settings.cluster.rejoin, "")
     while True:
-        answers = _ask(settings)
-        silent = [address for address in silent if address not in answers]
-        if (clusters := [cluster for cluster in answers.values() if cluster]) or not silent:
+        clusters, failures = _ask(settings)
+        reported = silent
+        silent = {address: failures[address] for address in silent if address in failures}
+        if clusters or not silent:
             return clusters
         if silent != reported:
-            names = ", ".join(silent)
             on_wait(
-                f"this node has no data: waiting for {names} to report whether the cluster exists"
+                f"this node has no data: waiting for {', '.join(silent)} to report whether the cluster exists"
+                f" ({'; '.join(silent.values())})"
             )
-            reported = silent
         time.sleep(_ASK_INTERVAL_S)
 
 
@@ -148,7 +151,7 @@ class IdentityWatch:
 
     def _watch(self) -> None:
         while self._is_empty():
-            clusters = filter(None, _ask(self._settings).values())
+            clusters, _ = _ask(self._settings)
             own = (cluster for cluster in clusters if cluster.id == self._identity.cluster_id)
             # A removed node is rejected too, so this node must still be empty after the answer.
             if any(cluster.rejects(self._identity.node) for cluster in own) and self._is_empty():
@@ -178,14 +181,20 @@ class IdentityWatch:
                 (directory / name).unlink(missing_ok=True)
 
 
-def _ask(settings: Settings) -> dict[str, _RunningCluster | None]:
-    """Return the cluster that each responding node reports. Only one with the secret can add this node."""
-    scheme, answers = "https+ssc://" if serves_tls(settings) else "", {}
+def _ask(settings: Settings) -> tuple[list[_RunningCluster], dict[str, str]]:
+    """Return the clusters that the nodes report, and the error at each address without an answer.
+
+    The certificates are not verified, because only a cluster with the secret can add this node.
+    """
+    scheme, clusters, failures = "https+ssc://" if serves_tls(settings) else "", [], {}
     for address in settings.cluster.rejoin:
-        with suppress(SamyamaError, msgspec.DecodeError):
-            _, page = Admin(scheme + address.rpartition("://")[2], Login()).get("/")
-            answers[address] = msgspec.json.decode(page, type=_Discovery).samyama_cluster
-    return answers
+        try:
+            found = Admin(scheme + address.rpartition("://")[2], Login()).get_json("/", _DISCOVERY)
+        except SamyamaError as error:
+            failures[address] = str(error)
+        else:
+            clusters += filter(None, [found.samyama_cluster])
+    return clusters, failures
 
 
 def _as_joining(settings: Settings, id: int, cluster_id: str) -> Settings:
