@@ -20,8 +20,6 @@ x-node: &node
   tmpfs: [/tmp]
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # This name resolves to every running node. Containers cannot route, because the nodes advertise the published ports.
-  networks: {default: {aliases: [nodes]}}
 
 x-environment: &environment
   # Nothing is encrypted. The ports are therefore published on this machine only, and the nodes have a network of
@@ -44,7 +42,6 @@ x-environment: &environment
 x-tool: &tool
   <<: *node
   depends_on: [node1, node2, node3]
-  networks: [default]
   environment:
     SAMYAMA_PASSWORD: ${SAMYAMA_PASSWORD}
   healthcheck: {disable: true}
@@ -74,7 +71,8 @@ services:
   # For point-in-time recovery. It also restores each database as a test, once per hour.
   archiver:
     <<: *tool
-    command: [archive, "bolt://nodes:7687", --to=/data/archive]
+    # The nodes advertise the published ports, which a container cannot reach. The client then stays on the node that it asked.
+    command: [archive, "neo4j://node1:7687,node2:7687,node3:7687", --to=/data/archive]
     volumes: ["archive:/data"]
   # Checks and compares all replicas once per day.
   verification:

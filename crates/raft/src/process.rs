@@ -321,10 +321,13 @@ impl ProcessState {
         let Some(disks) = self.disks.clone() else { return };
         let task = tokio::spawn(async move {
             system.inner.cluster_membership.wiped.notified().await;
+            // Neither side can tell which of the two clusters the operator wants.
             let reason = format!(
-                "a member of a cluster with the same secret reports that {}. Data written to this \
-                 directory is not in that cluster",
-                KnownPeers::disk_changed_message(system.inner.id)
+                "a member of a cluster with the same secret reports that node {} previously connected with a \
+                 different disk. Data written to this directory is not in that cluster. If that cluster is \
+                 obsolete, for example after a restore, stop its nodes, delete this file, and start this node \
+                 with a new secret. Otherwise keep a copy of this directory, and replace the node",
+                system.inner.id
             );
             system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, &reason)));
         });

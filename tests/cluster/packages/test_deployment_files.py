@@ -93,10 +93,7 @@ def test_compose_starts_one_cluster_whose_clients_find_it(tmp_path: Path) -> Non
         published = f"127.0.0.1:{port(member.bolt)}:{port(node.listen.bolt)}"
         assert member.bolt.startswith("localhost:")
         assert published in compose["services"][name]["ports"]
-        [alias] = compose["services"][name]["networks"]["default"]["aliases"]
-        assert (
-            f"bolt://{alias}:{port(node.listen.bolt)}" in compose["services"]["archiver"]["command"]
-        )
+        assert f"{name}:{port(node.listen.bolt)}" in compose["services"]["archiver"]["command"][1]
 
 
 def test_the_systemd_service_finds_its_files(tmp_path: Path) -> None:

@@ -27,7 +27,6 @@ use super::proof::{HandshakeSide, NONCE_BYTES, Nonce, PROOF_BYTES, Transcript, e
 use super::secrets::Secrets;
 use super::stream::HandshakeStream;
 use crate::config::tls::PeerTls;
-use crate::identity::KnownPeers;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::version::{ClusterVersion, NodeVersion};
 use crate::{ClusterId, MemberId, MembershipState};
@@ -198,8 +197,11 @@ impl Credentials {
         let is_expected = self.cluster_membership.record_response(to, incarnation);
         if status == REMOVED {
             // An earlier cluster at the same addresses has the same id, and may have removed a node with this node's id.
-            if !is_expected {
-                return Err(rejected(KnownPeers::disk_changed_message(to)));
+            if !is_expected || !self.cluster_membership.is_member(to) {
+                return Err(rejected(format!(
+                    "node {to} has the data of another cluster with the same addresses and secret: give it the \
+                     right directory, or an empty one"
+                )));
             }
             self.cluster_membership.record_removal(text);
         }

@@ -236,13 +236,17 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
 }
 
 #[tokio::test]
-async fn only_the_known_disk_of_a_peer_can_report_a_removal() {
-    for (known_incarnation, is_believed) in [(102, true), (77, false)] {
-        let (caller, callee) = (node(1, &["a"], false), node(2, &["a"], false));
-        caller.cluster_membership.check(2, known_incarnation).unwrap();
-        let alone = BTreeMap::from([(2, MemberRecord::default())]);
-        callee.cluster_membership.record_committed(&Membership::new(vec![[2].into()], alone).unwrap());
-        let failure = call(&caller, &callee).await.0.map(drop).unwrap_err().to_string();
+async fn only_a_member_with_its_known_disk_can_report_a_removal() {
+    // Node 3 is being probed before it is added.
+    for (id, known_incarnation, is_believed) in [(2, Some(102), true), (2, Some(77), false), (3, None, false)]
+    {
+        let (caller, callee) = (node(1, &["a"], false), node(id, &["a"], false));
+        known_incarnation.inspect(|known| caller.cluster_membership.check(id, *known).unwrap());
+        let alone = BTreeMap::from([(id, MemberRecord::default())]);
+        callee.cluster_membership.record_committed(&Membership::new(vec![[id].into()], alone).unwrap());
+        let (mut local, mut remote) = duplex(1_000);
+        let (failure, _) = tokio::join!(caller.handshake_on(&mut local, id), callee.receive(&mut remote));
+        let failure = failure.unwrap_err().to_string();
         assert_eq!(failure.contains("node 1 was removed"), is_believed, "{failure}");
         assert_eq!(caller.cluster_membership.membership_state() == MembershipState::Member, !is_believed);
     }

@@ -69,8 +69,13 @@ impl ClientContext {
         let (security, origin) = (&self.node_context.security, self.origin());
         let rejected =
             |failure| security.reject(auth.principal.as_deref().unwrap_or_default(), origin, failure);
-        if security.requires_login() && !origin.is_forwarded && self.node_context.catalog().is_initialized() {
-            self.authorize(|| security.lease.check_lease()).await.map_err(rejected)?;
+        if security.requires_login() && !origin.is_forwarded {
+            if self.node_context.catalog().is_initialized() {
+                self.authorize(|| security.lease.check_lease()).await.map_err(rejected)?;
+            } else {
+                // The login would wait for users that a node outside the cluster never gets.
+                check_member(&self.node_context)?;
+            }
         }
         let principal = self.interrupt.guard(Box::pin(security.log_in(&auth, origin))).await??;
         if let Some(connection) = self.registration.connection() {
