@@ -67,7 +67,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
 @click.option(
     "--replace-archive",
     is_flag=True,
-    help="With --once: switch the cluster to this archive. What its previous one lacks is no longer retained.",
+    help="With --once: switch the cluster to this empty location. What its previous one lacks is no longer retained.",
 )
 @click.option(
     "--once",

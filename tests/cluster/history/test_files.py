@@ -12,7 +12,7 @@ from tests.cluster.history.outage import archiver_outage
 from tests.cluster.recovery.helpers import archive_once, cli, local, query, restored_nodes
 
 import samyama
-from samyama._client.admin import Admin, Member
+from samyama._client.admin import Admin, Member, list_members
 from samyama._core import now_us
 from samyama._transfer.archive import (
     Archive,
@@ -217,6 +217,9 @@ def test_the_backlog_of_an_archive_survives_another_archiver_and_a_new_member(
         for other in (previous, tmp_path / "unmounted"):
             assert "--replace-archive" in run("archive", cluster.uri, "--to", other, code=4)
         assert not [*tmp_path.glob("unmounted/*")]
+        files = sorted(previous.rglob("*"))
+        assert "an empty location" in archive_once(cluster, previous, code=4)
+        assert sorted(previous.rglob("*")) == files
 
         old, new = cluster.node(1), cluster.start_spare()
         cli("cluster", "replace", old.id, new.http, old.http, "--timeout-s", 120)
@@ -266,3 +269,19 @@ def test_a_transaction_that_would_break_the_feed_is_rejected() -> None:
             db.execute("MATCH (n) SET n.flag = true")
         db.execute("MATCH (n) WITH n LIMIT 130 DELETE n")
         assert [change.event["operation"] for change in feed] == ["d"] * 130
+
+
+def test_a_surviving_node_does_not_keep_an_archiver_on_the_successor(tmp_path: Path) -> None:
+    with (
+        Cluster(2) as old,
+        Cluster(1) as successor,
+        samyama.connect(old.uri) as client,
+        samyama.connect(successor.uri) as other,
+    ):
+        archiver = Archiver(client, open_store(str(tmp_path)), Policy(interval_s=0.02), 60)
+        assert archiver.run(threading.Event(), 60)
+        old.wait_converged()
+        old.leader(database="system").kill()
+        archiver._lookup, archiver._members = None, archiver._members + list_members(other)
+        with pytest.raises(Rejected, match="the cluster was restored"):
+            archiver.run(threading.Event(), 60)

@@ -86,8 +86,8 @@ class Archiver:
         )
         self._followers = Followers(store, self._marker, policy)
         status = self._followers.reload()
-        # An archive with data was registered, so a cluster without one is a successor with the same id.
-        if first.archive != self._marker.id and (first.archive or not self._followers):
+        # An archive with data was registered before, perhaps by a predecessor of this cluster with the same id.
+        if first.archive != self._marker.id and not self._followers:
             RetryPolicy(timeout_s).call(partial(self._register, first.archive))
         self._clock, self._now_us = status.clock, first.now_us
         #: How far the cluster's time is from the local clock, or 0 if they agree.
@@ -301,7 +301,9 @@ class Archiver:
         self._reports = {member.id: report for member, report in responses if report is not None}
         reports = self._reports.values()
         valid = [report for report in reports if report.archive == self._marker.id]
-        if not valid and any(report.has_current_catalog for report in reports):
+        # A node of a cluster that was since restored still knows this archive, so only the leader counts.
+        current = {report.archive for report in reports if report.has_current_catalog}
+        if current and self._marker.id not in current:
             raise layout.ForeignArchive(self._store, _NOT_REGISTERED)
         if valid:
             for follower in self._followers.values():

@@ -278,8 +278,8 @@ class ForeignArchive(Rejected):
     def __init__(self, store: Store, reason: str) -> None:
         super().__init__(
             f"{store} is not the archive of this cluster: {reason}. Check the location, and that it is mounted."
-            " A restored cluster repeats transaction numbers, so it needs an empty location. To switch, pass"
-            " --once --replace-archive: the members then stop retaining what the previous archive lacks"
+            " A restored cluster repeats transaction numbers, so it needs a new archive. To switch to an empty"
+            " location, pass --once --replace-archive: the members then stop retaining what the previous archive lacks"
         )
 
 
