@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: 89cd8a21682b6e2d3780cd7fbbd347d9fffeacce796350726079859d0f7aa519
+# Checksum of the chart: d63989b23c7a175f438798bf97558c5b7361e3aa09c376a00add3d515e2d6c29
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1

@@ -58,8 +58,9 @@ login:
 # Runs `samyama archive` for point-in-time recovery. It also restores each database as a test, once per hour.
 archiver:
   enabled: true
-  # s3://BUCKET/PREFIX, with its credentials in `environment`. Empty: a volume of this size and storage class.
-  target: ""
+  # /archive/NAME, on a volume of this size and storage class, or s3://BUCKET/PREFIX, with its credentials in
+  # `environment`. A restored cluster needs a new NAME or PREFIX.
+  target: /archive/samyama
   size: 40Gi
   class: ""
   keep: 7d

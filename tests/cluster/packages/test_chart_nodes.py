@@ -26,7 +26,7 @@ import samyama
 from samyama._client.admin import Admin
 from samyama._engine.config.schema import Settings
 from samyama._ops.cluster.joining import IdentityWatch, resolve_identity
-from samyama.errors import Rejected
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster
 from samyama.testing.node import Node, wait_until
 from samyama.testing.reaper import Reaper
@@ -98,6 +98,7 @@ class Pods:
         node = Node(pod, pod_directory, *addresses, reaper=self._reaper)
         node.config_file.write_text(text, "utf-8")
         node.requires_tls = "[tls]" in text
+        node.bootstraps = "--bootstrap" in _container(_objects(chart)["StatefulSet"])["args"]
         node.start()
         self.running[name] = node
         return node
@@ -194,6 +195,11 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     for node in nodes[::2]:
         node.start()
     assert await_id(new) == 102
+    with (
+        samyama.connect(new.bolt_uri, auth=("neo4j", PASSWORD), retry_s=0) as client,
+        pytest.raises(Unavailable, match="waiting to be added"),
+    ):
+        client.execute_query("RETURN 1")
     assert "give the address of a member" in run(
         "cluster", "replace", "--ca", ca, new.http_url, new.http_url, password=PASSWORD, code=3
     )
@@ -234,6 +240,28 @@ def test_empty_initial_pods_do_not_form_a_cluster_while_a_later_one_has_data(pod
         await_question(node)
     fifth.start()
     assert [await_id(node) for node in initial] == [101, 102, 103]
+
+
+@pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
+def test_a_new_cluster_is_restored_beside_its_new_archive(pods: Pods) -> None:
+    def install(*options: str) -> tuple[Node, list[str]]:
+        chart = render("--set", "initialMembers=1,replicas=1", *options)
+        assert "claimName: samyama-archive" in chart
+        node = pods.start(chart, 1)
+        node.wait_ready()
+        return node, pods.arguments(_objects(chart)["Deployment"])
+
+    old, archiver = install()
+    assert count(old) == 1
+    run(*archiver, "--once")
+    old.kill()
+    shutil.rmtree(old.directory)
+    new, archiver = install("--set", "archiver.target=/archive/second")
+    run(*archiver, "--once")
+    source = pods.localize("=/archive/samyama").removeprefix("=")
+    run("restore", source, "--to", new.neo4j_uri, password=PASSWORD)
+    assert count(new) == 2
+    run(*archiver, "--once")
 
 
 def test_a_volume_that_is_mounted_late_is_not_reset(tmp_path: Path) -> None:

@@ -1,4 +1,8 @@
 {{- if .Values.archiver.enabled }}
+{{- $hasVolume := hasPrefix "/archive/" .Values.archiver.target }}
+{{- if not (or $hasVolume (hasPrefix "s3://" .Values.archiver.target)) }}
+{{- fail "archiver.target must be /archive/NAME or s3://BUCKET/PREFIX" }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -25,7 +29,7 @@ spec:
           args:
             - archive
             - neo4j{{ if .Values.tlsSecret }}+s{{ end }}://{{ include "samyama.name" . }}:7687
-            - --to={{ .Values.archiver.target | default "/archive/samyama" }}
+            - --to={{ .Values.archiver.target }}
             - --keep={{ .Values.archiver.keep }}
             {{- include "samyama.login" . | nindent 12 }}
           {{- with .Values.archiver.environment }}
@@ -34,12 +38,12 @@ spec:
           resources: {{- toYaml .Values.archiver.resources | nindent 12 }}
           volumeMounts:
             {{- include "samyama.mounts" . | nindent 12 }}
-            {{- if not .Values.archiver.target }}
+            {{- if $hasVolume }}
             - {name: archive, mountPath: /archive}
             {{- end }}
       volumes:
         {{- include "samyama.volumes" . | nindent 8 }}
-        {{- if not .Values.archiver.target }}
+        {{- if $hasVolume }}
         - name: archive
           persistentVolumeClaim:
             claimName: {{ include "samyama.name" . }}-archive
