@@ -128,6 +128,13 @@ def test_a_step_is_retryable_until_a_new_leader_has_committed_an_entry() -> None
         wait_until("the step to succeed", is_added, interval_s=0.005)
 
 
+def test_a_replacement_resumes_after_the_new_node_has_become_a_voter() -> None:
+    with Cluster(3, spares=1) as cluster:
+        new = cluster.join()
+        resumed = cluster_command("replace", "1", new.http, new.http)
+        assert "node 1 was removed" in resumed.stdout, resumed.stderr
+
+
 def test_the_only_node_is_replaced() -> None:
     with Cluster(1, spares=1) as cluster:
         (old,), new = cluster.nodes, cluster.start_spare()

@@ -263,7 +263,8 @@ def _restore_before_finalization(work: Path, next_build: Path) -> None:
         assert "needs a newer release" in run("backup", "verify", source, code=4)
     # The leader must outlast its quorum, to be the one that answers.
     raft = {"election_timeout_ms_min": 8_000, "election_timeout_ms_max": 9_000}
-    with secure_cluster(3, None, raft=raft) as cluster, _using(next_build):
+    limits = {"commit_timeout_ms": 20_000}
+    with secure_cluster(3, None, raft=raft, limits=limits) as cluster, _using(next_build):
         upgrade = Upgrade(cluster, next_build)
         upgrade.upgrade()
         for source in sources:

@@ -129,12 +129,9 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
     # If the new node is a member and the old one is not, an earlier command has already done this.
     if instead_of is not None and instead_of not in ids and node.id not in ids:
         raise Rejected(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
-    voters = {member.id: member.peer for member in leader.members if member.voter}
-    if node.id in voters and instead_of in voters and voters[instead_of] != node.peer:
-        raise Rejected(
-            f"node {node.id} at {new} is a voter already, so no node would take the place of node {instead_of}:"
-            f" give the address of the new node, or run `samyama cluster remove {instead_of}`"
-        )
+    voters = {member.id: member for member in leader.members if member.voter}
+    if node.id in voters and instead_of in voters:
+        _check_resumable(voters[instead_of], voters[node.id], len(voters))
     # Fail early: the leader would only reject the last step, leaving the new node a learner.
     stopped = next((entry.name for entry in leader.placements if entry.is_stopped), None)
     if instead_of in ids and stopped is not None:
@@ -200,6 +197,16 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
         raise Rejected(
             f"member {node.id} already exists, and {address} is a different node: start it with an empty"
             f" directory and an id of {leader.next_id} or higher"
+        )
+
+
+def _check_resumable(old: MemberStatus, new: MemberStatus, voters: int) -> None:
+    """Both nodes vote: either a replacement was interrupted, or the command names the wrong node."""
+    # Removing one of an even number of voters costs no fault tolerance.
+    if old.id >= new.id or (old.peer != new.peer and voters % 2):
+        raise Rejected(
+            f"node {new.id} is a voter already, so no node would take the place of node {old.id}:"
+            f" give the address of the new node, or run `samyama cluster remove {old.id}`"
         )
 
 

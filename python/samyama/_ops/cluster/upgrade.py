@@ -39,5 +39,5 @@ def finalize(addresses: Sequence[str], login: Login, timeout_s: float) -> int:
                 # It was active before. A member that is down stores it when it returns.
                 return version
     raise TimeoutError(
-        f"{obstacle}. The upgrade may have been finalized: do not roll back, but run the command again"
+        f"the upgrade may have been finalized: do not roll back, but run the command again. Last error: {obstacle}"
     )
