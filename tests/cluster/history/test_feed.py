@@ -1,8 +1,10 @@
 """The change feed of an embedded database: Neo4j's events, selectors and errors, and the iterator."""
 
 import random
+import shutil
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -135,6 +137,21 @@ def test_a_mirror_from_the_feed_equals_the_source(
     for change in samyama.ChangeFeed(db, after=position, follow=False):
         mirror.apply(change.event, mode)
     assert mirror.entities == entities(db.execute(GRAPH).values())
+
+
+def test_a_position_that_a_restore_has_undone_is_rejected(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "data") as db:
+        db.execute(SET_MODE, mode="FULL")
+    shutil.copytree(tmp_path / "data", tmp_path / "copy")
+    with samyama.open(tmp_path / "data") as db:
+        for _ in range(3):
+            db.execute("CREATE (:Lost)").consume()
+        position = current(db)
+    with samyama.open(tmp_path / "copy") as db:
+        # The database is first behind the position, and then beyond it.
+        for _ in range(5):
+            assert code(db, position) == "ClientError.ChangeDataCapture.InvalidIdentifier"
+            db.execute("CREATE (:New)").consume()
 
 
 def test_no_change_is_skipped_without_an_error() -> None:

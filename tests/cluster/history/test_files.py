@@ -273,7 +273,7 @@ def test_a_transaction_that_would_break_the_feed_is_rejected() -> None:
 
 def test_a_surviving_node_does_not_keep_an_archiver_on_the_successor(tmp_path: Path) -> None:
     with (
-        Cluster(2) as old,
+        Cluster(3) as old,
         Cluster(1) as successor,
         samyama.connect(old.uri) as client,
         samyama.connect(successor.uri) as other,
@@ -281,7 +281,8 @@ def test_a_surviving_node_does_not_keep_an_archiver_on_the_successor(tmp_path: P
         archiver = Archiver(client, open_store(str(tmp_path)), Policy(interval_s=0.02), 60)
         assert archiver.run(threading.Event(), 60)
         old.wait_converged()
-        old.leader(database="system").kill()
+        for node in (old.followers("system")[0], old.leader(database="system")):
+            node.kill()
         archiver._lookup, archiver._members = None, archiver._members + list_members(other)
         with pytest.raises(Rejected, match="the cluster was restored"):
             archiver.run(threading.Event(), 60)

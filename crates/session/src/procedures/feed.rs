@@ -14,6 +14,7 @@ use samyama_replica::history::segment::HistorySegment;
 
 use super::history::{BATCH_ROWS, corrupt, io_of, last_number, require_history_access};
 use super::number;
+use crate::admit::options::read_level;
 use crate::database::Database;
 use crate::history::cursor::{Cursor, Source, invalid_identifier};
 use crate::history::events::{self, Names};
@@ -100,8 +101,12 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
     if from.next_number() <= history.feed_base() {
         return Err(scan_failure(history));
     }
-    // A member that has not applied that transaction yet has nothing to report.
-    if history.position(from.number, io_of(context))?.is_some_and(|position| !from.matches(position)) {
+    let is_lost = match history.position(from.number, io_of(context))? {
+        Some(position) => !from.matches(position),
+        // A linearizable read sees every transaction that a cursor can name. At a weaker level, this member may lag.
+        None => from.number > context.graph_for(Read::Names).transaction_number() && is_linearizable(session),
+    };
+    if is_lost {
         return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
     let servers = session
@@ -123,6 +128,11 @@ fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn Pro
         seq: 0,
         seen,
     }))
+}
+
+fn is_linearizable(session: &SessionState) -> bool {
+    read_level(&session.transaction.metadata(), session.node_context.settings.level)
+        .is_ok_and(|level| !level.allows_stale_data())
 }
 
 /// The rows of one call. Retains one history segment, and fails if the next one has been evicted.
