@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: d63989b23c7a175f438798bf97558c5b7361e3aa09c376a00add3d515e2d6c29
+# Checksum of the chart: 9196b6fe221d2b3ee700766a33ec0d2110fe5213c7c79a0ddc83a7279b57c8f8
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
@@ -66,13 +66,16 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: samyama
+  name: samyama-2c09d469a8
   labels:
     app.kubernetes.io/name: samyama
     app.kubernetes.io/instance: samyama
     app.kubernetes.io/version: "0.1.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: samyama-0.1.0
+  annotations:
+    # A pod that has not been updated yet must be able to restart with its old settings.
+    helm.sh/resource-policy: keep
 data:
   samyama-1.toml: |
     [node]
@@ -387,9 +390,6 @@ spec:
         app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: samyama-0.1.0
-      annotations:
-        # Settings are read at startup, so changing them replaces the pods. Scaling up does not.
-        samyama/settings: e8ff94a9cbf0d249e1343b5577eb65005bdf6ecfb50646b0610e4db1c9d0615b
     spec:
       # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: 660
@@ -482,7 +482,7 @@ spec:
       volumes:
         - name: settings
           configMap:
-            name: samyama
+            name: samyama-2c09d469a8
         - name: temporary
           emptyDir: {}
         - name: secret

@@ -82,6 +82,8 @@ def main() -> None:
             run(f"kubectl patch pod {pod} {READY}")
         for values in UPGRADES:
             run(f"{upgrade} --set {values}")
+        # Only TLS has changed the settings. The pods that still use the earlier ones need them to restart.
+        assert attempt("kubectl get configmaps --output=name").stdout.count("/samyama-") == 2
         run("helm uninstall samyama")
         run("kubectl get persistentvolumeclaim samyama-archive")
 

@@ -195,11 +195,8 @@ def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     for node in nodes[::2]:
         node.start()
     assert await_id(new) == 102
-    with (
-        samyama.connect(new.bolt_uri, auth=("neo4j", PASSWORD), retry_s=0) as client,
-        pytest.raises(Unavailable, match="waiting to be added"),
-    ):
-        client.execute_query("RETURN 1")
+    with pytest.raises(Unavailable, match="waiting to be added"):
+        samyama.connect(new.bolt_uri, auth=("neo4j", PASSWORD), retry_s=0)
     assert "give the address of a member" in run(
         "cluster", "replace", "--ca", ca, new.http_url, new.http_url, password=PASSWORD, code=3
     )

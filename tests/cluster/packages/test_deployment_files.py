@@ -161,7 +161,8 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     nodes = created["StatefulSet", "samyama"]["spec"]
     pod = nodes["template"]["spec"]
     (container,) = pod["containers"]
-    configuration = created["ConfigMap", "samyama"]["data"]
+    [config_map] = [volume["configMap"] for volume in pod["volumes"] if "configMap" in volume]
+    configuration = created["ConfigMap", config_map["name"]]["data"]
     names = [f"samyama-{nodes['ordinals']['start'] + i}" for i in range(nodes["replicas"])]
     assert "--config=/etc/samyama/settings/$(POD_NAME).toml" in container["args"]
     assert set(configuration) == {f"{name}.toml" for name in names}

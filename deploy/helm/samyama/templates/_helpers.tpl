@@ -20,6 +20,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end -}}
 {{- end }}
 
+{{/* The name of the ConfigMap. New settings change it, which replaces the pods. Scaling does not. */}}
+{{- define "samyama.settings" -}}
+{{- $settings := list .Values.tlsSecret .Values.tlsClients .Values.tlsPeers .Values.settings -}}
+{{ include "samyama.name" . }}-{{ $settings | toJson | sha256sum | trunc 10 }}
+{{- end }}
+
 {{/* The host name of a pod, by its number. Use: include "samyama.host" (dict "root" $ "pod" 1) */}}
 {{- define "samyama.host" -}}
 {{- $name := include "samyama.name" .root -}}

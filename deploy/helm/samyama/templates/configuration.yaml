@@ -14,8 +14,11 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "samyama.name" . }}
+  name: {{ include "samyama.settings" . }}
   labels: {{- include "samyama.labels" . | nindent 4 }}
+  annotations:
+    # A pod that has not been updated yet must be able to restart with its old settings.
+    helm.sh/resource-policy: keep
 data:
   {{- range $pod := untilStep 1 (int (add1 .Values.replicas)) 1 }}
   {{- $host := include "samyama.host" (dict "root" $ "pod" $pod) }}

@@ -18,10 +18,9 @@ spec:
   template:
     metadata:
       labels: {{- include "samyama.labels" . | nindent 8 }}
-      annotations:
-        # Settings are read at startup, so changing them replaces the pods. Scaling up does not.
-        samyama/settings: {{ printf "%s%s%s" .Values.tlsClients .Values.tlsPeers .Values.settings | sha256sum }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+      {{- with .Values.podAnnotations }}
+      annotations: {{- toYaml . | nindent 8 }}
+      {{- end }}
     spec:
       # The pod waits until it is safe to stop. Then the node transfers leadership and drains open transactions.
       terminationGracePeriodSeconds: {{ add 60 (int .Values.canStop.waitSeconds) }}
@@ -108,7 +107,7 @@ spec:
       volumes:
         - name: settings
           configMap:
-            name: {{ include "samyama.name" . }}
+            name: {{ include "samyama.settings" . }}
         {{- include "samyama.volumes" . | nindent 8 }}
   # Volumes are retained on uninstall and scale-down. Delete them manually.
   persistentVolumeClaimRetentionPolicy:
