@@ -62,6 +62,11 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     Example: samyama cluster can-stop 2 --timeout-s 300 10.0.0.1:7474
     """
     retry = RetryPolicy(min(max(timeout_s, 0), _SILENCE_S_MAX))
+    if ":" in node:
+        status = retry.call(Admin(*http_addresses((node,)), current_login()).status)
+        if status.membership_state == "waiting":
+            echo(f"node {status.id} can be stopped now: it is not a member yet")
+            return
     for _ in Poll(timeout_s):
         state, id = retry.call(lambda: _find(node, addresses))
         blockers = stop_blockers(state, id)

@@ -114,6 +114,9 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
 
 
 def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster: Cluster) -> None:
+    waiting = cluster.start_spare()
+    assert run_cli(cluster, "can-stop", waiting.http).exit_code == 0
+    waiting.stop()
     cluster.join()
     run(cluster, "CREATE DATABASE three TOPOLOGY 3 PRIMARIES WAIT")
     run(cluster, "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT")

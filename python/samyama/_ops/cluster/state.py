@@ -64,7 +64,8 @@ class ClusterState(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def version(self) -> int | None:
         """The cluster version, which decides the formats and features that the nodes may write."""
-        return max((status.cluster_version for status in self.statuses), default=None)
+        members = [status for status in self.statuses if status.membership_state == "member"]
+        return max((status.cluster_version for status in members or self.statuses), default=None)
 
     @property
     def outdated(self) -> list[NodeStatus]:
