@@ -7,6 +7,7 @@ import click
 
 from samyama._base.exit_codes import Exit
 from samyama._cli.connection import (
+    check_ca,
     cluster_options,
     connect,
     current_login,
@@ -63,7 +64,8 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     """
     retry = RetryPolicy(min(max(timeout_s, 0), _SILENCE_S_MAX))
     if ":" in node:
-        status = retry.call(Admin(*http_addresses((node,)), current_login()).status)
+        check_ca(node)
+        status = retry.call(Admin(node, current_login()).status)
         if status.membership_state == "waiting":
             echo(f"node {status.id} can be stopped now: it is not a member yet")
             return

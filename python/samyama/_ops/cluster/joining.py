@@ -186,7 +186,8 @@ def _ask(settings: Settings) -> tuple[list[_RunningCluster], dict[str, str]]:
 
     The certificates are not verified, because only a cluster with the secret can add this node.
     """
-    scheme, clusters, failures = "https+ssc://" if serves_tls(settings) else "", [], {}
+    scheme, failures = "https+ssc://" if serves_tls(settings) else "", {}
+    clusters: list[_RunningCluster] = []
     for address in settings.cluster.rejoin:
         try:
             found = Admin(scheme + address.rpartition("://")[2], Login()).get_json("/", _DISCOVERY)
