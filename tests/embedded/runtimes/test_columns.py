@@ -74,7 +74,7 @@ def test_a_point_read_runs_row_by_row(database: samyama.Database) -> None:
     assert profile["args"]["runtime"] == "SLOTTED"
 
 
-@pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
+@pytest.mark.skipif(os.process_cpu_count() == 1, reason="the process has no spare core")
 def test_the_profile_counts_threads(database: samyama.Database) -> None:
     single, parallel = (
         run_profiled(database.execute, f"CYPHER runtime={name} {QUERIES[0]}")[1]["args"]["Threads"]
@@ -152,7 +152,7 @@ def test_an_invalid_split_argument_fails_identically_in_all_runtimes(
     assert len(errors) == 1
 
 
-@pytest.mark.skipif(os.cpu_count() == 1, reason="the machine has no spare core")
+@pytest.mark.skipif(os.process_cpu_count() == 1, reason="the process has no spare core")
 def test_a_forked_process_gets_its_own_helper_threads() -> None:
     program = """
 import os, samyama, signal
