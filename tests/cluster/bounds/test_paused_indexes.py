@@ -107,12 +107,13 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
         # Everything fits within the restart allowance, but the node would reject all writes.
         set_limit(cluster, node, 0)
         node.restart()
-        graphs = (
+        # The other consumers shrink under memory pressure, so they could bring the node below the limit.
+        needed_bytes = sum(
             size_bytes
             for names, size_bytes in consumers(node).items()
-            if names[-1] not in ("slack", "log")
+            if names[-1] not in ("slack", "log", "history")
         )
-        set_limit(cluster, node, sum(graphs) - MIB)
+        set_limit(cluster, node, needed_bytes - 10 * MIB)
         node.restart()
         wait_until("a write", partial(succeeds, node, "CREATE ()"), TIMEOUT_S)
 
