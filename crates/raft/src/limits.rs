@@ -14,6 +14,9 @@ pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
 /// this takes twenty years, so no correct node exceeds it. Without a limit, one vote could exhaust the term
 /// space.
 pub(crate) const TERMS_AHEAD_MAX: u64 = 1 << 32;
+/// For this long, any member of an existing cluster can stop a node that has bootstrapped in its place. A running
+/// member calls within seconds.
+pub(crate) const BOOTSTRAP_PROBATION: Duration = Duration::from_secs(30);
 /// Size of the chunks in which a snapshot is sent to a follower.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// Maximum number of entries retained after a snapshot, so that a lagging follower can catch up from the log.

@@ -23,12 +23,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Instant;
 
 use openraft::Membership;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::identity::{Identity, KnownPeers};
+use crate::limits::BOOTSTRAP_PROBATION;
 use crate::types::MemberRecord;
 use crate::{MemberId, MembershipState};
 
@@ -65,6 +67,10 @@ struct MembershipTable {
     rejected: BTreeSet<MemberId>,
     /// The message from a peer that reported this node's removal.
     removal: Option<String>,
+    /// When this process created the data directory, if it did.
+    created_at: Option<Instant>,
+    /// Whether this node leads the group, and a quorum responds to it.
+    has_quorum: bool,
 }
 
 /// The status of another node according to the local log.
@@ -164,15 +170,30 @@ impl ClusterMembership {
         self.state.lock().incarnations.get(&id).copied()
     }
 
+    pub(crate) fn record_creation(&self, at: Instant) {
+        self.state.lock().created_at = Some(at);
+    }
+
+    pub(crate) fn record_quorum(&self, has_quorum: bool) {
+        self.state.lock().has_quorum = has_quorum;
+    }
+
+    /// Returns whether this node leads the group, and a quorum responds to it.
+    pub(crate) fn has_quorum(&self) -> bool {
+        self.state.lock().has_quorum
+    }
+
     /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any.
     ///
     /// Only a node that has always been standalone trusts the caller. Every other node needs peers to serve
-    /// clients, and they check its incarnation. So a caller from an abandoned cluster cannot stop a member of
-    /// a healthy one.
-    pub(crate) fn record_expected(&self, to: MemberId, expected: u64) {
+    /// clients, and they check its incarnation. After its probation, it trusts only a leader with a quorum:
+    /// any other caller may be a remnant of the cluster that this node was restored to replace.
+    pub(crate) fn record_expected(&self, to: MemberId, expected: u64, caller_has_quorum: bool) {
         let was_always_standalone =
             self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty();
-        if was_always_standalone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
+        let is_new = self.state.lock().created_at.is_some_and(|at| at.elapsed() < BOOTSTRAP_PROBATION);
+        let is_other_disk = to == self.me.node && ![0, self.me.incarnation].contains(&expected);
+        if was_always_standalone && is_other_disk && (is_new || caller_has_quorum) {
             self.wiped.notify_one();
         }
     }
@@ -327,6 +348,10 @@ impl MembershipTable {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use std::time::Duration;
+
+    use futures_util::FutureExt;
+
     use super::*;
 
     fn membership(ids: &[(MemberId, u64)]) -> Membership<MemberId, MemberRecord> {
@@ -361,6 +386,19 @@ mod tests {
         cluster_membership.restore(&membership(&[(2, 0)]), 8);
         assert!(cluster_membership.was_removed(7), "the snapshot says that ids up to 8 were used");
         assert!(matches!(cluster_membership.membership_state(), MembershipState::Removed(_)));
+    }
+
+    #[test]
+    fn after_its_probation_only_a_leader_with_a_quorum_stops_a_standalone_node() {
+        let is_stopped = |age, caller_has_quorum| {
+            let cluster_membership = cluster_membership(1);
+            cluster_membership.record_creation(Instant::now() - age);
+            cluster_membership.record_expected(1, 5, caller_has_quorum);
+            cluster_membership.wiped.notified().now_or_never().is_some()
+        };
+        assert!(is_stopped(Duration::ZERO, false));
+        assert!(!is_stopped(BOOTSTRAP_PROBATION, false));
+        assert!(is_stopped(BOOTSTRAP_PROBATION, true));
     }
 
     #[test]

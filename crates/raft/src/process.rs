@@ -225,6 +225,9 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let listener = if expects_peers(&config, &identity) { Some(bind(&config).await?) } else { None };
     config.version.preallocate()?;
     let cluster_membership = Arc::new(ClusterMembership::new(identity, known_peers));
+    if identity.incarnation == incarnation {
+        cluster_membership.record_creation(std::time::Instant::now());
+    }
     let timeout = Duration::from_millis(config.election_timeout_ms_max);
     let reload_task = tokio::spawn(Arc::clone(&secrets).watch()).abort_handle();
     let credentials = Credentials {

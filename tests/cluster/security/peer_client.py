@@ -35,7 +35,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 17
+PROTOCOL_WITH_PROOF = 18
 CHALLENGE = 3
 #: The minimum number of connections that send random bytes to each node.
 NOISY_CONNECTIONS_MIN = 50
@@ -129,7 +129,7 @@ class PeerClient:
     def _introduction(self, incarnation: int, channel: int) -> bytes:
         cluster = bytes.fromhex(self.target.cluster_id.replace("-", ""))
         return cluster + struct.pack(
-            "<QQQQBBB", self.id, self.target.id, incarnation, self.expected, channel, 1, 1
+            "<QQQQBBB?", self.id, self.target.id, incarnation, self.expected, channel, 1, 1, False
         )
 
     def _read_response(self, header: bytes) -> bytes:

@@ -6,7 +6,7 @@
 //!    u32`
 //! 2. The callee sends a challenge: `3 u8 | requires proof u8 | nonce 32`
 //! 3. The caller identifies itself: `cluster 16 | from u64 | to u64 | incarnation u64 | expected u64 |
-//!    channel u8 | active version u8 | newest version u8 | proof 32`
+//!    channel u8 | active version u8 | newest version u8 | has a quorum u8 | proof 32`
 //! 4. The callee replies: `status u8 | incarnation u64 | length u16 | text | proof 32`
 //!
 //! Until the caller's proof is complete, the callee reveals nothing about itself and stores nothing. The
@@ -32,7 +32,7 @@ use crate::version::{ClusterVersion, NodeVersion};
 use crate::{ClusterId, MemberId, MembershipState};
 
 /// The layout of the handshake. Everything after it depends on the cluster version ([`crate::version`]).
-pub const PEER_PROTOCOL_VERSION: u16 = 17;
+pub const PEER_PROTOCOL_VERSION: u16 = 18;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const ACCEPTED: u8 = 0;
 pub(super) const REJECTED: u8 = 1;
@@ -40,7 +40,7 @@ pub(super) const REMOVED: u8 = 2;
 const CHALLENGE: u8 = 3;
 const AUTH_FAILED: u8 = 4;
 const TLS_REQUIRED: u8 = 5;
-const IDENTITY_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1 + 2;
+const IDENTITY_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1 + 2 + 1;
 /// The hello has this length in every version of the protocol, so that a node can read it and report the
 /// version that it rejects.
 pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + NONCE_BYTES + 1 + HELLO_PADDING.len();
@@ -79,6 +79,8 @@ pub(super) struct CallerIdentity {
     pub(super) channel: u8,
     /// See [`NodeVersion::range`].
     pub(super) versions: (ClusterVersion, ClusterVersion),
+    /// See [`ClusterMembership::has_quorum`].
+    pub(super) has_quorum: bool,
 }
 
 impl CallerIdentity {
@@ -94,6 +96,7 @@ impl CallerIdentity {
             expected,
             channel,
             versions: caller.version.range().into_inner(),
+            has_quorum: members.has_quorum(),
         }
     }
 }
@@ -276,7 +279,7 @@ impl Credentials {
         };
         // The id of the cluster is not compared: a wiped node computes another one if its address has ever changed.
         if requires_proof {
-            self.cluster_membership.record_expected(claimed.to, claimed.expected);
+            self.cluster_membership.record_expected(claimed.to, claimed.expected, claimed.has_quorum);
         }
         let status = self.authorize(&claimed);
         let (kind, text) = encode_status(&status);

@@ -230,6 +230,7 @@ async fn an_authenticated_node_gets_the_rejection_reason() {
         expected: 0,
         channel: 4,
         versions: (1, 1),
+        has_quorum: false,
     };
     let reason = node(2, &[], false).authorize(&hello).unwrap_err().into_message();
     assert!(reason.contains("is not a member yet"), "{reason}");
