@@ -107,6 +107,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     #: The members that have reported that their disks were rolled back.
     rolled_back_members: list[int] = []
     #: The members that did not answer this node's last health check.
+    members_with_another_disk: list[int] = []
     unreachable_members: list[int] = []
     #: What the last scrub has found in the log.
     log_corruption: str | None = None

@@ -12,8 +12,9 @@ from tests.support.command import samyama_command
 import samyama
 from samyama._base.exit_codes import Exit
 from samyama._client.admin import Admin
-from samyama._ops.inspect import Corruption, read_identity, verify
+from samyama._ops.inspect import read_identity, verify
 from samyama._ops.salvage import salvage
+from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ROUTE
@@ -142,6 +143,26 @@ def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:
         first.wait_ready()
 
 
+def test_only_a_cluster_with_a_quorum_stops_the_node_that_has_replaced_it() -> None:
+    with Cluster(1, spares=2) as cluster:
+        first, second, third = cluster.nodes[0], cluster.join(), cluster.join()
+        cluster.wait_converged()
+        for node in cluster:
+            node.kill()
+        shutil.rmtree(first.directory / "data")
+        first.bootstraps = True
+        first.start()
+        first.wait_ready()
+        first.restart()
+        second.start()
+        wait_until("a rejection", lambda: "a different disk" in second.log_text(), 60)
+        with BoltConnection(first.bolt) as connection:
+            connection.run("CREATE ()")
+        third.start()
+        wait_until("the node to stop", lambda: not first.alive, 60)
+        assert "previously connected with a different disk" in first.log_text()
+
+
 def test_only_a_caller_with_the_secret_can_notify_a_node_that_it_was_wiped() -> None:
     with Cluster(1, settings={"cluster": {"allow_unauthenticated_peers": True}}) as cluster:
         node, secret = cluster.nodes[0], cluster.secret_file.read_bytes().strip()
@@ -204,6 +225,8 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
         wait_until(
             "no route to it", lambda: all(node.bolt not in routing_addresses(o) for o in others), 60
         )
+        report = samyama_command("cluster", "status", others[0].http).stdout
+        assert f"node {node.id} runs on another data directory" in report
         # The disk was merely unmounted.
         node.kill()
         shutil.rmtree(node.directory / "data")
@@ -302,6 +325,6 @@ def test_a_directory_of_an_earlier_format_is_rejected_untouched(tmp_path: Path) 
         assert re.search(advice, startup_error(node))
         with pytest.raises(OSError, match=advice):
             samyama.open(data)
-        with pytest.raises(Corruption, match=advice):
+        with pytest.raises(Rejected, match=advice):
             salvage(data, tmp_path / "salvaged")
         assert content() == before

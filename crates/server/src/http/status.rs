@@ -25,9 +25,9 @@ pub fn page(handlers: &Handlers) -> String {
     let mut others = handlers.node_context.databases();
     others.retain(|other| other.group != database.group && !other.is_composite());
     let health = handlers.node_context.health();
+    let ids = || status.members.iter().map(|member| member.id);
     let members_with = |has: fn(&NodeHealth, u64) -> bool| -> Vec<_> {
-        let ids = status.members.iter().map(|member| member.id);
-        ids.filter(|id| health.is_some_and(|health| has(health, *id))).collect()
+        ids().filter(|id| health.is_some_and(|health| has(health, *id))).collect()
     };
     let mut page = json!({
         "id": status.id,
@@ -42,7 +42,8 @@ pub fn page(handlers: &Handlers) -> String {
         "is_cut_off": health.is_some_and(NodeHealth::is_cut_off),
         "clock_offset_ms": health.map_or(0, NodeHealth::clock_offset_ms),
         "rolled_back_members": members_with(NodeHealth::is_rolled_back),
-    "unreachable_members": members_with(NodeHealth::is_down),
+        "members_with_another_disk": ids().filter(|id| handlers.node_context.has_other_disk(*id)).collect::<Vec<_>>(),
+        "unreachable_members": members_with(NodeHealth::is_down),
         "log_corruption": *handlers.scrubber.log_corruption.lock(),
         "preserved_replicas": handlers.node_context.replicas().map(Replicas::preserved).unwrap_or_default(),
         "preserve_error": handlers.node_context.replicas().and_then(Replicas::preserve_error),

@@ -140,8 +140,10 @@ def _failures(state: ClusterState) -> Iterator[Finding]:
         elif (
             status.is_cut_off
             and status.membership_state == "member"
-            and state.leader not in (None, status)
+            and state.leader is not None
+            and state.leader != status
             and status not in state.outdated
+            and status.id not in state.leader.members_with_another_disk
         ):
             yield Finding(
                 severity="critical" if leads else "warning",
@@ -163,6 +165,12 @@ def _integrity(state: ClusterState) -> Iterator[Finding]:
             text=f"the disk of node {id} was rolled back to an older copy, so it cannot rejoin",
             advice=f"run `samyama cluster replace {id} NEW`. If it ran while another member was down, acknowledged"
             " writes may be lost: copy that member's directory first",
+        )
+    for id in state.leader.members_with_another_disk if state.leader else ():
+        yield Finding(
+            severity="warning",
+            text=f"node {id} runs on another data directory than the one it had, so it cannot rejoin",
+            advice=f"mount its own disk, or run `samyama cluster replace {id} NEW`",
         )
     for status in state.statuses:
         if status.log_corruption is not None:
