@@ -15,9 +15,7 @@ from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, echo_json, json_option
 from samyama._cli.terminal import Console
 from samyama._ops.inspect import Corruption, group_of, read_log, replay, verify
-from samyama._ops.inspect.corruption import UnsupportedVersion
 from samyama._ops.inspect.directory import Progress as OnProgress
-from samyama._ops.inspect.identity import read_version
 from samyama._ops.inspect.render import (
     Selection,
     describe_corruption,
@@ -61,15 +59,6 @@ def log_directory(directory: Path) -> Path:
     return found
 
 
-def _require_known_version(directory: Path) -> None:
-    try:
-        read_version(log_directory(directory).resolve().parent)
-    except UnsupportedVersion as error:
-        raise Rejected(str(error)) from None
-    except Corruption:
-        pass  # The log of a damaged directory is still worth showing.
-
-
 @click.group()
 def command() -> None:
     """Inspect, verify or salvage the write-ahead log.
@@ -103,7 +92,6 @@ def show(
     \b
     Example: samyama log show data --from 100 --to 120 --effects
     """
-    _require_known_version(directory)
     with progress_bar() as on_progress:
         log = read_log(
             log_directory(directory), progress=lambda done, total: on_progress("log", done, total)

@@ -124,7 +124,7 @@ class Upgrade:
         with tempfile.TemporaryDirectory() as work:
             run("log", "salvage", third.directory / "data", "--standalone", "--to", f"{work}/new")
             with _using(Path(_own_path())):
-                assert "needs a newer release" in run("log", "verify", f"{work}/new", code=1)
+                assert "needs a newer release" in run("log", "verify", f"{work}/new", code=4)
         assert "already has version 2" in self.command("finalize")
         third.restart()
         self.command("wait")

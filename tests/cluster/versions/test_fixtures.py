@@ -68,7 +68,7 @@ def test_a_directory_of_a_later_version_is_rejected_untouched(files: Path) -> No
         cluster.start()
     with pytest.raises(OSError, match=advice):
         samyama.open(data)
-    assert "cluster version 255" in run("log", "verify", data, code=1)
+    assert "cluster version 255" in run("log", "verify", data, code=Exit.REJECTED)
     assert "cluster version 255" in run("log", "show", data, code=Exit.REJECTED)
     assert checksums(data) == before
 

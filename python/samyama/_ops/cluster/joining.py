@@ -18,7 +18,7 @@ from samyama._client.status import NodeStatus
 from samyama._core import ID_STEP
 from samyama._engine.config.schema import Settings
 from samyama._ops.cluster.empty_node import serves_tls, serving_as_empty
-from samyama._ops.inspect.corruption import Corruption
+from samyama._ops.inspect.corruption import Corruption, UnsupportedVersion
 from samyama._ops.inspect.identity import read_identity
 from samyama.errors import Rejected, SamyamaError, Unavailable
 
@@ -98,8 +98,8 @@ def _resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
 
 
 def _with_stored_id(settings: Settings, directory: Path) -> Settings:
-    # The engine reports a directory that is corrupt, or that belongs to another node.
-    with suppress(Corruption):
+    # The engine reports a directory that is corrupt, or that belongs to another node or release.
+    with suppress(Corruption, UnsupportedVersion):
         found = read_identity(directory)
         if not found.initial_member and (found.node - settings.node.id) % ID_STEP == 0:
             return _as_joining(settings, found.node, found.cluster_id)

@@ -1,8 +1,8 @@
-"""The exception for corrupt files."""
+"""The exceptions for unreadable files."""
 
 from pathlib import Path
 
-from samyama.errors import CheckFailed
+from samyama.errors import CheckFailed, Rejected
 
 __all__ = ["Corruption", "UnsupportedVersion"]
 
@@ -21,5 +21,5 @@ class Corruption(CheckFailed):
         return type(self), (self.file, self.offset, self.what)
 
 
-class UnsupportedVersion(Corruption):
+class UnsupportedVersion(Rejected):
     """A file is intact, but another release wrote it."""

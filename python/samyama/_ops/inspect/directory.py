@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 
-from samyama._ops.inspect.corruption import Corruption, UnsupportedVersion
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.entry import read_membership, read_proposal
 from samyama._ops.inspect.graph import Graph, Inconsistent
 from samyama._ops.inspect.history import verify_history_file
@@ -146,9 +146,6 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
         read_corrections(report.directory)
     except Corruption as corruption:
         report.corruptions.append(corruption)
-        if isinstance(corruption, UnsupportedVersion):
-            # Its other files would all appear to be corrupt.
-            return report
     except FileNotFoundError:
         report.corruptions.append(Corruption(report.directory / "IDENTITY", 0, "it is missing"))
     _verify_log(report, progress)

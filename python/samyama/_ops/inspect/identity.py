@@ -58,27 +58,26 @@ def _open_checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
         raise Corruption(file, len(raw) - 4, "checksum mismatch")
     cursor = Cursor(raw[8:-4], file, 8)
     if (found := cursor.u16()) != version:
-        message = (
-            f"format version {found}; this program reads {version}: take a backup with the version"
+        raise UnsupportedVersion(
+            f"{file}: format version {found}; this program reads {version}: take a backup with the version"
             " of Samyama that wrote it, and restore that into a new directory"
         )
-        raise UnsupportedVersion(file, 8, message)
     yield cursor
     cursor.expect_end("its content")
 
 
 def read_version(directory: Path) -> int:
-    """Read the cluster version of a node's data directory. Raises: Corruption."""
+    """Read the cluster version of a node's data directory. Raises: Corruption, UnsupportedVersion."""
     if not (file := directory / "VERSION").exists():
         return 1
     with _open_checked(file, b"SAMYVERS", 1) as cursor:
         if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
-            raise UnsupportedVersion(file, 10, f"cluster version {version} needs a newer release")
+            raise UnsupportedVersion(f"{file}: cluster version {version} needs a newer release")
         return version
 
 
 def read_identity(directory: Path) -> Identity:
-    """Read the identity of a node's data directory. Raises: Corruption; FileNotFoundError."""
+    """Read the identity of a node's data directory. Raises: Corruption, UnsupportedVersion, FileNotFoundError."""
     read_version(directory)
     with _open_checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
         return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())

@@ -6,6 +6,7 @@
 import re
 from bisect import bisect_right
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -14,6 +15,7 @@ import msgspec
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
+from samyama._ops.inspect.identity import read_version
 from samyama._ops.inspect.records import (
     BLOCK_BYTES,
     RECORD_HEADER_BYTES,
@@ -112,7 +114,12 @@ def read_log(
 
     Does not raise on corruption: the result describes it, and holds everything that was
     read before it.
+
+    Raises:
+        UnsupportedVersion: a newer release wrote the data directory.
     """
+    with suppress(Corruption):
+        read_version(Path(directory).resolve().parent)
     return _LogReader(Path(directory), owner, progress).read()
 
 

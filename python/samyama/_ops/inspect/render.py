@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
-from samyama._ops.inspect.corruption import Corruption, UnsupportedVersion
+from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.directory import Report
 from samyama._ops.inspect.effects import CreateNode, Effect, Names, SetNodeProperty, show_effect
 from samyama._ops.inspect.entry import (
@@ -357,7 +357,7 @@ def report_lines(report: Report) -> Iterator[str]:
     for file in report.unfinished:
         yield f"{file.relative_to(report.directory)}: incomplete; the next start removes it"
     for corruption in report.corruptions:
-        yield f"{'UNSUPPORTED' if isinstance(corruption, UnsupportedVersion) else 'CORRUPT'} {corruption}"
+        yield f"CORRUPT {corruption}"
     if not report.corruptions:
         yield "no problems found"
 

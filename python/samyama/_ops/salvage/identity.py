@@ -8,7 +8,6 @@ from pathlib import Path
 from samyama._base.directory import create_durable
 from samyama._ops.inspect import Corruption, Identity, read_identity
 from samyama._ops.inspect.checksum import crc32c
-from samyama._ops.inspect.corruption import UnsupportedVersion
 from samyama._ops.inspect.log import HEADER_BYTES, read_header, segment_files
 from samyama.errors import Rejected
 
@@ -24,8 +23,6 @@ def recover_identity(directory: Path, corruptions: list[str]) -> Identity:
     """
     try:
         return read_identity(directory)
-    except UnsupportedVersion:
-        raise
     except Corruption as error:
         corruptions.append(str(error))
     except FileNotFoundError as error:
