@@ -81,6 +81,7 @@ class Archiver:
         self._marker = layout.claim(
             store,
             first.cluster,
+            first.cluster_version,
             lambda: download_catalog(self._members, timeout_s).last_group,
             required_id,
         )
@@ -354,6 +355,8 @@ class Archiver:
         valid = self._exchange(pool)
         if valid:
             self._attempt("the cluster version", partial(self._record_version, valid))
+            if "the cluster version" in self.problems:
+                return
             self._attempt("the listing", self._followers.reload_after_pause)
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in valid for item in report.sources.items()):

@@ -296,7 +296,11 @@ def write_marker(store: Store, marker: Marker) -> None:
 
 
 def claim(
-    store: Store, cluster: str, last_group: Callable[[], int], required_id: str | None
+    store: Store,
+    cluster: str,
+    cluster_version: int,
+    last_group: Callable[[], int],
+    required_id: str | None,
 ) -> Marker:
     """Make a store the archive of a cluster, if it is empty and no existing archive is required.
 
@@ -311,7 +315,8 @@ def claim(
         if required_id:
             raise ForeignArchive(store, another)
         store.write_if_absent(
-            MARKER, dump_checked(Marker(*FORMAT, cluster, str(uuid4()), last_group()))
+            MARKER,
+            dump_checked(Marker(*FORMAT, cluster, str(uuid4()), last_group(), cluster_version)),
         )
     if (marker := read_marker(store)).cluster != cluster:
         raise ForeignArchive(store, "it is the archive of another cluster")
