@@ -14,6 +14,8 @@ x-node: &node
     context: ..
     dockerfile: deploy/Dockerfile
   restart: unless-stopped
+  # PID 1 ignores signals until it has installed a handler.
+  init: true
   # The node transfers leadership and drains open transactions before it stops.
   stop_grace_period: 60s
   read_only: true
@@ -77,7 +79,6 @@ services:
   # Checks and compares all replicas once per day.
   verification:
     <<: *tool
-    init: true
     entrypoint: [sh, -c, "while sleep 86400; do samyama cluster verify node1:7474 node2:7474 node3:7474; done"]
 
 volumes:
