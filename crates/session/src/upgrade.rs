@@ -8,6 +8,7 @@ use itertools::Itertools;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics::Fatal;
 use samyama_graph::Value;
+use samyama_raft::MemberId;
 use samyama_raft::version::{ClusterVersion, FIRST_VERSION, NEWEST_VERSION};
 
 use crate::controller::{member_reports, run_command};
@@ -34,31 +35,14 @@ pub async fn finalize(
     let supported: BTreeMap<_, _> =
         reports.map(|(id, report)| (id, report.map(|report| report.newest_version))).collect();
     let target = supported.values().flatten().copied().max().unwrap_or(NEWEST_VERSION);
-    let nodes_with = |is_listed: &dyn Fn(Option<ClusterVersion>) -> bool| {
-        supported
-            .iter()
-            .filter(|(_, version)| is_listed(**version))
-            .map(|(id, _)| format!("node {id}"))
-            .join(", ")
-    };
     let is_finalized =
         || node_context.version().active().max(node_context.catalog().cluster_version) >= target;
-    let refusal =
-        match (nodes_with(&|version| version.is_none()), nodes_with(&|version| version < Some(target))) {
-            _ if is_finalized() => return Ok(target),
-            (silent, _) if !silent.is_empty() => {
-                format!(
-                    "no response from {silent}: every member must be running, or be removed from the cluster"
-                )
-            }
-            (_, old) if !old.is_empty() => {
-                format!("cluster version {target} is too new for {old}: upgrade every node first")
-            }
-            _ if has_old_archiver => {
-                "the archiver runs an older release, and could not continue: upgrade it, or stop it and wait a minute".into()
-            }
-            _ => return raise(node_context, target).await.map(|()| target),
-        };
+    if is_finalized() {
+        return Ok(target);
+    }
+    let Some(refusal) = refusal(&supported, target, has_old_archiver) else {
+        return raise(node_context, target).await.map(|()| target);
+    };
     // A refusal implies that a rollback is still possible, so no earlier attempt may be pending. This write changes
     // nothing, but waits for all before it.
     raise(node_context, FIRST_VERSION).await?;
@@ -66,6 +50,32 @@ pub async fn finalize(
         return Err(FinalizeError::Retryable("this node cannot confirm that it leads `system`".into()));
     }
     if is_finalized() { Ok(target) } else { Err(FinalizeError::Refused(refusal)) }
+}
+
+/// Returns why the cluster cannot move to `target`. `supported` has each member's newest version, if it responded.
+fn refusal(
+    supported: &BTreeMap<MemberId, Option<ClusterVersion>>,
+    target: ClusterVersion,
+    has_old_archiver: bool,
+) -> Option<String> {
+    let (silent, old): (Vec<_>, Vec<_>) = supported
+        .iter()
+        .filter(|(_, version)| **version < Some(target))
+        .partition(|(_, version)| version.is_none());
+    let names = |nodes: Vec<(&MemberId, _)>| nodes.iter().map(|(id, _)| format!("node {id}")).join(", ");
+    if !silent.is_empty() {
+        let nodes = names(silent);
+        Some(format!(
+            "no response from {nodes}: every member must be running, or be removed from the cluster"
+        ))
+    } else if !old.is_empty() {
+        Some(format!("cluster version {target} is too new for {}: upgrade every node first", names(old)))
+    } else if has_old_archiver {
+        let advice = "upgrade it, or stop it and wait a minute";
+        Some(format!("the archiver runs an older release, and could not continue: {advice}"))
+    } else {
+        None
+    }
 }
 
 async fn raise(node_context: &Arc<NodeContext>, version: ClusterVersion) -> Result<(), FinalizeError> {

@@ -2,17 +2,12 @@
 
 import sys
 from pathlib import Path
+from typing import NamedTuple
 
 import click
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.connection import (
-    check_ca,
-    cluster_options,
-    connect,
-    current_login,
-    http_addresses,
-)
+from samyama._cli.connection import cluster_options, connect, current_login, http_addresses
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._client.admin import Admin
@@ -28,19 +23,31 @@ __all__ = ["can_stop", "promote", "rebuild"]
 _SILENCE_S_MAX = 30
 
 
-def _find(node: str, addresses: tuple[str, ...]) -> tuple[ClusterState, int]:
-    """Query the cluster, and resolve ``node``, an id or an HTTP address, to an id."""
-    if not node.isdigit() and ":" not in node:
+class _Target(NamedTuple):
+    id: int
+    #: Where to ask about its cluster.
+    addresses: tuple[str, ...]
+    is_waiting: bool = False
+
+
+def _resolve(node: str, addresses: tuple[str, ...]) -> _Target:
+    """Resolve ``node``, an id or an HTTP address."""
+    if node.isdigit():
+        return _Target(int(node), http_addresses(addresses))
+    if ":" not in node:
         raise click.UsageError(f"expected a node id or HOST:PORT, got {node}")
-    state = fetch_state(
-        http_addresses(addresses if node.isdigit() else (node, *addresses)), current_login()
-    )
-    newest = state.require_response()
-    id = int(node) if node.isdigit() else Admin(node, current_login()).status().id
-    known = [member.id for member in newest.members]
-    if id not in known:
-        raise Rejected(f"there is no node {id}; members are {', '.join(map(str, known))}")
-    return state, id
+    addresses = http_addresses((node, *addresses))
+    status = Admin(node, current_login()).status()
+    return _Target(status.id, addresses, status.membership_state == "waiting")
+
+
+def _cluster_of(target: _Target) -> ClusterState:
+    """Query the cluster. Raises: Rejected: the target is not a member."""
+    state = fetch_state(target.addresses, current_login())
+    known = [member.id for member in state.require_response().members]
+    if target.id not in known:
+        raise Rejected(f"there is no node {target.id}; members are {', '.join(map(str, known))}")
+    return state
 
 
 @click.command("can-stop")
@@ -63,19 +70,16 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     Example: samyama cluster can-stop 2 --timeout-s 300 10.0.0.1:7474
     """
     retry = RetryPolicy(min(max(timeout_s, 0), _SILENCE_S_MAX))
-    if ":" in node:
-        check_ca(node)
-        status = retry.call(Admin(node, current_login()).status)
-        if status.membership_state == "waiting":
-            echo(f"node {status.id} can be stopped now: it is not a member yet")
-            return
+    target = retry.call(lambda: _resolve(node, addresses))
+    if target.is_waiting:
+        echo(f"node {target.id} can be stopped now: it is not a member yet")
+        return
     for _ in Poll(timeout_s):
-        state, id = retry.call(lambda: _find(node, addresses))
-        blockers = stop_blockers(state, id)
+        blockers = stop_blockers(retry.call(lambda: _cluster_of(target)), target.id)
         if all(blocker.is_permanent for blocker in blockers):
             break
     is_possible = all(blocker.is_permanent and allow_downtime for blocker in blockers)
-    echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
+    echo(f"node {target.id} {'can' if is_possible else 'cannot'} be stopped now")
     for blocker in blockers:
         echo(f"  database {blocker.database} would be unavailable: {blocker.text}")
     if not allow_downtime and any(blocker.is_permanent for blocker in blockers):
@@ -102,16 +106,15 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
     \b
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
     """
-    name = database.lower()
-    state, id = _find(node, addresses)
-    http = state.addresses.get(id)
+    name, target = database.lower(), _resolve(node, addresses)
+    http = _cluster_of(target).addresses.get(target.id)
     if http is None:
-        raise Unreachable(f"node {id} is unreachable")
+        raise Unreachable(f"node {target.id} is unreachable")
     Admin(http, current_login()).rebuild_replica(name)
     printed = ""
     for _ in Poll(timeout_s):
         if (step := _progress(http, name)) is None:
-            echo(f"the replica of {name} on node {id} is no longer quarantined")
+            echo(f"the replica of {name} on node {target.id} is no longer quarantined")
             return
         if step != printed:
             echo(printed := step, err=True)

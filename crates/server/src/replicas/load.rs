@@ -31,7 +31,26 @@ pub async fn early_service(node_context: &NodeContext) {
     }
 }
 
-async fn finalize_when_leading(node_context: &Arc<NodeContext>) -> io::Result<()> {
+/// Rejects a quarantined database, and finalizes an upgrade. An embedded database has no other node to fall back on,
+/// and no operator.
+async fn finish_embedded(node_context: &Arc<NodeContext>) -> io::Result<()> {
+    if let DatabaseLookup::Quarantined(_, reason) = node_context.database(DEFAULT_DATABASE) {
+        return Err(io::Error::other(format!(
+            "the database {DEFAULT_DATABASE} is quarantined, because {reason}"
+        )));
+    }
+    // The old release may open a database that this one cannot.
+    let has_loaded_all = node_context
+        .catalog()
+        .standard_databases()
+        .all(|record| node_context.quarantined(record.group).is_none());
+    let is_due = node_context.version().active() < NEWEST_VERSION
+        && has_loaded_all
+        && node_context.system().raft.status().members.len() == 1
+        && !node_context.settings.is_read_only;
+    if !is_due {
+        return Ok(());
+    }
     let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
     loop {
         match finalize(node_context, false).await {
@@ -83,23 +102,5 @@ pub async fn load_databases(
         }
     }
     node_context.memory.finish_startup();
-    if !config.is_embedded() {
-        return Ok(());
-    }
-    // An embedded database has no other node to fall back on.
-    if let DatabaseLookup::Quarantined(_, reason) = node_context.database(DEFAULT_DATABASE) {
-        return Err(io::Error::other(format!(
-            "the database {DEFAULT_DATABASE} is quarantined, because {reason}"
-        )));
-    }
-    // Nor has it an operator to finalize its upgrade. The old release may open a database that this one cannot.
-    let is_old = node_context.version().active() < NEWEST_VERSION;
-    let has_loaded_all = node_context
-        .catalog()
-        .standard_databases()
-        .all(|record| node_context.quarantined(record.group).is_none());
-    if is_old && has_loaded_all && cluster.members.len() == 1 && !node_context.settings.is_read_only {
-        finalize_when_leading(node_context).await?;
-    }
-    Ok(())
+    if config.is_embedded() { finish_embedded(node_context).await } else { Ok(()) }
 }

@@ -66,6 +66,7 @@ class Restore:
         seeds = {name: self._checked_seed(name) for name in self._backup.databases}
         absent = self._saved.standard.keys() - seeds.keys()
         saved, current = without(self._saved, absent), self._current_catalog()
+        self._check_version(current)
         unfinished = self._check_new(saved, current, seeds)
         self._dry_run_catalog(saved, current, unfinished)
         with self._report_unfinished():
@@ -102,6 +103,7 @@ class Restore:
         check_database_name(name)
         seed, saved = self._checked_seed(source), self._saved.databases[source]
         current = self._current_catalog()
+        self._check_version(current)
         if any(alias["name"] == name for alias in current.aliases):
             raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
         old = current.databases.get(name)
@@ -165,14 +167,15 @@ class Restore:
         return self._backup.seed(name)
 
     def _current_catalog(self) -> Catalog:
-        """Raises: Rejected: the backup may use features that a member, or a rollback, would not know."""
-        current = download_catalog(self._seeder.members, self._timeout_s)
+        return download_catalog(self._seeder.members, self._timeout_s)
+
+    def _check_version(self, current: Catalog) -> None:
+        """Reject a backup that may use features that a member, or a rollback, would not know."""
         if current.cluster_version < self._saved.cluster_version:
             raise Rejected(
                 f"the backup has cluster version {self._saved.cluster_version}, but this cluster has only"
                 f" {current.cluster_version}: upgrade it, and run `samyama cluster finalize` first"
             )
-        return current
 
     def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
         """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
