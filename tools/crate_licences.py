@@ -3,6 +3,7 @@
 import json
 import subprocess
 from collections import defaultdict
+from operator import itemgetter
 from pathlib import Path
 
 __all__ = ["collect"]
@@ -11,9 +12,30 @@ ROOT = Path(__file__).resolve().parents[1]
 OUTPUT = ROOT / "python/samyama/THIRD_PARTY_LICENSES.txt"
 NAMES = ("licen", "copying", "copyright", "notice", "unlicense")
 
+type Crate = dict[str, str]
+
 
 def _cargo(arguments: str) -> str:
     return subprocess.check_output(["cargo", *arguments.split(), "--locked"], cwd=ROOT, text=True)
+
+
+def _own_texts(crate: Crate) -> list[str]:
+    return [
+        file.read_text("utf-8", "replace").strip()
+        for file in sorted(Path(crate["manifest_path"]).parent.rglob("*"))
+        if file.name.lower().startswith(NAMES) and file.suffix != ".rs" and file.is_file()
+    ]
+
+
+def _missing_texts(crate: Crate, crates: list[Crate]) -> list[str]:
+    """Return the texts for a crate that was published without any."""
+    if "Apache-2.0" in crate["license"]:
+        return [(ROOT / "LICENSE").read_text("utf-8").strip()]
+    origin = itemgetter("repository", "license")
+    siblings = (other for other in crates if crate["repository"] and origin(other) == origin(crate))
+    texts = [text for sibling in siblings for text in _own_texts(sibling)]
+    assert texts, f"{crate['name']} has no licence text"
+    return texts
 
 
 def collect() -> str:
@@ -22,23 +44,15 @@ def collect() -> str:
         "tree -p samyama-py --all-features --target all -e normal,no-proc-macro --prefix none"
     )
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()}
+    packages = json.loads(_cargo("metadata --all-features --format-version 1"))["packages"]
+    crates = [c for c in packages if c["source"] and (c["name"], f"v{c['version']}") in linked]
     crates_by_text = defaultdict(list)
-    for crate in json.loads(_cargo("metadata --all-features --format-version 1"))["packages"]:
-        if crate["source"] is None or (crate["name"], f"v{crate['version']}") not in linked:
-            continue
-        files = sorted(Path(crate["manifest_path"]).parent.rglob("*"))
-        texts = [
-            file.read_text("utf-8", "replace").strip()
-            for file in files
-            if file.name.lower().startswith(NAMES) and file.suffix != ".rs" and file.is_file()
-        ]
-        if not texts:
-            assert "Apache-2.0" in crate["license"], f"{crate['name']} has no licence text"
-            texts = [(ROOT / "LICENSE").read_text("utf-8").strip()]
+    for crate in crates:
+        texts = _own_texts(crate) or _missing_texts(crate, crates)
         for text in dict.fromkeys(texts):
             crates_by_text[text].append(f"{crate['name']} {crate['version']} ({crate['license']})")
     sections = (
-        "\n".join(["=" * 80, *crates, "", text, ""]) for text, crates in crates_by_text.items()
+        "\n".join(["=" * 80, *names, "", text, ""]) for text, names in crates_by_text.items()
     )
     return "\n".join(["The engine of Samyama contains the following Rust crates.\n", *sections])
 

@@ -37,7 +37,7 @@ def environment(directory: Path, requirements: Sequence[str], python: str | None
     stamp, expected = directory / "requirements.txt", "\n".join(requirements)
     if not stamp.exists() or stamp.read_text("utf-8") != expected:
         shutil.rmtree(directory, ignore_errors=True)
-        uv = (_uv(), "--no-config", "--no-python-downloads", "--native-tls")
+        uv = (_uv(), "--no-config", "--no-python-downloads", "--system-certs")
         run(*uv, "venv", "--no-project", "--python", python or sys.executable, str(directory))
         install = ("pip", "install", "--python", str(directory))
         run(*uv, *install, *requirements, timeout_s=1200)
