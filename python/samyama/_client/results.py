@@ -84,7 +84,10 @@ class Result:
     def __next__(self) -> Record:
         if not self._rows and not self._has_row():
             raise StopIteration
-        return Record(self._keys, self._rows.popleft())
+        # The row stays buffered if Ctrl-C interrupts its conversion.
+        record = Record(self._keys, self._rows[0])
+        del self._rows[0]
+        return record
 
     def keys(self) -> list[str]:
         """Return the column names."""
@@ -114,7 +117,10 @@ class Result:
         """
         # Buffer first, so that an error loses no rows.
         self._buffer(n)
-        return [Record(self._keys, self._rows.popleft()) for _ in range(min(n, len(self._rows)))]
+        with self._consumed_on_error():
+            return [
+                Record(self._keys, self._rows.popleft()) for _ in range(min(n, len(self._rows)))
+            ]
 
     def fetch_all(self) -> list[Record]:
         """Return all remaining rows.

@@ -171,3 +171,23 @@ def test_rows_are_delivered_before_a_later_error(db: samyama.Database) -> None:
         with pytest.raises(QueryError, match="by zero"):
             next(result)
         assert session.run("RETURN 1 AS one").value() == [1]
+
+
+def test_an_interrupted_conversion_skips_no_row_silently(
+    db: samyama.Database, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    result = db.execute("UNWIND [1, 2, 3] AS x RETURN x")
+    with monkeypatch.context() as patch:
+        patch.setattr("samyama._client.results.Record", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            next(result)
+    assert next(result)["x"] == 1
+    with monkeypatch.context() as patch:
+        patch.setattr("samyama._client.results.Record", interrupt)
+        with pytest.raises(KeyboardInterrupt):
+            result.fetch(2)
+    with pytest.raises(ResultError, match="consumed"):
+        result.fetch(2)
