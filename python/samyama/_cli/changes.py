@@ -9,6 +9,7 @@ from typing import Any
 
 import click
 
+from samyama._base import codes
 from samyama._base.database_names import DEFAULT_DATABASE
 from samyama._cli.connection import (
     connect,
@@ -19,9 +20,11 @@ from samyama._cli.output import EchoHandler
 from samyama.changes import ChangeFeed
 from samyama.changes.kafka import KafkaSink
 from samyama.changes.lines import LinesSink
-from samyama.errors import Rejected
+from samyama.errors import Rejected, SamyamaError
 
 __all__ = ["command"]
+
+_LOST_POSITION = (codes.CDC_SCAN_FAILURE, codes.CDC_INVALID_IDENTIFIER)
 
 
 def _selectors(
@@ -134,3 +137,11 @@ def command(
                 sink.write(batch, feed.position)
         except ValueError as error:
             raise Rejected(str(error)) from None
+        except SamyamaError as error:
+            if stored is None or error.code not in _LOST_POSITION:
+                raise
+            # The old topic would keep the entities that were deleted in the gap.
+            fresh = "--topic" if brokers else "--position-file"
+            raise Rejected(
+                f"{error}\nA stored position overrides --from, so start again with a new {fresh}."
+            ) from None

@@ -16,6 +16,10 @@ from samyama.changes.debezium import envelope
 __all__ = ["KafkaSink"]
 
 TIMEOUT_S = 60
+#: The limit of a new topic. A change has all properties twice, and managed services allow at least this much.
+MESSAGE_BYTES_MAX = 8 << 20
+#: The highest value that librdkafka accepts, so that only the topic's limit applies.
+_PRODUCER_DEFAULTS = {"message.max.bytes": "1000000000"}
 
 
 class KafkaSink:
@@ -37,7 +41,7 @@ class KafkaSink:
         with self._translate_errors():
             self._create_topics(admin)
             self._producer = confluent_kafka.Producer(
-                options | {"transactional.id": f"samyama-{topic}"}
+                _PRODUCER_DEFAULTS | options | {"transactional.id": f"samyama-{topic}"}
             )
             # This aborts any transaction that a previous producer left open.
             self._producer.init_transactions(TIMEOUT_S)
@@ -53,7 +57,10 @@ class KafkaSink:
         """A new topic has one partition, because Kafka keeps the order only within one."""
         client = admin.AdminClient(self._options)
         existing = client.list_topics(timeout=TIMEOUT_S).topics
-        configs = {self._topic: {}, self._positions: {"cleanup.policy": "compact"}}
+        configs = {
+            self._topic: {"max.message.bytes": str(MESSAGE_BYTES_MAX)},
+            self._positions: {"cleanup.policy": "compact"},
+        }
         missing = [
             admin.NewTopic(name, 1, config=config)
             for name, config in configs.items()
@@ -97,19 +104,29 @@ class KafkaSink:
             return int(consumer.get_watermark_offsets(partition, TIMEOUT_S)[1])
 
     def write(self, changes: list[Change], position: str) -> None:
-        """Raises: also ValueError, as :func:`envelope` does."""
-        messages: list[tuple[str, bytes, bytes | None]] = []
+        """Raises: also ValueError, as :func:`envelope` does, or for a message that the topic rejects."""
+        messages: list[tuple[bytes, bytes | None]] = []
         for change in changes:
             key = encode_json({"elementId": change.event["elementId"]})
-            messages.append(
-                (self._topic, key, encode_json(envelope(change, self._topic, self._database)))
-            )
+            messages.append((key, encode_json(envelope(change, self._topic, self._database))))
             if change.event["operation"] == "d":
                 # A tombstone lets compaction remove the key.
-                messages.append((self._topic, key, None))
+                messages.append((key, None))
         with self._translate_errors():
-            self._producer.begin_transaction()
-            for topic, key, value in messages:
-                self._producer.produce(topic, value, key)
-            self._producer.produce(self._positions, position.encode(), b"position", partition=0)
-            self._producer.commit_transaction(TIMEOUT_S)
+            try:
+                self._commit(messages, position)
+            except self._kafka.KafkaException as error:
+                if error.args[0].code() != self._kafka.KafkaError.MSG_SIZE_TOO_LARGE:
+                    raise
+                size_bytes, key = max((len(value or b""), key) for key, value in messages)
+                raise ValueError(
+                    f"Kafka: the change of {key.decode()} has {size_bytes:,} bytes: raise max.message.bytes of"
+                    f" the topic {self._topic}, and run this command again"
+                ) from None
+
+    def _commit(self, messages: list[tuple[bytes, bytes | None]], position: str) -> None:
+        self._producer.begin_transaction()
+        for key, value in messages:
+            self._producer.produce(self._topic, value, key)
+        self._producer.produce(self._positions, position.encode(), b"position", partition=0)
+        self._producer.commit_transaction(TIMEOUT_S)

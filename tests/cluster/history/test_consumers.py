@@ -12,6 +12,7 @@ from tests.cluster.history.archives import background, run
 from tests.cluster.history.services import Kafka
 from tests.support.mirror import GRAPH, Mirror, entities
 
+from samyama._base.exit_codes import Exit
 from samyama.testing import Cluster, wait_until
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
@@ -120,3 +121,17 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
             lambda: consumer.drain() and consumer.tombstones == consumer.deletions > 0,
             60,
         )
+
+
+def test_kafka_errors_say_how_to_continue(cluster: Cluster, tmp_path: Path) -> None:
+    with Kafka(tmp_path / "kafka") as kafka, cluster.driver() as driver:
+        command = ("changes", cluster.uri, "--once", "--from", "snapshot", "--kafka", kafka.address)
+        driver.execute_query("CREATE (:N {text: $text})", text="x" * 3_000_000)
+        run(*command)
+        driver.execute_query("MATCH (n:N) SET n.more = n.text")
+        assert "raise max.message.bytes of the topic" in run(*command, code=Exit.REJECTED)
+        driver.execute_query(
+            "CREATE OR REPLACE DATABASE neo4j OPTIONS {txLogEnrichment: 'FULL'} WAIT"
+        )
+        assert "a new --topic" in run(*command, code=Exit.REJECTED)
+        run(*command, "--topic", "second")
