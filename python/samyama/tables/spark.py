@@ -1,7 +1,7 @@
 """The data source ``samyama`` for Spark 4. ``docs/howto/spark.md`` lists its options."""
 
 import json
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -9,7 +9,6 @@ from pyspark import TaskContext
 from pyspark.sql import datasource
 from pyspark.sql.pandas.types import from_arrow_schema, to_arrow_schema
 
-from samyama.tables.filters import Filter
 from samyama.tables.reader import TableReader
 from samyama.tables.server import Server
 from samyama.tables.writer import TableWriter
@@ -25,39 +24,24 @@ _READ_OPTIONS = (
     "as_of",
     "partitions",
     "columns",
-    "push_filters",
 )
 _WRITE_OPTIONS = ("statement", "batch_rows", "idempotent")
-_OPERATORS = {
-    datasource.EqualTo: "=",
-    datasource.LessThan: "<",
-    datasource.LessThanOrEqual: "<=",
-    datasource.GreaterThan: ">",
-    datasource.GreaterThanOrEqual: ">=",
-    datasource.In: "IN",
-    datasource.StringStartsWith: "STARTS WITH",
-    datasource.StringEndsWith: "ENDS WITH",
-    datasource.StringContains: "CONTAINS",
-    datasource.IsNull: "IS NULL",
-    datasource.IsNotNull: "IS NULL",
-}
 #: The options that are written as JSON, with their types and a description for errors.
 _JSON: dict[str, tuple[tuple[type, ...], str]] = {
     **dict.fromkeys(("as_of", "partitions", "batch_rows"), ((int,), "an integer")),
     "retry_s": ((int, float), "a number"),
-    **dict.fromkeys(("idempotent", "push_filters"), ((bool,), "true or false")),
+    "idempotent": ((bool,), "true or false"),
     "parameters": ((dict,), "a JSON object"),
     "columns": ((list,), "a JSON list of names"),
 }
 
 
 def register(spark: Any) -> None:
-    """Register ``format("samyama")`` with a Spark session, and enable filter pushdown for ``push_filters``.
+    """Register ``format("samyama")`` with a Spark session.
 
     Args:
         spark: The ``SparkSession``.
     """
-    spark.conf.set("spark.sql.python.filterPushdown.enabled", "true")
     spark.dataSource.register(SamyamaDataSource)
 
 
@@ -75,7 +59,6 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         self._table: TableReader | None = None
         if not is_write:
             self._partitions = arguments.pop("partitions", 1)
-            self._kind = _FilteringReader if arguments.pop("push_filters", False) else _Reader
             columns = arguments.pop("columns", None)
             table = TableReader(self._server, **arguments)
             self._table = table if columns is None else table.select(columns)
@@ -98,7 +81,7 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
                 raise ValueError(
                     f"column `{field.name}` has type {actual}: read it as that type, then cast it"
                 )
-        return self._kind(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
+        return _Reader(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
 
     def writer(self, schema: Any, overwrite: bool) -> _Writer:
         if overwrite or self._table is not None:
@@ -132,6 +115,8 @@ def _parse_options(options: Mapping[str, str], allowed: tuple[str, ...]) -> dict
 
 
 class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
+    """It has no ``pushFilters``: Spark 4.3 keeps those filters for other uses of the frame, which then lack rows."""
+
     def __init__(self, table: TableReader, partitions: int, schema: Any) -> None:
         self._table, self._partitions, self._schema = table, partitions, schema
 
@@ -143,28 +128,6 @@ class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
 
     def read(self, partition: Any) -> Iterator[Any]:
         return (batch.cast(self._schema) for batch in self._table.batches(partition.value))
-
-
-class _FilteringReader(_Reader):
-    """Spark 4.3 keeps one reader for all uses of a loaded frame, with the filters that were pushed last.
-
-    A later use without those filters silently loses rows, and a source cannot detect it, so pushdown is opt-in.
-    """
-
-    def pushFilters(self, filters: list[Any]) -> Iterable[Any]:
-        """Return the filters that are left to Spark."""
-        for pushed in filters:
-            is_negated = isinstance(pushed, datasource.Not)
-            inner = pushed.child if is_negated else pushed
-            if type(inner) in _OPERATORS and len(inner.attribute) == 1:
-                value: Any = getattr(inner, "value", None)
-                value = list(value) if isinstance(inner, datasource.In) else value
-                is_negated ^= isinstance(inner, datasource.IsNotNull)
-                filter = Filter(inner.attribute[0], _OPERATORS[type(inner)], value, is_negated)
-                with suppress(ValueError):
-                    self._table = self._table.where(filter)
-                    continue
-            yield pushed
 
 
 class _Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]

@@ -14,13 +14,13 @@ from typing import Any
 import pytest
 from pyspark import TaskContext
 from pyspark.sql import SparkSession
-from pyspark.sql.datasource import DataSource, DataSourceReader
 from tests.cluster.docs.documents import Page
 from tests.cluster.docs.test_documents import PageRunner
 from tests.cluster.drivers.installed import jars
 from tests.support.paths import ROOT
 
 from samyama import Query, SamyamaError, connect
+from samyama.tables import Filter, Server, TableReader
 from samyama.tables.spark import register
 from samyama.testing import Cluster
 from samyama.testing.node import wait_until
@@ -30,27 +30,31 @@ pytestmark = [pytest.mark.cluster, pytest.mark.long, pytest.mark.timeout(1800)]
 NODES = 200_000
 WRITTEN_ROWS = 40_000
 GRAPHFRAMES = ("io.graphframes", "graphframes-spark4_2.13", "0.12.3")
-CONDITIONS = [
-    "f > 0 AND i IS NOT NULL",
-    "NOT (f <= 0)",
-    "f = double('NaN')",
-    "f < double('NaN')",
-    "f = 0",
-    "f NOT IN (0, 1.5)",
-    "i IN (1, 9007199254740993, NULL)",
-    "i <> 1",
-    "i > 9007199254740992",
-    "i <=> 1",
-    "s > '\uffff'",
-    "s LIKE 'a%' AND s NOT LIKE '%b'",
-    "b",
-    "`mixed:long` IS NULL",
-    "`mixed:string` <> '1'",
-    "d < DATE '1600-01-01'",
-    "t >= TIMESTAMP '2020-01-01 00:00:00Z'",
-    "t = TIMESTAMP '1500-01-01 00:00:00Z'",
-    "local = TIMESTAMP_NTZ '2020-01-01 00:00:00'",
-]
+#: Conditions in Spark SQL, and their filters.
+CONDITIONS = {
+    "f > 0": Filter("f", ">", 0.0),
+    "NOT (f <= 0)": Filter("f", "<=", 0.0, is_negated=True),
+    "f = 0": Filter("f", "=", 0.0),
+    "f NOT IN (0, 1.5)": Filter("f", "IN", [0.0, 1.5], is_negated=True),
+    "i IS NOT NULL": Filter("i", "IS NULL", is_negated=True),
+    "i IN (1, 9007199254740993)": Filter("i", "IN", [1, 9007199254740993]),
+    "i <> 1": Filter("i", "=", 1, is_negated=True),
+    "i > 9007199254740992": Filter("i", ">", 9007199254740992),
+    "s > '\uffff'": Filter("s", ">", "\uffff"),
+    "s LIKE 'a%'": Filter("s", "STARTS WITH", "a"),
+    "s NOT LIKE '%b'": Filter("s", "ENDS WITH", "b", is_negated=True),
+    "b": Filter("b", "=", True),
+    "`mixed:long` IS NULL": Filter("mixed:long", "IS NULL"),
+    "`mixed:string` <> '1'": Filter("mixed:string", "=", "1", is_negated=True),
+    "d < DATE '1600-01-01'": Filter("d", "<", dt.date(1600, 1, 1)),
+    "t >= TIMESTAMP '2020-01-01 00:00:00Z'": Filter(
+        "t", ">=", dt.datetime(2020, 1, 1, tzinfo=dt.UTC)
+    ),
+    "t = TIMESTAMP '1500-01-01 00:00:00Z'": Filter(
+        "t", "=", dt.datetime(1500, 1, 1, tzinfo=dt.UTC)
+    ),
+    "local = TIMESTAMP_NTZ '2020-01-01 00:00:00'": Filter("local", "=", dt.datetime(2020, 1, 1)),
+}
 EDGE_CASES = """
 UNWIND range(0, 419) AS n CREATE (:Odd {
     n: n, f: [0.0 / 0, null, -0.0, 0.0, 1.5, -1.0 / 0, 1.0 / 0][n % 7], i: [1, null, 2, 9007199254740993][n % 4],
@@ -205,40 +209,15 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_duplicates_no_row(
     print(f"\n{WRITTEN_ROWS:,} rows in {elapsed_s:.1f} s; 4 tasks were killed after {before} rows")
 
 
-def test_pushed_down_filters_match_spark(spark: Any, cluster: Cluster) -> None:
+def test_filters_match_spark(spark: Any, cluster: Cluster) -> None:
     run(cluster, EDGE_CASES)
-    unfiltered = load(spark, cluster, label="Odd")
-    for condition in CONDITIONS:
-        frame = load(spark, cluster, label="Odd", push_filters=True)
-        pushed, expected = (
-            df.filter(condition).select("n").collect() for df in (frame, unfiltered)
-        )
-        assert sorted(pushed) == sorted(expected) != [], condition
-    plan = frame.filter("i = 1")._jdf.queryExecution().executedPlan().toString()
-    assert "Filter (" not in plan, "Spark pushed the filter down"
-    assert unfiltered.count() == 420
-
-
-def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:
-    """This Spark bug is why ``push_filters`` is off by default. When this test fails, it can be on."""
-
-    class TwoRows(DataSourceReader):
-        rows = ((1,), (2,))
-
-        def pushFilters(self, filters: list[Any]) -> list[Any]:
-            self.rows = ((1,),)
-            return filters
-
-        def read(self, _: Any) -> Iterator[tuple[int]]:
-            return iter(self.rows)
-
-    class Source(DataSource):
-        def reader(self, schema: Any) -> TwoRows:  # noqa: ARG002
-            return TwoRows()
-
-    spark.dataSource.register(Source)
-    frame = spark.read.format("Source").schema("i long").load()
-    assert [df.count() for df in (frame, frame.filter("i = 1"), frame)] == [2, 1, 1]
+    frame, table = load(spark, cluster, label="Odd"), TableReader(Server(cluster.uri), label="Odd")
+    for condition, filter in CONDITIONS.items():
+        reader = table.where(filter)
+        found = [n for part in reader.partitions(1) for n in reader.read(part)["n"].to_pylist()]
+        expected = [row.n for row in frame.filter(condition).select("n").collect()]
+        assert sorted(found) == sorted(expected) != [], condition
+    assert frame.filter("i = 1").union(frame).count() == 105 + 420
 
 
 def test_values_round_trip(spark: Any, cluster: Cluster) -> None:
