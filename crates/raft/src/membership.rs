@@ -27,6 +27,7 @@ use std::time::Instant;
 
 use openraft::Membership;
 use parking_lot::Mutex;
+use samyama_base::log_throttle::LogThrottle;
 use tokio::sync::Notify;
 
 use crate::identity::{Identity, KnownPeers};
@@ -47,6 +48,7 @@ pub(crate) struct ClusterMembership {
     /// Notified when this node learns that it has bootstrapped a new cluster in place of a member that has
     /// lost its disk.
     pub(crate) wiped: Notify,
+    warnings: LogThrottle,
 }
 
 #[derive(Default)]
@@ -109,6 +111,7 @@ impl ClusterMembership {
             may_rejoin: false,
             state: Mutex::default(),
             wiped: Notify::new(),
+            warnings: LogThrottle::default(),
         }
     }
 
@@ -193,8 +196,16 @@ impl ClusterMembership {
             self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty();
         let is_new = self.state.lock().created_at.is_some_and(|at| at.elapsed() < BOOTSTRAP_PROBATION);
         let is_other_disk = to == self.me.node && ![0, self.me.incarnation].contains(&expected);
-        if was_always_standalone && is_other_disk && (is_new || caller_has_quorum) {
+        if !(was_always_standalone && is_other_disk) {
+            return;
+        }
+        if is_new || caller_has_quorum {
             self.wiped.notify_one();
+        } else if self.warnings.due().is_some() {
+            tracing::warn!(
+                "this node runs in place of a member of a cluster with the same secret, and will stop if that cluster \
+                 regains its quorum. If it is obsolete, stop its nodes"
+            );
         }
     }
 

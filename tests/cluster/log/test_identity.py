@@ -3,6 +3,7 @@
 import re
 import shutil
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -155,9 +156,11 @@ def test_only_a_cluster_with_a_quorum_stops_the_node_that_has_replaced_it() -> N
         first.wait_ready()
         first.restart()
         second.start()
-        wait_until("a rejection", lambda: "a different disk" in second.log_text(), 60)
+        wait_until("a rejection", lambda: "in place of a member" in first.log_text(), 60)
         with BoltConnection(first.bolt) as connection:
             connection.run("CREATE ()")
+        status = partial(samyama_command, "cluster", "status", second.http)
+        wait_until("a finding", lambda: "serves a new cluster on its own" in status().stdout, 60)
         third.start()
         wait_until("the node to stop", lambda: not first.alive, 60)
         assert "previously connected with a different disk" in first.log_text()

@@ -38,6 +38,8 @@ def diagnose(state: ClusterState) -> list[Finding]:
     """Return all findings, most severe first."""
     if len({status.cluster_id for status in state.statuses}) > 1:
         return [_several_clusters(state)]
+    if split := list(_split(state)):
+        return split
     found = [
         *_unreachable(state),
         *_failures(state),
@@ -62,6 +64,19 @@ def _several_clusters(state: ClusterState) -> Finding:
         text=f"the nodes belong to {len(by_cluster)} clusters: {groups}",
         advice="query one cluster at a time; a node in the wrong cluster has the wrong data directory",
     )
+
+
+def _split(state: ClusterState) -> Iterator[Finding]:
+    """A node that was bootstrapped again has the same cluster id. Only the operator knows which data is wanted."""
+    for alone in state.statuses:
+        others = [node for node in state.statuses if alone.id in node.members_with_another_disk]
+        if others and [member.id for member in alone.members] == [alone.id]:
+            names = " and ".join(f"node {node.id}" for node in others)
+            yield Finding(
+                severity="critical",
+                text=f"node {alone.id} serves a new cluster on its own, in place of a member known to {names}",
+                advice=f"if node {alone.id} has lost its disk, replace it. If it was restored, stop {names}",
+            )
 
 
 def _unreachable(state: ClusterState) -> Iterator[Finding]:
