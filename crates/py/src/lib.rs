@@ -97,6 +97,13 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
     py.detach(|| Ok(samyama_raft::move_log(&directory, to)?))
 }
 
+/// Copies a log in RocksDB to segment files in `target`. Returns why it is corrupt, if it is.
+#[cfg(feature = "rocksdb")]
+#[pyfunction]
+fn export_rocksdb_log(py: Python<'_>, log: PathBuf, target: PathBuf) -> PyResult<Option<String>> {
+    py.detach(|| Ok(samyama_raft::export_rocksdb_log(&log, &target)?))
+}
+
 /// Opens `/dev/null` in place of each closed standard stream, so that no file or socket gets its descriptor.
 #[pyfunction]
 fn reserve_standard_streams() {
@@ -140,6 +147,9 @@ mod _core {
     use super::client::Client;
     #[pymodule_export]
     use super::convert::Opaque;
+    #[cfg(feature = "rocksdb")]
+    #[pymodule_export]
+    use super::export_rocksdb_log;
     #[pymodule_export]
     use super::frame::FrameBuilder;
     #[pymodule_export]

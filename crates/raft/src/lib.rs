@@ -55,6 +55,8 @@ pub use entry_trace::EntryTrace;
 pub use groups::Groups;
 pub use health::{ClockCorrection, NodeHealth};
 pub use identity::parse_cluster_id;
+#[cfg(feature = "rocksdb")]
+pub use log_migration::export_rocksdb_log;
 pub use log_migration::move_log;
 pub use member::Member;
 pub use member::change::{Change, ChangeError};

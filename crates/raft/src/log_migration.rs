@@ -7,7 +7,7 @@ use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::disk::{Disk, RealDisk, read_file};
 use crate::identity::{DirectoryLock, Identity};
-use crate::log::{LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
+use crate::log::{EntryReader, LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
 use crate::member::environment::open_backend;
 use crate::{GroupId, LogStore};
 
@@ -24,30 +24,61 @@ pub(crate) const OFFLINE_OPTIONS: LogOptions =
 pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     let _lock = DirectoryLock::acquire(data)?;
     let owner = Identity::read(&read_file(&RealDisk::new(data)?, "IDENTITY")?)?.owner();
-    let (old, new) = (data.join("log"), data.join("log.part"));
+    let old = data.join("log");
     let Some(from) = LogStore::in_directory(&old)? else {
         return Err(io::Error::new(io::ErrorKind::NotFound, format!("{}: there is no log", old.display())));
     };
     if from == to {
         return Ok(None);
     }
+    // The log may be a link to another volume.
+    let old = old.canonicalize()?;
+    let new = old.with_added_extension("part");
     if new.exists() {
         // It is left over from a move that was interrupted.
         std::fs::remove_dir_all(&new)?;
     }
     let (recovered, source) = open_backend(from, &old, owner, OFFLINE_OPTIONS)?;
-    let (_, mut target) = open_backend(to, &new, owner, OFFLINE_OPTIONS)?;
-    target.begin();
-    let copied = copy(&recovered, &*source, &mut *target);
-    target.end();
-    let entries = copied?;
-    drop((source, target));
+    let entries = copy_to(to, &new, owner, &recovered, &*source.reader())?;
+    drop(source);
     let disk = RealDisk::new(&new)?;
     disk.sync_directory()?;
     renameat_with(CWD, &new, CWD, &old, RenameFlags::EXCHANGE)?;
-    RealDisk::new(data)?.sync_directory()?;
+    RealDisk::new(old.parent().unwrap_or(data))?.sync_directory()?;
     std::fs::remove_dir_all(&new)?;
     Ok(Some(entries))
+}
+
+/// Copies a log in RocksDB to segment files in `target`, without changing it. Returns why it is corrupt, if it is.
+///
+/// # Errors
+/// When the copy cannot be written.
+#[cfg(feature = "rocksdb")]
+pub fn export_rocksdb_log(log: &Path, target: &Path) -> io::Result<Option<String>> {
+    let directory = std::sync::Arc::new(samyama_base::directory::Directory::create(log)?);
+    let (checked, reader) = match crate::log::rocks_recovery::read_only(&directory, &mut || ()) {
+        Ok(opened) => opened,
+        Err(error) => return Ok(Some(error.to_string())),
+    };
+    if let Some(owner) = checked.owner {
+        copy_to(LogStore::Files, target, owner, &checked.recovered, &reader)?;
+    }
+    Ok(None)
+}
+
+/// Creates a log with these groups. Returns the number of entries.
+fn copy_to(
+    store: LogStore,
+    path: &Path,
+    owner: [u8; 24],
+    recovered: &Recovered,
+    reader: &dyn EntryReader,
+) -> io::Result<u64> {
+    let (_, mut target) = open_backend(store, path, owner, OFFLINE_OPTIONS)?;
+    target.begin();
+    let copied = copy(recovered, reader, &mut *target);
+    target.end();
+    copied
 }
 
 /// Writes records of one group, in batches of about [`BATCH_BYTES`].
@@ -71,12 +102,7 @@ pub(crate) fn write_group(
     Ok(())
 }
 
-fn copy(
-    recovered: &Recovered,
-    source: &dyn RaftLogBackend,
-    target: &mut dyn RaftLogBackend,
-) -> io::Result<u64> {
-    let reader = source.reader();
+fn copy(recovered: &Recovered, reader: &dyn EntryReader, target: &mut dyn RaftLogBackend) -> io::Result<u64> {
     let mut entries = 0;
     for (group, found) in &recovered.groups {
         let state = found.vote.map(LogRecord::Vote).into_iter();

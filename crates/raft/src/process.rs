@@ -273,7 +273,7 @@ impl ProcessState {
         let opened = match &self.disks {
             Some(disks) => {
                 self.metrics.startup.begin(StartupStep::ReadLog, directory_bytes(&*disks.log)?);
-                open_log::<Tokio>(disks, &self.cluster_membership, &self.config)?
+                open_log::<Tokio>(disks, &self.cluster_membership, &self.config, &self.metrics)?
             }
             None => NodeLog::in_memory(),
         };

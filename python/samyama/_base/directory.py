@@ -23,6 +23,7 @@ __all__ = [
     "staged_file",
     "engine_entries",
     "is_data_directory",
+    "is_rocksdb",
     "make_private_directory",
     "node_id_of",
     "scratch_directory",
@@ -185,6 +186,11 @@ def staged_directory(target: Path) -> Iterator[Path]:
         path.mkdir(0o700)
         yield path
         sync_directory(path)
+
+
+def is_rocksdb(log: Path) -> bool:
+    """Return whether the directory of a log has a RocksDB database."""
+    return (log / "CURRENT").exists()
 
 
 def is_data_directory(directory: Path) -> bool:

@@ -11,6 +11,7 @@ import msgspec
 from rich.progress import Progress
 
 from samyama._base.database_names import SYSTEM_DATABASE
+from samyama._base.directory import is_rocksdb
 from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, echo_json, json_option
 from samyama._cli.terminal import Console
@@ -24,6 +25,7 @@ from samyama._ops.inspect.render import (
     record_documents,
     report_lines,
 )
+from samyama._ops.rocksdb_log import as_segments
 from samyama._ops.salvage import SalvagedDatabase, salvage
 from samyama.errors import Rejected
 
@@ -51,10 +53,10 @@ def progress_bar() -> Iterator[OnProgress]:
 
 
 def log_directory(directory: Path) -> Path:
-    """Return the directory of the log's segments: ``directory`` itself, or ``log`` inside a data directory."""
+    """Return the directory of the log: ``directory`` itself, or ``log`` inside a data directory."""
     inner = directory / "log"
     found = inner if inner.is_dir() else directory
-    if not any(found.glob("*.wal")):
+    if not any(found.glob("*.wal")) and not is_rocksdb(found):
         raise click.BadParameter(f"{directory}: no log found", param_hint="'DIRECTORY'")
     return found
 
@@ -92,12 +94,11 @@ def show(
     \b
     Example: samyama log show data --from 100 --to 120 --effects
     """
-    with progress_bar() as on_progress:
-        log = read_log(
-            log_directory(directory), progress=lambda done, total: on_progress("log", done, total)
-        )
+    source = log_directory(directory)
+    with progress_bar() as on_progress, as_segments(source) as segments:
+        log = read_log(segments, progress=lambda done, total: on_progress("log", done, total))
     try:
-        group = None if show_all else group_of(log.directory.resolve().parent, database, log)
+        group = None if show_all else group_of(source.resolve().parent, database, log)
     except (Corruption, ValueError) as error:
         if database is not None:
             raise click.BadParameter(str(error), param_hint="'--database'") from None
@@ -125,8 +126,8 @@ def verify_command(directory: Path, as_json: bool) -> None:
     \b
     Example: samyama log verify data
     """
-    with progress_bar() as on_progress:
-        report = verify(directory, on_progress)
+    with progress_bar() as on_progress, as_segments(directory / "log") as segments:
+        report = verify(directory, on_progress, segments)
     if as_json:
         log = report.log
         document = {
@@ -171,8 +172,8 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
     Example: samyama log graph data --at 1200
     """
     try:
-        with progress_bar() as on_progress:
-            log = read_log(log_directory(directory))
+        with progress_bar() as on_progress, as_segments(log_directory(directory)) as segments:
+            log = read_log(segments)
             found = replay(directory, at, on_progress, group_of(directory, database, log), log)
     except ValueError as error:
         raise Rejected(str(error)) from None

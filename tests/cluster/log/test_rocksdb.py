@@ -1,15 +1,21 @@
 """The log in RocksDB. These tests need an engine that was built with it: ``make test-rocksdb``."""
 
+import json
+import os
 import random
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from itertools import count
+from pathlib import Path
 from threading import Event
 
 import pytest
 from click.testing import CliRunner
+from tests.cluster.history.archives import run
 
+import samyama
 from samyama import _core
+from samyama._base.exit_codes import Exit
 from samyama._cli.log import command
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -91,8 +97,9 @@ def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> 
         assert numbers(cluster) == acknowledged
         disk.free()
         wait_until("writes to resume", lambda: write(1_000) is None, 60)
-        # Another program takes all space at once. The next write waits, and its outcome is unknown.
+        # Another program takes all space at once.
         disk.fill()
+        wait_until("the idle node to notice", lambda: node.status().disk_full_reason, 60)
         assert write(1_001) is not None
         assert node.alive
         node.kill()
@@ -102,6 +109,59 @@ def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> 
         disk.free()
         cluster.start()
         assert numbers(cluster) == acknowledged
+
+
+@pytest.mark.skipif(not can_mount(), reason="not run: needs root, to mount a small file system")
+def test_flushes_of_several_databases_fit_into_memory_and_on_the_disk() -> None:
+    settings = ROCKSDB | {
+        "limits": {"memory_bytes_max": 300 << 20},
+        "history": {"bytes_max": 4 << 20},
+    }
+    with closing(Cluster(1, settings=settings)) as cluster, SmallDisk(cluster.nodes[0], 400):
+        cluster.start()
+        node, names = cluster.nodes[0], [f"tenant{number}" for number in range(8)]
+        with BoltConnection(node.bolt) as connection:
+            for name in names:
+                connection.run(f"CREATE DATABASE {name} WAIT")
+
+            def fill() -> None:
+                for name in names * 100:
+                    connection.run("MERGE (n:N) SET n.v = $v", {"v": os.urandom(500_000)}, db=name)
+
+            with pytest.raises(BoltFailure, match="no space for the log"):
+                fill()
+        node.restart()
+
+
+def test_the_tools_read_the_files_of_the_log(tmp_path: Path) -> None:
+    with Cluster(1, settings=ROCKSDB) as cluster:
+        node = cluster.nodes[0]
+        data = node.directory / "data"
+        with BoltConnection(node.bolt) as connection:
+            connection.run("UNWIND range(1, 100) AS i CREATE (:N {i: i})")
+        assert node.metrics()["samyama_log_fsync_seconds_count"] > 0
+        run("cluster", "verify", node.http)
+        node.kill()
+        assert "no problems found" in run("log", "verify", data)
+        assert "group 1" in run("log", "show", data)
+        assert json.loads(run("log", "graph", data, "--json"))["nodes"] == 100
+        with samyama.open(data, read_only=True) as db:
+            assert db.execute("MATCH (n) RETURN count(n)").value() == [100]
+        (data / "REPLICAS").unlink()
+        assert "MAY BE LOST" not in run("log", "salvage", data, "--to", tmp_path / "salvaged")
+        with samyama.open(tmp_path / "salvaged") as db:
+            assert db.execute("MATCH (n) RETURN count(n)").value() == [100]
+
+
+def test_a_corrupt_write_ahead_log_is_found_before_a_restart() -> None:
+    with Cluster(1, settings=ROCKSDB) as cluster:
+        node = cluster.nodes[0]
+        with max(node.directory.glob("data/log/*.log")).open("r+b") as file:
+            file.seek(200)
+            file.write(b"corrupt")
+        assert "RocksDB" in run("cluster", "verify", node.http, code=Exit.FAILED)
+        node.kill()
+        assert "RocksDB" in run("log", "verify", node.directory / "data", code=Exit.FAILED)
 
 
 def test_a_log_moves_into_rocksdb_and_back() -> None:
@@ -114,11 +174,13 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
                 connection.run("USE other CREATE (:N {i: $i})", {"i": i})
         before = cluster.wait_converged()[1]
         node.stop()
-        data = str(node.directory / "data")
+        data, log = str(node.directory / "data"), node.directory / "data/log"
+        log.symlink_to(log.rename(node.directory / "volume"))
         for store in ("rocksdb", "files"):
             moved = CliRunner().invoke(command, ["move", data, "--to", store])
             assert moved.exit_code == 0, moved.output
             assert "entries are in" in moved.output
+            assert log.is_symlink()
             # The setting still names the other store.
             node.start()
             wait_until("startup to fail", lambda node=node: not node.alive)

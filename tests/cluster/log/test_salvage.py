@@ -1,6 +1,7 @@
 """``samyama log salvage`` on corrupt multi-database directories written by a real node."""
 
 import json
+import os
 import shutil
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -166,6 +167,23 @@ def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(sou
     assert output.count("later entries MAY BE LOST") == len(WRITES) + 1, output
     assert "archive (stopped): saved up to" in output
     assert "users, privileges" in output
+
+
+def test_a_log_that_has_lost_its_synced_end_is_corrupt(source: Path) -> None:
+    records = [
+        (segment, record)
+        for segment in read_log(source / "log").segments
+        for record in segment.records
+    ]
+    segment, last = next(found for found in reversed(records) if isinstance(found[1].value, Entry))
+    for later in (source / "log").glob("*.wal"):
+        if later > segment.file:
+            later.unlink()
+    os.truncate(segment.file, last.offset)
+    with pytest.raises(OSError, match="records were synced"):
+        samyama.open(source)
+    assert "records were synced" in str(verify(source).corruptions)
+    assert "later entries MAY BE LOST" in run(source).output
 
 
 def test_a_corrupt_snapshot_is_replaced_by_the_previous_one_and_the_log(source: Path) -> None:

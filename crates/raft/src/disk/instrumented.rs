@@ -3,7 +3,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use samyama_base::histogram::{Histogram, RecentHistogram};
 
@@ -18,6 +18,13 @@ pub(crate) struct DiskMetrics {
     pub(crate) recent_syncs: Arc<RecentHistogram>,
     /// Counts bytes read. Only used during startup.
     pub(crate) startup: Arc<StartupProgress>,
+}
+
+impl DiskMetrics {
+    pub(crate) fn record_sync(&self, elapsed: Duration) {
+        self.syncs.observe(elapsed);
+        self.recent_syncs.observe(elapsed);
+    }
 }
 
 /// Delegates to `inner` and records metrics.
@@ -78,9 +85,7 @@ impl DiskFile for InstrumentedFile {
     fn sync_data(&self) -> io::Result<()> {
         let started = Instant::now();
         self.inner.sync_data()?;
-        let elapsed = started.elapsed();
-        self.metrics.syncs.observe(elapsed);
-        self.metrics.recent_syncs.observe(elapsed);
+        self.metrics.record_sync(started.elapsed());
         Ok(())
     }
 

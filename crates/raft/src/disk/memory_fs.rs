@@ -13,6 +13,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::sync_marker;
 use super::{Disk, DiskFile};
 use crate::threads::Mutex;
 
@@ -364,11 +365,21 @@ impl LastWrite {
     }
 }
 
+impl Image {
+    fn sync_marker(&self) -> Option<usize> {
+        self.names.iter().find(|((_, name), _)| name == sync_marker::NAME).map(|(_, file)| *file)
+    }
+}
+
 impl MemoryFs {
+    /// Ignores the sync marker.
     pub(crate) fn last_write(&self) -> LastWrite {
         let state = self.state.lock();
+        let marker = state.live.sync_marker();
         let last = state.calls.iter().rev().find_map(|call| match call {
-            Call::Write { file, offset, bytes } => Some((*file, *offset..offset + bytes.len())),
+            Call::Write { file, offset, bytes } if Some(*file) != marker => {
+                Some((*file, *offset..offset + bytes.len()))
+            }
             _ => None,
         });
         let (file, bytes) = last.unwrap_or_default();
@@ -438,10 +449,15 @@ impl CrashModel {
         }
     }
 
-    fn resolve(&self, name: &Name) -> usize {
+    /// Returns the durable files under their current names.
+    fn renamed(&self) -> Image {
         let mut now = self.durable.clone();
         self.names.iter().for_each(|call| now.apply_directory_call(call));
-        now.names[name]
+        now
+    }
+
+    fn resolve(&self, name: &Name) -> usize {
+        self.renamed().names[name]
     }
 
     /// Returns the directory operations in groups. A crash keeps all of a group or nothing; a rename is one
@@ -477,7 +493,10 @@ impl CrashModel {
     /// Calls `visit` with every state that a crash may leave. If there are too many, it calls it with a
     /// selection that includes the simple ones.
     fn states(&self, seed: u64, mut visit: impl FnMut(Image)) {
-        let (dirty_blocks, groups) = (self.dirty_blocks(), self.directory_call_groups());
+        let (mut dirty_blocks, groups) = (self.dirty_blocks(), self.directory_call_groups());
+        // The sync marker is never synced. Its newest version is the worst case, and the others would crowd out the rest.
+        let marker = self.renamed().sync_marker();
+        dirty_blocks.retain(|(file, ..)| Some(*file) != marker);
         let choices: Vec<usize> = dirty_blocks
             .iter()
             .map(|(.., versions)| versions.len() + 1)
@@ -524,6 +543,9 @@ impl CrashModel {
         };
         for selection in selections {
             let mut image = self.durable.clone();
+            if let Some(file) = marker {
+                image.files[file].clone_from(&self.live.files[file]);
+            }
             if selection.last() == Some(&1) {
                 for (file, content) in image.files.iter_mut().enumerate() {
                     content.resize(content.len().max(self.live.files[file].len()), 0);

@@ -6,6 +6,7 @@ pub(crate) mod instrumented;
 pub(crate) mod memory_fs;
 mod reader;
 pub(crate) mod real;
+pub(crate) mod sync_marker;
 mod writer;
 
 use std::io;

@@ -51,7 +51,7 @@ pub trait RaftLogBackend: Send {
     /// may open the files immediately.
     fn end(&mut self) {}
 
-    /// Called periodically while idle, so that the backend can check whether disk space is available again.
+    /// Called periodically while idle, so that the backend can check the free disk space.
     ///
     /// # Errors
     /// As [`RaftLogBackend::write`].
@@ -70,7 +70,7 @@ pub trait EntryReader: Send + Sync {
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>>;
 
     /// Reads the log from disk and verifies it, calling `pace` for each record.
-    fn scrub(&self, groups: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()>;
+    fn scrub(&self, pace: &mut dyn FnMut()) -> io::Result<()>;
 }
 
 /// Why records were not written.

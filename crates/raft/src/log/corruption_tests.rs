@@ -10,6 +10,7 @@ use bytes::Bytes;
 use super::*;
 use crate::Leadership;
 use crate::disk::memory_fs::{Image, MemoryFs};
+use crate::disk::sync_marker;
 
 const OWNER: [u8; 24] = [7; 24];
 const BLOCK: usize = 512;
@@ -25,7 +26,9 @@ fn options(segment_bytes: u64) -> LogOptions {
     LogOptions { segment_bytes, is_elastic: false, sync: true, memory_bytes_max: usize::MAX }
 }
 
-fn read(image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), CorruptionError> {
+/// Opens the log without its sync marker, which may lag behind.
+fn read(mut image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), CorruptionError> {
+    image.remove("log", sync_marker::NAME);
     let (log, _, repair) = Log::open(MemoryFs::from_image(image).disk("log"), OWNER, options(segment_bytes))?;
     let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
     Ok((Content { entries, purged: log.bounds().0, vote: log.vote() }, repair))
@@ -152,6 +155,26 @@ fn a_tail_torn_at_any_byte_is_truncated_and_reported() {
     }
     assert_eq!(boundaries.get(&end), Some(&before.entries.len()), "an intact log is not truncated");
     assert!(boundaries.len() > 5 && boundaries.keys().all(|at| at % 8 == 0), "{boundaries:?}");
+}
+
+#[test]
+fn a_tail_that_was_synced_cannot_be_lost_unnoticed() {
+    let (memory_fs, ..) = create_log(OWNER, 4096, 40);
+    let image = memory_fs.live();
+    let name = segments(&image).pop().unwrap();
+    let end = memory_fs.last_write().end();
+    let is_rejected = |change: &dyn Fn(&mut Image)| {
+        let mut image = image.clone();
+        change(&mut image);
+        let opened = Log::open(MemoryFs::from_image(image).disk("log"), OWNER, options(4096));
+        opened.is_err_and(|error| error.to_string().contains("records were synced"))
+    };
+    assert!(!is_rejected(&|_| ()));
+    assert!(is_rejected(&|image| image.remove("log", &name)));
+    for at in BLOCK..end {
+        assert!(is_rejected(&|image| image.content_mut("log", &name)[at..].fill(0)), "zeros from {at}");
+        assert!(is_rejected(&|image| image.content_mut("log", &name).truncate(at)), "truncated at {at}");
+    }
 }
 
 #[test]

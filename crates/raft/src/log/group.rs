@@ -402,8 +402,7 @@ impl Log {
 
     /// Verifies the files that all groups of the node share. Blocks, and calls `pace` for each record.
     pub fn scrub_all(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
-        let node = &self.shared.node;
-        node.reader.as_ref().map_or(Ok(()), |reader| reader.scrub(&node.groups(), pace))
+        self.shared.node.reader.as_ref().map_or(Ok(()), |reader| reader.scrub(pace))
     }
 
     /// Requests a scrub of the log that all groups share.

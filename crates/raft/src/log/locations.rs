@@ -204,7 +204,7 @@ fn changed_on_disk() -> io::Error {
 }
 
 impl EntryReader for Locations {
-    fn scrub(&self, _: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()> {
+    fn scrub(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
         let numbers: Vec<u32> = self.lock().segments.keys().copied().collect();
         for number in numbers {
             let table = self.lock();

@@ -42,11 +42,13 @@ pub(crate) mod rocks;
 #[cfg(all(test, feature = "rocksdb"))]
 mod rocks_corruption_tests;
 #[cfg(feature = "rocksdb")]
+mod rocks_digest;
+#[cfg(feature = "rocksdb")]
 mod rocks_files;
 #[cfg(feature = "rocksdb")]
-mod rocks_space;
+pub(crate) mod rocks_recovery;
 #[cfg(feature = "rocksdb")]
-mod rocks_sync_marker;
+mod rocks_space;
 mod segment;
 mod segments;
 #[cfg(test)]

@@ -247,7 +247,7 @@ impl WriterLoop {
         }
     }
 
-    /// Writes the newest commit marks and checks whether disk space is available again. The writer calls this
+    /// Writes the newest commit marks and checks the free disk space. The writer calls this
     /// when nothing has queued for [`COMMIT_MARK_DELAY`].
     pub(super) fn write_mark(&mut self) {
         self.check_space();
@@ -261,10 +261,8 @@ impl WriterLoop {
         if self.backend.metrics().disk_full_reason().is_some() { SPACE_RETRY } else { POLL_INTERVAL }
     }
 
-    /// Checks whether disk space is available again.
     fn check_space(&mut self) {
         if self.failed.is_none()
-            && self.backend.metrics().disk_full_reason().is_some()
             && let Err(WriteError::Failed(reason)) = self.backend.idle()
         {
             self.fail(&reason);

@@ -11,7 +11,7 @@
 //! - If a record is complete and does not match its checksum, it is corrupt, and the node does not start.
 //!
 //! The part that is kept must contain every entry that a commit mark names. This is checked for each group,
-//! in `replay`.
+//! in `replay`. It must also have every record that the sync marker counts.
 //!
 //! A segment may be absent anywhere but at the end, because segments are removed when no group needs their
 //! entries. The next one begins with the state of every group. The log is corrupt if a group needs an entry
@@ -35,6 +35,7 @@ use super::segment::{self, HEADER_BYTES};
 use super::segments::{LogOptions, Segments, WritePosition};
 use super::tail::Scan;
 use crate::GroupId;
+use crate::disk::sync_marker;
 use crate::disk::{Disk, DiskFile, read_file};
 
 /// Why the log cannot be used.
@@ -169,6 +170,13 @@ fn read(disk: &dyn Disk, owner: &[u8; 24]) -> Result<Option<LogScan>, Corruption
     let offset = log_scan.newest.offset as u64;
     let checked = log_scan.replay.check(&log_scan.contents.groups);
     checked.map_err(|message| CorruptionError::Corrupt { file, offset, message })?;
+    let synced = sync_marker::read(disk)
+        .map_err(|source| CorruptionError::Io { file: disk.describe(sync_marker::NAME), source })?;
+    if log_scan.sequence < synced {
+        let message =
+            format!("it ends before record {}, but {synced} records were synced", log_scan.sequence);
+        return Err(log_scan.corrupt_at_end(disk, message));
+    }
     Ok(Some(log_scan))
 }
 

@@ -5,38 +5,43 @@
 //! log, so one synchronous batch makes the records of all groups durable. A key that begins with `e` is an
 //! entry, followed by its index as a big-endian u64. The keys `vote`, `purged` and `committed` hold the rest.
 //! The default column family has the key `format`, with a magic, a version and the owner of the log. It also
-//! has `batches`, the number of batches so far, and `group/N` for each group that has voted, so that their
-//! loss is noticed.
+//! has `batches`, with the number of batches so far and the digest of all groups (`rocks_digest.rs`).
 //!
 //! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is truncated; any
-//! other corruption is an error, and so is a log that ends before what was synced (`rocks_sync_marker.rs`).
+//! other corruption is an error, and so is a log that ends before what was synced (`disk/sync_marker.rs`).
 
 use std::io;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::Bytes;
 use rocksdb::{
-    BoundColumnFamily, DBRecoveryMode, DBWithThreadMode, Direction, IteratorMode, MultiThreaded, Options,
-    WriteBatch, WriteOptions,
+    BlockBasedOptions, BoundColumnFamily, DBRecoveryMode, DBWithThreadMode, Direction, IteratorMode,
+    MultiThreaded, Options, WriteBatch, WriteOptions,
 };
 use samyama_base::directory::Directory;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
-use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
+use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, WriteError};
 use super::format::LogRecord;
+use super::rocks_digest::Digest;
 use super::rocks_files::LiveFiles;
-use super::rocks_space::FreeSpace;
-use super::rocks_sync_marker::SyncMarker;
-use super::types::{LogEntry, LogId, Vote};
+use super::rocks_recovery::{Checked, read_only, read_synced, recover};
+use super::rocks_space::{BUFFERED_BYTES_MAX, FreeSpace};
+use super::types::{LogEntry, LogId};
+use crate::disk::RealDisk;
+use crate::disk::instrumented::DiskMetrics;
+use crate::disk::sync_marker::SyncMarker;
 use crate::{GroupId, LogIndex};
 
 pub(super) type Db = DBWithThreadMode<MultiThreaded>;
 
-const FORMAT: &[u8] = b"SAMYROCK\x01";
-const GROUP_KEY: &str = "group/";
-const DEFAULT: &str = "default";
+pub(super) const FORMAT: &[u8; 9] = b"SAMYROCK\x02";
+pub(super) const FORMAT_KEY: &str = "format";
+pub(super) const BATCHES_KEY: &str = "batches";
+pub(super) const DEFAULT: &str = "default";
 
 /// The log of a node in a RocksDB database.
 pub(crate) struct RocksLog {
@@ -44,6 +49,7 @@ pub(crate) struct RocksLog {
     /// RocksDB reaches its files through this descriptor, so it is dropped after `db`.
     directory: Arc<Directory>,
     metrics: Arc<LogMetrics>,
+    disk_metrics: DiskMetrics,
     sync: bool,
     sync_marker: SyncMarker,
     files: LiveFiles,
@@ -51,22 +57,32 @@ pub(crate) struct RocksLog {
     /// The number of batches so far. RocksDB's own sequence number can decrease after a column family was
     /// dropped.
     batches: u64,
+    digest: Digest,
 }
 
-fn options() -> Options {
+pub(super) fn options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-    // Hundreds of mostly idle groups must not pin old write-ahead log files.
-    options.set_max_total_wal_size(256 << 20);
+    // Hundreds of mostly idle groups must pin neither memory nor old write-ahead log files.
+    options.set_max_total_wal_size(BUFFERED_BYTES_MAX);
+    options.set_db_write_buffer_size(BUFFERED_BYTES_MAX as usize);
     options.set_write_buffer_size(16 << 20);
+    options.set_arena_block_size(32 << 10);
+    // Entries are read once, in order.
+    let mut tables = BlockBasedOptions::default();
+    tables.disable_cache();
+    options.set_block_based_table_factory(&tables);
     options.set_keep_log_file_num(2);
     options
 }
 
 pub(super) fn rocks_error(error: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("RocksDB: {error}"))
+    let message = format!("RocksDB: {error}");
+    // RocksDB does not report the errno. A scrub must not take this for corruption.
+    let is_out_of_files = message.contains("Too many open files");
+    io::Error::new(if is_out_of_files { io::ErrorKind::QuotaExceeded } else { io::ErrorKind::Other }, message)
 }
 
 fn entry_key(index: LogIndex) -> [u8; 9] {
@@ -90,21 +106,6 @@ fn decode_entry(key: &[u8], mut value: &[u8]) -> Result<LogEntry, FormatError> {
     Ok(LogEntry { id, kind, payload: Bytes::copy_from_slice(value) })
 }
 
-/// Returns whether a group that has voted has no column family. RocksDB loses families if its manifest is
-/// corrupt.
-fn is_missing_group(db: &Db) -> io::Result<bool> {
-    for item in db.iterator(IteratorMode::Start) {
-        let (key, _) = item.map_err(rocks_error)?;
-        if String::from_utf8_lossy(&key)
-            .strip_prefix(GROUP_KEY)
-            .is_some_and(|name| db.cf_handle(name).is_none())
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
 impl RocksLog {
     /// Opens the log in a directory, or creates it. Recovers what it contains.
     ///
@@ -114,72 +115,48 @@ impl RocksLog {
         // RocksDB chooses the permissions of its files, so only the directory restricts access.
         let directory = Arc::new(Directory::create(path)?);
         let path = &directory.pinned_path();
-        // RocksDB writes files when it opens a database.
-        let (space, metrics) = (FreeSpace(Arc::clone(&directory)), Arc::<LogMetrics>::default());
-        if let Err(WriteError::NoSpace(reason) | WriteError::Failed(reason)) = space.check(0, &metrics) {
+        // RocksDB flushes its write-ahead logs when it opens a database.
+        let (space, metrics) = (FreeSpace::new(Arc::clone(&directory)), Arc::<LogMetrics>::default());
+        if let Err(WriteError::NoSpace(reason) | WriteError::Failed(reason)) =
+            space.check(space.unflushed_bytes()?, &metrics)
+        {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
                 format!("{reason}; then restart the node"),
             ));
         }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
-        let db = Db::open_cf(&options(), path, &families).map_err(rocks_error)?;
-        let (sync_marker, synced) = SyncMarker::open(&directory)?;
-        let batches = db.get("batches").map_err(rocks_error)?;
-        let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(rocks_error)?;
-        if batches < synced || is_missing_group(&db)? {
-            return Err(rocks_error(format!(
-                "the log in {} is corrupt: acknowledged writes are missing. Remove this node from the \
-                 cluster and add a new one, or restore a backup",
-                directory.path().display()
-            )));
+        let described = families.iter().map(|family| (family, options()));
+        let db = Arc::new(Db::open_cf_with_opts(&options(), path, described).map_err(rocks_error)?);
+        let reader = RocksReader { db: Arc::clone(&db), directory: Arc::clone(&directory) };
+        let Checked { owner: found, recovered, batches, digest } =
+            recover(&reader, &families, read_synced(&directory)?, &mut || ())?;
+        match found {
+            None => db.put(FORMAT_KEY, [&FORMAT[..], owner].concat()).map_err(rocks_error)?,
+            Some(found) if found == *owner => {}
+            Some(_) => return Err(rocks_error("the log belongs to another node")),
         }
-        let expected = [FORMAT, owner].concat();
-        match db.get("format").map_err(rocks_error)? {
-            None => db.put("format", &expected).map_err(rocks_error)?,
-            Some(found) if found == expected => {}
-            Some(_) => return Err(rocks_error("the log belongs to another node, or has a different format")),
-        }
-        let files = LiveFiles::new(&directory)?;
-        let log = RocksLog { db: Arc::new(db), directory, metrics, sync, sync_marker, files, space, batches };
-        let mut recovered = Recovered::default();
-        for family in families.iter().filter(|family| *family != DEFAULT) {
-            let group = family.parse().map_err(rocks_error)?;
-            let found = log.recover(family)?;
-            if found.vote.is_some() || found.entry_index.last().is_some() {
-                recovered.groups.insert(GroupId(group), found);
-            }
-        }
+        let (sync_marker, files) =
+            (SyncMarker::open(&RealDisk(Arc::clone(&directory)))?, LiveFiles::new(&directory)?);
+        let disk_metrics = DiskMetrics::default();
+        let log = RocksLog {
+            db,
+            directory,
+            metrics,
+            disk_metrics,
+            sync,
+            sync_marker,
+            files,
+            space,
+            batches,
+            digest,
+        };
         Ok((recovered, log))
     }
 
-    fn recover(&self, family: &str) -> io::Result<RecoveredGroup> {
-        let family = self.db.cf_handle(family).ok_or_else(|| rocks_error("a column family is missing"))?;
-        let state = |key: &str| self.db.get_cf(&family, key).map_err(rocks_error);
-        let id = |bytes: Vec<u8>| borsh::from_slice::<LogId>(&bytes).map_err(rocks_error);
-        let mut group = RecoveredGroup {
-            vote: state("vote")?
-                .map(|bytes| borsh::from_slice::<Vote>(&bytes).map_err(rocks_error))
-                .transpose()?,
-            committed: state("committed")?.map(id).transpose()?,
-            ..RecoveredGroup::default()
-        };
-        if let Some(purged) = state("purged")?.map(id).transpose()? {
-            group.entry_index.purge(purged);
-        }
-        for entry in entries(&self.db, &family, group.entry_index.first_index()) {
-            let entry = entry?;
-            if !group.entry_index.is_empty()
-                && entry.id.index != group.entry_index.last().map_or(0, |id| id.index + 1)
-            {
-                return Err(rocks_error(format!(
-                    "entry {} does not follow the one before it",
-                    entry.id.index
-                )));
-            }
-            group.entry_index.push(entry.id, entry.payload.len());
-        }
-        Ok(group)
+    /// Records the duration of each sync in these metrics.
+    pub(crate) fn instrumented(self, disk_metrics: DiskMetrics) -> Self {
+        Self { disk_metrics, ..self }
     }
 
     /// Returns the column family of a group, which is created if it is new.
@@ -199,10 +176,7 @@ impl RocksLog {
             LogRecord::Entry(entry) => {
                 batch.put_cf(&family, entry_key(entry.id.index), encode_entry(entry));
             }
-            LogRecord::Vote(vote) => {
-                batch.put_cf(&family, "vote", to_borsh(vote));
-                batch.put(format!("{GROUP_KEY}{group}"), b"");
-            }
+            LogRecord::Vote(vote) => batch.put_cf(&family, "vote", to_borsh(vote)),
             LogRecord::TruncateAfter(keep) => {
                 let from = keep.map_or(0, |keep| keep.index + 1);
                 batch.delete_range_cf(&family, entry_key(from), entry_key(u64::MAX));
@@ -222,8 +196,8 @@ impl RocksLog {
     fn write_batch(&mut self, records: &[(GroupId, LogRecord)]) -> io::Result<()> {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
+            self.digest.apply(*group, record);
             if *record == LogRecord::DropGroup {
-                batch.delete(format!("{GROUP_KEY}{group}"));
                 // The column family is dropped after the batch, and a crash may come between the two.
                 batch.delete_range_cf(&self.family(*group)?, [0], [u8::MAX]);
             } else {
@@ -231,16 +205,17 @@ impl RocksLog {
             }
         }
         self.batches += 1;
-        let mut count = Vec::new();
-        count.put_u64(self.batches);
-        batch.put("batches", count);
+        batch.put(BATCHES_KEY, to_borsh(&(self.batches, self.digest.value())));
         let mut options = WriteOptions::default();
         let needs_sync = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         options.set_sync(self.sync && needs_sync);
         self.metrics.record_write(batch.size_in_bytes());
+        let started = Instant::now();
         self.db.write_opt(batch, &options).map_err(rocks_error)?;
+        let elapsed = started.elapsed();
         self.files.check(&self.db, &self.directory)?;
         if self.sync && needs_sync {
+            self.disk_metrics.record_sync(elapsed);
             self.sync_marker.track(self.batches)?;
         }
         self.metrics.record_fsync();
@@ -254,7 +229,7 @@ impl RocksLog {
 }
 
 /// Yields the entries of a group starting at an index.
-fn entries<'a>(
+pub(super) fn entries<'a>(
     db: &'a Db,
     family: &Arc<BoundColumnFamily<'a>>,
     from: LogIndex,
@@ -276,7 +251,9 @@ impl RaftLogBackend for RocksLog {
             LogRecord::Entry(entry) => entry.payload.len() as u64,
             _ => 0,
         };
-        self.space.check(records.iter().map(payload_bytes).sum(), &self.metrics)?;
+        let batch_bytes = records.iter().map(payload_bytes).sum();
+        self.space.check(batch_bytes, &self.metrics)?;
+        self.space.track(&self.db, batch_bytes);
         // Records after a `DropGroup` may belong to the same group, if it was reopened.
         let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::DropGroup);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
@@ -287,7 +264,7 @@ impl RaftLogBackend for RocksLog {
     }
 
     fn reader(&self) -> Arc<dyn EntryReader> {
-        Arc::new(RocksReader { db: Arc::clone(&self.db), _directory: Arc::clone(&self.directory) })
+        Arc::new(RocksReader { db: Arc::clone(&self.db), directory: Arc::clone(&self.directory) })
     }
 
     fn metrics(&self) -> Arc<LogMetrics> {
@@ -295,24 +272,20 @@ impl RaftLogBackend for RocksLog {
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
+        self.space.track(&self.db, 0);
         self.space.check(0, &self.metrics)
     }
 }
 
-struct RocksReader {
-    db: Arc<Db>,
-    _directory: Arc<Directory>,
+pub(crate) struct RocksReader {
+    pub(super) db: Arc<Db>,
+    pub(super) directory: Arc<Directory>,
 }
 
 impl EntryReader for RocksReader {
-    fn scrub(&self, groups: &[GroupId], pace: &mut dyn FnMut()) -> io::Result<()> {
-        for family in groups.iter().filter_map(|group| self.db.cf_handle(&group.to_string())) {
-            for entry in entries(&self.db, &family, 0) {
-                pace();
-                entry?;
-            }
-        }
-        Ok(())
+    /// This instance would answer from memory, so another one reads the files.
+    fn scrub(&self, pace: &mut dyn FnMut()) -> io::Result<()> {
+        read_only(&self.directory, pace).map(drop)
     }
 
     fn read(&self, group: GroupId, range: Range<LogIndex>) -> io::Result<Vec<LogEntry>> {
@@ -337,6 +310,7 @@ mod tests {
     use super::*;
     use crate::Leadership;
     use crate::log::EntryKind;
+    use crate::log::types::Vote;
 
     const OWNER: [u8; 24] = [7; 24];
 
@@ -379,6 +353,27 @@ mod tests {
         let all = log.reader().read(GroupId(0), 0..9).unwrap();
         assert!(all.is_empty(), "entry 0 is purged, so nothing follows without a gap");
         assert_eq!(log.reader().read(GroupId(0), 1..9).unwrap(), [entry(1, 20), entry(2, 30), entry(3, 5)]);
+    }
+
+    #[test]
+    fn the_loss_of_an_older_write_ahead_log_is_detected() {
+        let directory = tempfile::tempdir().unwrap();
+        let (_, mut log) = RocksLog::open(directory.path(), &OWNER, true).unwrap();
+        let [quiet, busy] = [GroupId(1), GroupId(2)];
+        log.write(&[quiet, busy].map(|group| (group, LogRecord::Entry(entry(0, 10))))).unwrap();
+        // This starts another write-ahead log. Only the first has the entry of the quiet group.
+        for family in [DEFAULT, "2"] {
+            log.db.flush_cf(&log.db.cf_handle(family).unwrap()).unwrap();
+        }
+        log.write(&[(busy, LogRecord::Entry(entry(1, 10)))]).unwrap();
+        log.reader().scrub(&mut || ()).unwrap();
+        let names = log.directory.list().unwrap();
+        let oldest = names.iter().filter(|name| name.extension().is_some_and(|end| end == "log")).min();
+        log.directory.remove(oldest.unwrap()).unwrap();
+        assert!(log.reader().scrub(&mut || ()).is_err());
+        drop(log);
+        let error = RocksLog::open(directory.path(), &OWNER, true).err().unwrap();
+        assert!(error.to_string().contains("acknowledged writes are missing"), "{error}");
     }
 
     #[cfg(target_os = "linux")]

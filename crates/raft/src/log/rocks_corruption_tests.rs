@@ -11,8 +11,8 @@ use bytes::Bytes;
 use super::backend::RaftLogBackend;
 use super::format::LogRecord;
 use super::rocks::RocksLog;
-use super::rocks_sync_marker;
 use super::types::{EntryKind, LogEntry, LogId, Vote};
+use crate::disk::sync_marker;
 use crate::{GroupId, Leadership};
 
 const OWNER: [u8; 24] = [7; 24];
@@ -111,7 +111,7 @@ fn a_flipped_bit_is_rejected_or_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let (mut files, content) = history(directory.path()).pop().unwrap();
     assert_eq!(undetected_flips(&files, &content, 1), []);
-    files.remove(rocks_sync_marker::NAME);
+    files.remove(sync_marker::NAME);
     assert_ne!(undetected_flips(&files, &content, 1), [], "RocksDB alone misses some corruption");
     // The next start moves the write-ahead log into tables.
     drop(RocksLog::open(directory.path(), &OWNER, true).unwrap());

@@ -3,40 +3,79 @@
 //! After a failed write, RocksDB accepts no more writes, and some builds abort the process. It also cannot
 //! preallocate space as the segment files do, so free space is checked before each write.
 
+use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use samyama_base::directory::Directory;
 
 use super::backend::{LogMetrics, WriteError};
+use super::rocks::Db;
 
-/// With less free space, new writes are rejected. The rest is for votes, for already accepted writes, and for
-/// the tables that RocksDB writes in the background.
-const FREE_BYTES_MIN: u64 = 64 << 20;
+/// The limit of the write-ahead logs, and of the memtables. A flush writes up to that much.
+pub(super) const BUFFERED_BYTES_MAX: u64 = 32 << 20;
+/// With less free space besides that for a compaction, new writes are rejected. It is for a flush, for votes and for
+/// already accepted writes.
+const FREE_BYTES_MIN: u64 = 2 * BUFFERED_BYTES_MAX;
+const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// A batch is written only if this much space remains afterwards.
 const MARGIN_BYTES: u64 = 4 << 20;
 
 /// The free space of the directory of the log.
-pub(super) struct FreeSpace(pub(super) Arc<Directory>);
+pub(super) struct FreeSpace {
+    directory: Arc<Directory>,
+    /// What a compaction may write before it deletes anything: all data of the largest column family.
+    compaction_bytes: u64,
+    measure_at: Instant,
+}
 
 impl FreeSpace {
+    pub(super) fn new(directory: Arc<Directory>) -> Self {
+        Self { directory, compaction_bytes: 0, measure_at: Instant::now() }
+    }
+
+    /// Returns the size of the write-ahead logs.
+    pub(super) fn unflushed_bytes(&self) -> io::Result<u64> {
+        let mut names = self.directory.list()?;
+        names.retain(|name| name.extension().is_some_and(|extension| extension == "log"));
+        names.iter().map(|name| Ok(self.directory.open(name)?.metadata()?.len())).sum()
+    }
+
+    /// Accounts for a batch of this size.
+    pub(super) fn track(&mut self, db: &Db, batch_bytes: u64) {
+        if self.measure_at <= Instant::now()
+            && let Ok(tables) = db.live_files()
+        {
+            let mut families = BTreeMap::<_, u64>::new();
+            for table in tables {
+                *families.entry(table.column_family_name).or_default() += table.size as u64;
+            }
+            self.compaction_bytes = families.into_values().max().unwrap_or(0);
+            self.measure_at = Instant::now() + MEASURE_INTERVAL;
+        }
+        self.compaction_bytes += batch_bytes;
+    }
+
     /// Updates the disk-full state in `metrics`.
     ///
     /// # Errors
     /// [`WriteError::NoSpace`] if a batch of this size must wait.
     pub(super) fn check(&self, batch_bytes: u64, metrics: &LogMetrics) -> Result<(), WriteError> {
         // If the space cannot be measured, the write itself will report the error.
-        let Ok(disk) = rustix::fs::fstatvfs(&self.0) else { return Ok(()) };
+        let Ok(disk) = rustix::fs::fstatvfs(&self.directory) else { return Ok(()) };
         let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
+        let needed_bytes = FREE_BYTES_MIN + self.compaction_bytes;
         let reason = || {
             format!(
                 "{}: no space for the log (RocksDB needs {} MiB of free space). Writes are rejected until \
                  space is freed or the volume is enlarged",
-                self.0.path().display(),
-                FREE_BYTES_MIN >> 20
+                self.directory.path().display(),
+                needed_bytes >> 20
             )
         };
         metrics.set_space(left_bytes.saturating_sub(MARGIN_BYTES));
-        metrics.set_disk_full((left_bytes < FREE_BYTES_MIN).then(reason));
+        metrics.set_disk_full((left_bytes < needed_bytes).then(reason));
         if left_bytes < MARGIN_BYTES { Err(WriteError::NoSpace(reason())) } else { Ok(()) }
     }
 }

@@ -20,6 +20,7 @@ use super::frontier::Frontier;
 use super::helper::{Helper, HelperJob, SpareResult};
 use super::segment::{self, HEADER_BYTES};
 use crate::GroupId;
+use crate::disk::sync_marker::SyncMarker;
 use crate::disk::{Disk, DiskFile, directory_bytes};
 use crate::threads::{Receiver, channel};
 
@@ -93,6 +94,7 @@ pub(super) struct Segments {
     /// The number of batches so far.
     batches: usize,
     buffer: Vec<u8>,
+    sync_marker: SyncMarker,
     spare: Spare,
     metrics: Arc<LogMetrics>,
     helper: Helper,
@@ -123,6 +125,9 @@ impl Segments {
         // Space for a segment is usually reserved when it is created, and then this call needs none. If the
         // call fails, only the current length of the file is certain to have space.
         let is_reserved = position.file.reserve(segment_bytes).is_ok();
+        // Recovery has synced everything. Later writes of the marker need no new space.
+        let sync_marker = SyncMarker::open(&*disk)?;
+        sync_marker.track(position.sequence)?;
         let mut segments = Segments {
             segment_bytes,
             spare_bytes: options.segment_bytes_after(count),
@@ -136,6 +141,7 @@ impl Segments {
             helper_file: disk.open(&segment::name(first_sequence)).ok(),
             batches: 0,
             buffer: Vec::new(),
+            sync_marker,
             spare: Spare::Absent,
             helper: Helper::new(Arc::clone(&disk), Arc::clone(&metrics)),
             metrics,
@@ -249,6 +255,7 @@ impl Segments {
             self.position.file.sync_data()?;
             self.metrics.record_fsync();
             self.batch_first = self.position.sequence;
+            self.sync_marker.track(self.position.sequence)?;
         }
         Ok(())
     }
@@ -389,6 +396,7 @@ impl RaftLogBackend for Segments {
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
-        self.preallocate()
+        // The current segment has its space already, so a disk that fills meanwhile does no harm.
+        if self.metrics.disk_full_reason().is_some() { self.preallocate() } else { Ok(()) }
     }
 }

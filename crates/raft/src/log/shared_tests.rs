@@ -215,7 +215,7 @@ fn an_elastic_log_shrinks_on_close_and_survives_a_crash_meanwhile() {
     let (written, open_calls) = (logs.other.read(0..9, usize::MAX).unwrap(), logs.memory_fs.call_count());
     drop(logs.node.close());
     while logs.writer.step() == WriteProgress::Wrote {}
-    assert_eq!(logs.memory_fs.live().names().len(), 1);
+    assert_eq!(logs.memory_fs.live().names().len(), 2, "one segment and the sync marker");
     let calls = logs.memory_fs.calls();
     for end in open_calls..=calls.len() {
         let after_power_loss = MemoryFs::from_image(synced_only(&Image::default(), &calls[..end]));

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use samyama_base::watch;
 
 use super::quiescence::CoalescedHeartbeats;
+use crate::disk::instrumented::DiskMetrics;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::health::NodeHealth;
 use crate::identity::{Identity, KnownPeers};
@@ -95,7 +96,7 @@ impl MemberEnvironment {
         let known_peers = KnownPeers::load(Some(Arc::clone(&disks.root)))?;
         let cluster_membership = Arc::new(ClusterMembership::new(identity, Arc::new(known_peers)));
         let records = RecordFile::load(&disks)?;
-        let log = open_log::<T>(&disks, &cluster_membership, config)?;
+        let log = open_log::<T>(&disks, &cluster_membership, config, &DiskMetrics::default())?;
         let health = Arc::new(NodeHealth::load(Arc::clone(&disks.root))?);
         let promises = Arc::new(PromiseRecord::load(disks.root)?);
         Ok(MemberEnvironment {
@@ -152,6 +153,7 @@ pub(crate) fn open_log<T: Runtime>(
     disks: &Disks,
     cluster_membership: &Arc<ClusterMembership>,
     config: &NodeConfig,
+    metrics: &DiskMetrics,
 ) -> io::Result<NodeLog> {
     let (owner, cluster_membership) = (cluster_membership.identity().owner(), Arc::clone(cluster_membership));
     let is_standalone = move || cluster_membership.others().is_empty();
@@ -174,7 +176,7 @@ pub(crate) fn open_log<T: Runtime>(
             )));
         }
         if config.log_store == LogStore::RocksDb {
-            let (recovered, backend) = open_rocks(&path, owner, options)?;
+            let (recovered, backend) = open_rocks(&path, owner, options, metrics)?;
             let (log, writer) = NodeLog::with_backend(recovered, backend, options.memory_bytes_max);
             T::run_writer(writer, is_standalone);
             return Ok(log);
@@ -208,18 +210,23 @@ pub(crate) fn open_backend(
 ) -> io::Result<OpenedBackend> {
     match store {
         LogStore::Files => Ok(open_segments(Arc::new(RealDisk::new(path)?), owner, options)?),
-        LogStore::RocksDb => open_rocks(path, owner, options),
+        LogStore::RocksDb => open_rocks(path, owner, options, &DiskMetrics::default()),
     }
 }
 
 #[cfg(feature = "rocksdb")]
-fn open_rocks(path: &Path, owner: [u8; 24], options: LogOptions) -> io::Result<OpenedBackend> {
+fn open_rocks(
+    path: &Path,
+    owner: [u8; 24],
+    options: LogOptions,
+    metrics: &DiskMetrics,
+) -> io::Result<OpenedBackend> {
     let (recovered, log) = crate::log::rocks::RocksLog::open(path, &owner, options.sync)?;
-    Ok((recovered, Box::new(log)))
+    Ok((recovered, Box::new(log.instrumented(metrics.clone()))))
 }
 
 #[cfg(not(feature = "rocksdb"))]
-fn open_rocks(_: &Path, _: [u8; 24], _: LogOptions) -> io::Result<OpenedBackend> {
+fn open_rocks(_: &Path, _: [u8; 24], _: LogOptions, _: &DiskMetrics) -> io::Result<OpenedBackend> {
     Err(io::Error::other(
         "this program was built without RocksDB: install a build that includes it, or set storage.log to \
          files",

@@ -135,8 +135,13 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     return group
 
 
-def verify(directory: Path, progress: Progress | None = None) -> Report:
-    """Read and check everything: the identity, log records, snapshots with their fingerprints, and history files."""
+def verify(directory: Path, progress: Progress | None = None, log: Path | None = None) -> Report:
+    """Read and check everything: the identity, log records, snapshots with their fingerprints, and history files.
+
+    ``log`` has the segments, if they are not in ``directory``.
+
+    Raises: Rejected: see :func:`read_log`.
+    """
     report = Report(Path(directory))
     try:
         report.identity = read_identity(report.directory)
@@ -148,7 +153,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
         report.corruptions.append(corruption)
     except FileNotFoundError:
         report.corruptions.append(Corruption(report.directory / "IDENTITY", 0, "it is missing"))
-    _verify_log(report, progress)
+    _verify_log(report, log or report.directory / "log", progress)
     _verify_snapshots(report, progress)
     _verify_snapshot_coverage(report)
     _verify_peers_file(report)
@@ -159,8 +164,7 @@ def verify(directory: Path, progress: Progress | None = None) -> Report:
     return report
 
 
-def _verify_log(report: Report, progress: Progress | None) -> None:
-    directory = report.directory / "log"
+def _verify_log(report: Report, directory: Path, progress: Progress | None) -> None:
     if not directory.is_dir():
         report.corruptions.append(Corruption(directory, 0, "it is missing"))
         return
@@ -169,7 +173,7 @@ def _verify_log(report: Report, progress: Progress | None) -> None:
     report.log = log = read_log(directory, owner=owner, progress=report_progress)
     if log.corruption is not None:
         report.corruptions.append(log.corruption)
-    elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(report.directory):
+    elif not log.segments and _had_log(report.directory):
         report.corruptions.append(Corruption(directory, 0, "it is empty, but the node had a log"))
     parts: defaultdict[int, Reassembler] = defaultdict(Reassembler)
     for segment in log.segments:

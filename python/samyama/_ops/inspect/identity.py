@@ -2,7 +2,7 @@
 
 import struct
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from uuid import UUID
 
@@ -20,6 +20,7 @@ __all__ = [
     "read_identity",
     "read_peers",
     "read_replicas",
+    "read_synced",
     "read_version",
 ]
 
@@ -74,6 +75,16 @@ def read_version(directory: Path) -> int:
         if (version := cursor.u8()) > CLUSTER_VERSION_MAX:
             raise UnsupportedVersion(f"{file}: cluster version {version} needs a newer release")
         return version
+
+
+def read_synced(log: Path) -> int:
+    """Return how many records of a log were certainly synced. The file may be torn or missing."""
+    with (
+        suppress(Corruption, FileNotFoundError),
+        _open_checked(log / "SYNCED", b"SAMYSYNC", 1) as cursor,
+    ):
+        return cursor.u64()
+    return 0
 
 
 def read_identity(directory: Path) -> Identity:

@@ -12,10 +12,11 @@ from pathlib import Path
 
 import msgspec
 
+from samyama._base.directory import is_rocksdb
 from samyama._ops.inspect.checksum import crc32c
 from samyama._ops.inspect.corruption import Corruption
 from samyama._ops.inspect.cursor import Cursor
-from samyama._ops.inspect.identity import read_version
+from samyama._ops.inspect.identity import read_synced, read_version
 from samyama._ops.inspect.records import (
     BLOCK_BYTES,
     RECORD_HEADER_BYTES,
@@ -32,6 +33,7 @@ from samyama._ops.inspect.records import (
     read_record,
     read_record_header,
 )
+from samyama.errors import Rejected
 
 __all__ = ["GroupLog", "Log", "Segment", "TornTail", "read_header", "read_log", "segment_files"]
 
@@ -116,8 +118,10 @@ def read_log(
     read before it.
 
     Raises:
-        UnsupportedVersion: a newer release wrote the data directory.
+        Rejected: a newer release wrote the data directory, or the log is in RocksDB.
     """
+    if is_rocksdb(Path(directory)):
+        raise Rejected(f"{directory} is in RocksDB: read it with `samyama log`")
     with suppress(Corruption):
         read_version(Path(directory).resolve().parent)
     return _LogReader(Path(directory), owner, progress).read()
@@ -167,7 +171,8 @@ class _LogReader:
 
     def read(self) -> Log:
         log = self.log
-        files = segment_files(log.directory)
+        # A running node advances the marker after the segments.
+        synced, files = read_synced(log.directory), segment_files(log.directory)
         total, done = sum(file.stat().st_size for _, file in files), 0
         try:
             for position, (number, file) in enumerate(files):
@@ -179,6 +184,9 @@ class _LogReader:
                 if self.progress is not None:
                     self.progress(done, total)
             self._check()
+            if log.segments and self.sequence < synced:
+                message = f"it ends before record {self.sequence}, but {synced} records were synced"
+                raise Corruption(log.segments[-1].file, log.segments[-1].end, message)
         except Corruption as corruption:
             log.corruption = corruption
         return log

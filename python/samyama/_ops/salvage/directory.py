@@ -3,6 +3,7 @@
 import re
 import secrets
 from collections.abc import Iterator
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -39,6 +40,7 @@ from samyama._ops.inspect.entry import Member, read_membership
 from samyama._ops.inspect.identity import read_replicas, read_version
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
+from samyama._ops.rocksdb_log import as_segments
 from samyama._ops.salvage.identity import recover_identity, write_version
 from samyama._ops.salvage.scan import GroupRecords, scan_log, scan_quarantined
 from samyama.errors import Rejected
@@ -189,10 +191,6 @@ def _locate(source: Path) -> tuple[Path, dict[int, Path]]:
 
 
 def _check(source: Path, target: Path) -> None:
-    if (source / "log/CURRENT").exists():
-        raise Rejected(
-            f"{source}: its log is in RocksDB. Move `log` away to salvage the snapshots alone"
-        )
     if not any((source / name).exists() for name in ("IDENTITY", "log", "groups")):
         raise Rejected(f"{source}: this is not a data directory")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
@@ -203,13 +201,19 @@ def _read_log(
     log: Path, identity: Identity, corruptions: list[str], report_progress: Progress
 ) -> tuple[dict[int, GroupRecords], bool]:
     """Return the records of each group and whether the log is intact, appending any error to ``corruptions``."""
-    if not log.is_dir() or not segment_files(log):
-        corruptions.append(f"{log}: no segment is left")
-        return {}, False
-    if corruption := read_log(log, owner=identity.owner).corruption:
-        corruptions.append(str(corruption))
-    progress = partial(report_progress, "log")
-    return scan_log(log, identity.owner, corruption is not None, progress), corruption is None
+    with ExitStack() as stack:
+        try:
+            segments = stack.enter_context(as_segments(log))
+        except Corruption as error:
+            corruptions.append(str(error))
+            return {}, False
+        if not segments.is_dir() or not segment_files(segments):
+            corruptions.append(f"{log}: no segment is left")
+            return {}, False
+        if corruption := read_log(segments, owner=identity.owner).corruption:
+            corruptions.append(str(corruption))
+        progress, is_intact = partial(report_progress, "log"), corruption is None
+        return scan_log(segments, identity.owner, not is_intact, progress), is_intact
 
 
 def _recover_group(

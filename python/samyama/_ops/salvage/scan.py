@@ -8,6 +8,7 @@ from pathlib import Path
 
 from samyama._ops.inspect import Corruption, Entry, EntryKind, Kind, LogId, Record, Vote, crc32c
 from samyama._ops.inspect.cursor import Cursor
+from samyama._ops.inspect.identity import read_synced
 from samyama._ops.inspect.log import HEADER_BYTES, read_header, segment_files
 from samyama._ops.inspect.records import (
     ALIGN_BYTES,
@@ -105,7 +106,7 @@ def scan_log(
     for done, (number, file) in enumerate(files, 1):
         scan.read_segment(file, number)
         progress(done, len(files))
-    if is_corrupt and not scan.is_end_readable:
+    if (is_corrupt and not scan.is_end_readable) or scan.next_sequence < read_synced(directory):
         scan.skip_records()
     return scan.groups
 

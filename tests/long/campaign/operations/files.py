@@ -153,8 +153,6 @@ def inspect_a_node(run: Run) -> None:
         raise Skip
     with stopped(run) as node:
         data = node.directory / "data"
-        # It cannot read RocksDB.
-        run.command("log move", data, "--to", "files")
         run.command("log verify", data)
         snapshots = sorted(data.rglob("snap-" + "?" * 16 + "-" + "?" * 16))
         database = DEFAULT if DEFAULT in run.model.databases else "system"
@@ -167,4 +165,5 @@ def inspect_a_node(run: Run) -> None:
                 *[lambda: run.command("snapshot show", snapshots[-1])] * bool(snapshots),
             ]
         )()
-        run.command("log move", data, "--to", run.settings.get("storage.log", "files"))
+        for store in ("files", run.settings.get("storage.log", "files")):
+            run.command("log move", data, "--to", store)
