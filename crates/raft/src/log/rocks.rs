@@ -28,9 +28,10 @@ use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, WriteEr
 use super::format::LogRecord;
 use super::rocks_digest::Digest;
 use super::rocks_files::LiveFiles;
-use super::rocks_recovery::{Checked, read_only, read_synced, recover};
+use super::rocks_recovery::{Checked, read_only};
 use super::rocks_space::{BUFFERED_BYTES_MAX, FreeSpace};
 use super::types::{LogEntry, LogId};
+use crate::config::ROCKSDB_FILE;
 use crate::disk::RealDisk;
 use crate::disk::instrumented::DiskMetrics;
 use crate::disk::sync_marker::SyncMarker;
@@ -125,16 +126,18 @@ impl RocksLog {
                 format!("{reason}; then restart the node"),
             ));
         }
-        let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
+        // Opening it for writing deletes the write-ahead logs, which a corrupt log must keep.
+        let exists = directory.list()?.iter().any(|name| name == ROCKSDB_FILE);
+        let Checked { owner: found, recovered, batches, digest } =
+            if exists { read_only(&directory, &mut || ())?.0 } else { Checked::default() };
+        if found.is_some_and(|found| found != *owner) {
+            return Err(rocks_error("the log belongs to another node"));
+        }
+        let families = if exists { Db::list_cf(&options(), path).map_err(rocks_error)? } else { Vec::new() };
         let described = families.iter().map(|family| (family, options()));
         let db = Arc::new(Db::open_cf_with_opts(&options(), path, described).map_err(rocks_error)?);
-        let reader = RocksReader { db: Arc::clone(&db), directory: Arc::clone(&directory) };
-        let Checked { owner: found, recovered, batches, digest } =
-            recover(&reader, &families, read_synced(&directory)?, &mut || ())?;
-        match found {
-            None => db.put(FORMAT_KEY, [&FORMAT[..], owner].concat()).map_err(rocks_error)?,
-            Some(found) if found == *owner => {}
-            Some(_) => return Err(rocks_error("the log belongs to another node")),
+        if found.is_none() {
+            db.put(FORMAT_KEY, [&FORMAT[..], owner].concat()).map_err(rocks_error)?;
         }
         let (sync_marker, files) =
             (SyncMarker::open(&RealDisk(Arc::clone(&directory)))?, LiveFiles::new(&directory)?);
@@ -369,11 +372,16 @@ mod tests {
         log.reader().scrub(&mut || ()).unwrap();
         let names = log.directory.list().unwrap();
         let oldest = names.iter().filter(|name| name.extension().is_some_and(|end| end == "log")).min();
-        log.directory.remove(oldest.unwrap()).unwrap();
+        let oldest = directory.path().join(oldest.unwrap());
+        let content = std::fs::read(&oldest).unwrap();
+        std::fs::remove_file(&oldest).unwrap();
         assert!(log.reader().scrub(&mut || ()).is_err());
         drop(log);
         let error = RocksLog::open(directory.path(), &OWNER, true).err().unwrap();
         assert!(error.to_string().contains("acknowledged writes are missing"), "{error}");
+        std::fs::write(oldest, content).unwrap();
+        let (recovered, _) = RocksLog::open(directory.path(), &OWNER, true).unwrap();
+        assert_eq!(recovered.groups[&quiet].entry_index.last(), Some(entry(0, 0).id));
     }
 
     #[cfg(target_os = "linux")]

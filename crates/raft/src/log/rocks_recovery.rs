@@ -19,6 +19,7 @@ use crate::disk::real::OutOfFiles;
 use crate::disk::sync_marker;
 
 /// A log that has passed all checks.
+#[derive(Default)]
 pub(crate) struct Checked {
     /// None if the log is new.
     pub(crate) owner: Option<[u8; 24]>,
@@ -29,7 +30,7 @@ pub(crate) struct Checked {
 
 /// Recovers the groups in these column families, calling `pace` for each entry. `synced` is [`read_synced`] from
 /// before the database was opened.
-pub(super) fn recover(
+fn recover(
     reader: &RocksReader,
     families: &[String],
     synced: u64,
@@ -63,7 +64,7 @@ pub(super) fn recover(
 }
 
 /// Returns the number of synced batches. Needs no write permission.
-pub(super) fn read_synced(directory: &Directory) -> io::Result<u64> {
+fn read_synced(directory: &Directory) -> io::Result<u64> {
     let mut bytes = Vec::new();
     match directory.open(sync_marker::NAME) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),

@@ -17,6 +17,8 @@ ENGINES = (
     "graphframes-py==0.12.3",
     "dask==2026.11.0",
     "duckdb==2.0.1",
+    # GraphFrames imports it without declaring it.
+    "typing-extensions==4.16.0",
 )
 #: These have the versions of ``pyproject.toml``.
 SHARED = ("pytest", "pytest-timeout", "psutil", "numpy", "pandas", "pyarrow")
