@@ -6,6 +6,8 @@ from pathlib import Path
 from typing import Any
 from urllib.request import Request, urlopen
 
+import pytest
+
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -22,6 +24,12 @@ GROW_INDEX = (
 GROW_LONG_TEXTS = """UNWIND range(1, 1000) AS i
     CREATE (:Text {text: reduce(text = '', _ IN range(1, 27) | text + randomUUID())})"""
 THREE_INDEXES = [f"CREATE TEXT INDEX FOR (n:{label}) ON n.text" for label in "ABC"]
+
+#: Where a database loads from. Replaying the log is slow, so only the long suite does it.
+from_snapshot_and_log = pytest.mark.parametrize(
+    "log_bytes",
+    [pytest.param(MIB, id="snapshot"), pytest.param(1_024 * MIB, id="log", marks=pytest.mark.long)],
+)
 
 
 def run(node: Node, query: str, database: str = "neo4j") -> list[list[Any]]:

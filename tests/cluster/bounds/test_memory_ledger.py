@@ -13,6 +13,7 @@ from tests.cluster.bounds.ledger import (
     TEXT_INDEX,
     TIMEOUT_S,
     consumers,
+    from_snapshot_and_log,
     is_rejected_for_memory,
     peak_bytes,
     run,
@@ -70,7 +71,7 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
         wait_until("them to disappear", lambda: not dropped & set(consumers(node)), TIMEOUT_S)
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+@from_snapshot_and_log
 def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:

@@ -15,6 +15,7 @@ from tests.cluster.bounds.ledger import (
     THREE_INDEXES,
     TIMEOUT_S,
     consumers,
+    from_snapshot_and_log,
     peak_bytes,
     run,
     set_limit,
@@ -29,7 +30,7 @@ from samyama.testing.bolt.connection import RUN
 pytestmark = pytest.mark.cluster
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+@from_snapshot_and_log
 def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(3, settings=settings) as cluster:
@@ -66,7 +67,7 @@ def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> Non
         assert not list(follower.directory.glob("data/quarantine/*"))
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+@from_snapshot_and_log
 def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
     """It ends above the limit, but within what a load may take temporarily."""
     raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
@@ -109,6 +110,7 @@ def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[s
         assert peak_bytes(follower) < (220 + 40 + 80) * MIB
 
 
+@pytest.mark.long
 def test_a_catch_up_that_replaces_shared_strings_is_limited() -> None:
     """The content keeps its size, but takes eight times the memory."""
     properties = "{a: text, b: text, c: text, d: text}"
@@ -129,6 +131,7 @@ def test_a_catch_up_that_replaces_shared_strings_is_limited() -> None:
         wait_until("the rejection", lambda: "does not fit" in follower.log_text(), TIMEOUT_S)
 
 
+@pytest.mark.long
 def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
     update = "UNWIND $ids AS id MATCH (n) WHERE id(n) = id SET n.text = randomUUID()"
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
@@ -288,6 +291,7 @@ def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
         assert "does not fit" not in follower.log_text()
 
 
+@pytest.mark.long
 def test_polling_an_earlier_state_does_not_keep_a_replaced_graph() -> None:
     raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
     settings = {"raft": raft, "history": {"bytes_max": 64 * MIB}}
@@ -327,6 +331,7 @@ def test_polling_an_earlier_state_does_not_keep_a_replaced_graph() -> None:
         assert "does not fit" not in follower.log_text()
 
 
+@pytest.mark.long
 def test_a_follower_shrinks_one_database_before_another_takes_its_memory() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]

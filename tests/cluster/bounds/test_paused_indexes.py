@@ -10,6 +10,7 @@ from tests.cluster.bounds.ledger import (
     TEXT_INDEX,
     TIMEOUT_S,
     consumers,
+    from_snapshot_and_log,
     peak_bytes,
     run,
     set_limit,
@@ -25,7 +26,7 @@ pytestmark = pytest.mark.cluster
 STATES = "SHOW INDEXES YIELD state, type WHERE type <> 'LOOKUP' RETURN state"
 
 
-@pytest.mark.parametrize("log_bytes", [MIB, 1_024 * MIB], ids=["snapshot", "log"])
+@from_snapshot_and_log
 def test_a_database_opens_without_an_index_that_does_not_fit(log_bytes: int) -> None:
     raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
     with Cluster(1, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
@@ -142,6 +143,7 @@ def test_a_replica_with_a_pending_catch_up_gives_up_its_index() -> None:
         assert follower.metrics()["samyama_quarantines_total"] == 0
 
 
+@pytest.mark.long
 def test_an_index_that_fits_returns_although_its_estimate_does_not() -> None:
     """The vocabulary is too large for the estimate to recognize repeated words."""
     add = """UNWIND range(1, 5000) AS i
