@@ -17,6 +17,9 @@ pub(crate) const TERMS_AHEAD_MAX: u64 = 1 << 32;
 /// For this long, any member of an existing cluster can stop a node that has bootstrapped in its place. A running
 /// member calls within seconds.
 pub(crate) const BOOTSTRAP_PROBATION: Duration = Duration::from_secs(30);
+/// How long a node remembers that another cluster's leader expects a different disk. That leader keeps calling, and a
+/// cluster that an operator has just stopped must not count.
+pub(crate) const DISPLACEMENT_TTL: Duration = Duration::from_secs(1);
 /// Size of the chunks in which a snapshot is sent to a follower.
 pub(crate) const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// Maximum number of entries retained after a snapshot, so that a lagging follower can catch up from the log.

@@ -23,7 +23,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use openraft::Membership;
 use parking_lot::Mutex;
@@ -31,7 +31,7 @@ use samyama_base::log_throttle::LogThrottle;
 use tokio::sync::Notify;
 
 use crate::identity::{Identity, KnownPeers};
-use crate::limits::BOOTSTRAP_PROBATION;
+use crate::limits::{BOOTSTRAP_PROBATION, DISPLACEMENT_TTL};
 use crate::types::MemberRecord;
 use crate::{MemberId, MembershipState};
 
@@ -73,6 +73,8 @@ struct MembershipTable {
     created_at: Option<Instant>,
     /// Whether this node leads the group, and a quorum responds to it.
     has_quorum: bool,
+    /// When a leader with a quorum last expected another disk in place of this node.
+    displaced_at: Option<Instant>,
 }
 
 /// The status of another node according to the local log.
@@ -178,7 +180,16 @@ impl ClusterMembership {
     }
 
     pub(crate) fn record_quorum(&self, has_quorum: bool) {
-        self.state.lock().has_quorum = has_quorum;
+        let mut state = self.state.lock();
+        state.has_quorum = has_quorum;
+        self.stop_if_displaced(&state);
+    }
+
+    /// A displaced initial member must not lead: its quorum consists of others that have lost their disks.
+    fn stop_if_displaced(&self, state: &MembershipTable) {
+        if state.has_quorum && self.me.initial_member && is_within(DISPLACEMENT_TTL, state.displaced_at) {
+            self.wiped.notify_one();
+        }
     }
 
     /// Returns whether this node leads the group, and a quorum responds to it.
@@ -188,18 +199,22 @@ impl ClusterMembership {
 
     /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any.
     ///
-    /// Only a node that has always been standalone trusts the caller. Every other node needs peers to serve
-    /// clients, and they check its incarnation. After its probation, it trusts only a leader with a quorum:
-    /// any other caller may be a remnant of the cluster that this node was restored to replace.
+    /// A node with peers usually leaves it to them to check its incarnation. A node that has always been standalone
+    /// must trust the caller. After its probation, it trusts only a leader with a quorum: any other caller may be a
+    /// remnant of the cluster that this node was restored to replace.
     pub(crate) fn record_expected(&self, to: MemberId, expected: u64, caller_has_quorum: bool) {
-        let was_always_standalone =
-            self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty();
-        let is_new = self.state.lock().created_at.is_some_and(|at| at.elapsed() < BOOTSTRAP_PROBATION);
-        let is_other_disk = to == self.me.node && ![0, self.me.incarnation].contains(&expected);
-        if !(was_always_standalone && is_other_disk) {
+        if to != self.me.node || [0, self.me.incarnation].contains(&expected) {
             return;
         }
-        if is_new || caller_has_quorum {
+        if caller_has_quorum {
+            let mut state = self.state.lock();
+            state.displaced_at = Some(Instant::now());
+            self.stop_if_displaced(&state);
+        }
+        if !(self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty()) {
+            return;
+        }
+        if caller_has_quorum || is_within(BOOTSTRAP_PROBATION, self.state.lock().created_at) {
             self.wiped.notify_one();
         } else if self.warnings.due().is_some() {
             tracing::warn!(
@@ -345,6 +360,10 @@ impl ClusterMembership {
     }
 }
 
+fn is_within(duration: Duration, at: Option<Instant>) -> bool {
+    at.is_some_and(|at| at.elapsed() < duration)
+}
+
 impl MembershipTable {
     fn is_member(&self, id: MemberId) -> bool {
         self.members.contains(&id) || self.effective.contains(&id)
@@ -358,8 +377,6 @@ impl MembershipTable {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
-
-    use std::time::Duration;
 
     use futures_util::FutureExt;
 

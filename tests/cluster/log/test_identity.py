@@ -166,6 +166,20 @@ def test_only_a_cluster_with_a_quorum_stops_the_node_that_has_replaced_it() -> N
         assert "previously connected with a different disk" in first.log_text()
 
 
+def test_wiped_initial_members_do_not_serve_beside_the_quorum_of_later_ones() -> None:
+    with Cluster(3, spares=4) as cluster:
+        initial, later = list(cluster.nodes), [cluster.join() for _ in range(4)]
+        cluster.wait_converged()
+        for node in initial:
+            node.kill()
+            shutil.rmtree(node.directory / "data")
+        for node in initial:
+            node.start()
+        wait_until("their leader to stop", lambda: not all(node.alive for node in initial), 60)
+        assert any((node.directory / "data/REFUSED").exists() for node in initial)
+        assert all(node.alive for node in later)
+
+
 def test_only_a_caller_with_the_secret_can_notify_a_node_that_it_was_wiped() -> None:
     with Cluster(1, settings={"cluster": {"allow_unauthenticated_peers": True}}) as cluster:
         node, secret = cluster.nodes[0], cluster.secret_file.read_bytes().strip()

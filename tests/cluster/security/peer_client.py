@@ -129,7 +129,7 @@ class PeerClient:
     def _introduction(self, incarnation: int, channel: int) -> bytes:
         cluster = bytes.fromhex(self.target.cluster_id.replace("-", ""))
         return cluster + struct.pack(
-            "<QQQQBBB?", self.id, self.target.id, incarnation, self.expected, channel, 1, 1, False
+            "<QQQQBBB?", self.id, self.target.id, incarnation, self.expected, channel, 1, 1, True
         )
 
     def _read_response(self, header: bytes) -> bytes:
