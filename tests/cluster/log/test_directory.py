@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -42,14 +43,20 @@ def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_pat
             database.execute_query("CREATE ()")
 
 
-@pytest.mark.parametrize("index", [0, 1], ids=["older", "newest"])
-def test_a_node_stops_when_a_segment_was_deleted(index: int) -> None:
+@pytest.mark.parametrize(
+    ("index", "remove"),
+    [(0, Path.unlink), (1, Path.unlink), (1, lambda file: file.rename(file.with_name(".nfs1")))],
+    ids=["older", "newest", "renamed"],
+)
+def test_a_node_stops_when_a_segment_was_deleted(
+    index: int, remove: Callable[[Path], object]
+) -> None:
     with Cluster(1, settings={"storage": {"segment_bytes": 1 << 20}}) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt) as connection:
             while len(segments := sorted(node.directory.glob("data/log/*.wal"))) < 2:
                 connection.run("CREATE ({text: $text})", {"text": os.urandom(50_000).hex()})
-            segments[index].unlink()
+            remove(segments[index])
             with pytest.raises((BoltFailure, ConnectionLost)):
                 connection.run("CREATE ()")
         wait_until("the node to stop", lambda: not node.alive, 60)

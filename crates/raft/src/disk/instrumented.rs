@@ -93,8 +93,8 @@ impl DiskFile for InstrumentedFile {
         self.inner.reserve(bytes)
     }
 
-    fn check_not_deleted(&self) -> io::Result<()> {
-        self.inner.check_not_deleted()
+    fn check_name(&self, name: &str) -> io::Result<()> {
+        self.inner.check_name(name)
     }
 
     fn len(&self) -> io::Result<u64> {

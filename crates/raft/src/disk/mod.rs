@@ -58,9 +58,9 @@ pub trait DiskFile: Send + Sync + 'static {
     fn is_empty(&self) -> io::Result<bool> {
         Ok(self.len()? == 0)
     }
-    /// Fails if the file was deleted. Writes to such a file succeed, and are lost when it is closed. No other
-    /// program can delete the files of a simulated disk.
-    fn check_not_deleted(&self) -> io::Result<()> {
+    /// Fails if the file no longer has this name. Writes to such a file succeed, but a restart does not find them.
+    /// No other program can delete or rename the files of a simulated disk.
+    fn check_name(&self, _name: &str) -> io::Result<()> {
         Ok(())
     }
 }
@@ -106,7 +106,12 @@ pub(crate) fn replace_small_file(disk: &dyn Disk, name: &str, bytes: &[u8]) -> i
 
 /// Returns the size of all files of a directory.
 pub(crate) fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
-    disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
+    // A volume of its own has `lost+found`.
+    let bytes = |name: &String| match disk.open(name) {
+        Err(error) if error.kind() == io::ErrorKind::IsADirectory => Ok(0),
+        file => file?.len(),
+    };
+    disk.list()?.iter().map(bytes).sum()
 }
 
 /// Returns the whole content of a file.

@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::io;
+use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
@@ -18,26 +19,16 @@ pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
     if is_shared { Ok(()) } else { fs::set_permissions(directory, Permissions::from_mode(PRIVATE_DIRECTORY)) }
 }
 
-fn link_count(file: &File) -> io::Result<u64> {
+/// Returns the inode number of a file in a directory, or of `file` itself if the name is empty.
+fn inode(file: impl AsFd, name: &str) -> io::Result<u64> {
+    use rustix::fs::{AtFlags, fstat, statat};
     // After its timestamps are queried, Linux updates the inode with the next write, which made each fsync 20
     // µs slower.
     #[cfg(target_os = "linux")]
-    if let Ok(status) =
-        rustix::fs::statx(file, "", rustix::fs::AtFlags::EMPTY_PATH, rustix::fs::StatxFlags::NLINK)
-    {
-        return Ok(status.stx_nlink.into());
+    if let Ok(status) = rustix::fs::statx(&file, name, AtFlags::EMPTY_PATH, rustix::fs::StatxFlags::INO) {
+        return Ok(status.stx_ino);
     }
-    Ok(file.metadata()?.nlink())
-}
-
-/// See [`DiskFile::check_not_deleted`].
-fn check_not_deleted(file: &File) -> io::Result<()> {
-    match link_count(file)? {
-        0 => {
-            Err(io::Error::new(io::ErrorKind::NotFound, "a log file was deleted while the node was running"))
-        }
-        _ => Ok(()),
-    }
+    Ok(if name.is_empty() { fstat(file) } else { statat(file, name, AtFlags::empty()) }?.st_ino)
 }
 
 /// A directory in the operating system's file system.
@@ -83,7 +74,7 @@ impl RealDisk {
 impl Disk for RealDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         let file = self.0.open_or_create(name).map_err(OutOfFiles::classify)?;
-        Ok(Arc::new(RealFile(file)))
+        Ok(Arc::new(RealFile(file, Arc::clone(&self.0))))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
@@ -108,7 +99,7 @@ impl Disk for RealDisk {
     }
 }
 
-struct RealFile(File);
+struct RealFile(File, Arc<Directory>);
 
 impl RealFile {
     /// Appends zeros up to offset `until`, for file systems that cannot reserve space: overwriting zeros that
@@ -152,8 +143,15 @@ impl DiskFile for RealFile {
         }
     }
 
-    fn check_not_deleted(&self) -> io::Result<()> {
-        check_not_deleted(&self.0)
+    fn check_name(&self, name: &str) -> io::Result<()> {
+        match inode(&*self.1, name) {
+            Ok(found) if found == inode(&self.0, "")? => Ok(()),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => Err(io::Error::new(
+                io::ErrorKind::NotFound,
+                "a log file was deleted while the node was running, or renamed",
+            )),
+        }
     }
 
     fn len(&self) -> io::Result<u64> {

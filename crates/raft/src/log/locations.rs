@@ -177,8 +177,9 @@ impl OpenSegment {
     /// Verifies the header and the records before the offset `end`, or up to the seal.
     fn scrub(&self, end: u64, pace: &mut dyn FnMut()) -> io::Result<()> {
         let (mut window, mut location) = (Window::default(), Location { segment: 0, unit: 0, bytes: 0 });
+        let name = segment::name(self.first_sequence);
         let mut scan = || {
-            self.file.check_not_deleted()?;
+            self.file.check_name(&name)?;
             if !segment::has_intact_header(window.slice(location, self, HEADER_BYTES as usize)?) {
                 return Err(changed_on_disk());
             }
@@ -193,7 +194,6 @@ impl OpenSegment {
             Ok(())
         };
         scan().map_err(|error| {
-            let name = segment::name(self.first_sequence);
             io::Error::new(error.kind(), format!("log segment {name}, offset {}: {error}", location.offset()))
         })
     }

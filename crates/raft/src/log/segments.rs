@@ -260,14 +260,14 @@ impl Segments {
         Ok(())
     }
 
-    /// Checks that the batch has not gone to a deleted file. Each batch also checks one of the older
+    /// Checks that the batch has not gone to a deleted or renamed file. Each batch also checks one of the older
     /// segments, so the number of system calls does not grow with the log.
     fn check_not_deleted(&mut self) -> Result<(), WriteError> {
         self.batches += 1;
         let sample = self.position.contents.locations.lock().sample(self.batches);
         sample.into_iter().flatten().try_for_each(|(first_sequence, file)| {
-            file.check_not_deleted()
-                .map_err(|error| failed(&*self.disk, &segment::name(first_sequence), &error))
+            let name = segment::name(first_sequence);
+            file.check_name(&name).map_err(|error| failed(&*self.disk, &name, &error))
         })
     }
 
