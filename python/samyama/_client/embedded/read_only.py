@@ -5,9 +5,11 @@ recovery path and no write permission, and a writer only waits for the copy.
 """
 
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
-from samyama._base.directory import ENGINE_DIRECTORIES, is_data_directory, shared_lock
+from samyama._base.directory import ENGINE_DIRECTORIES, is_data_directory, is_rocksdb, shared_lock
 
 __all__ = ["copy_database"]
 
@@ -22,6 +24,21 @@ def copy_database(source: Path, target: Path) -> None:
             # Users keep their own files in such directories. Those of the engine have names in capitals.
             if entry.name in ENGINE_DIRECTORIES or entry.name.isupper():
                 _copy(entry, target / entry.name)
+    if is_rocksdb(target / "log"):
+        # In another process, because the threads of RocksDB would break a later fork.
+        command = [
+            sys.executable,
+            "-P",
+            "-m",
+            "samyama",
+            "log",
+            "move",
+            str(target),
+            "--to",
+            "files",
+        ]
+        if (moved := subprocess.run(command, capture_output=True, text=True)).returncode:
+            raise OSError(f"{source}: {moved.stderr.strip()}")
 
 
 def _copy(source: Path, target: Path) -> None:

@@ -8,7 +8,7 @@ from typing import Any, Literal
 from msgspec.structs import replace
 
 from samyama import _core
-from samyama._base.directory import is_rocksdb, node_id_of
+from samyama._base.directory import node_id_of
 from samyama._engine.config.history_limits import read_history_limits
 from samyama._engine.config.load import ConfigError, from_mapping
 from samyama._engine.config.paths import with_absolute_paths
@@ -41,14 +41,17 @@ class Options:
         self.read_only, self.log_level = read_only, log_level
         #: The history settings that default to those of the directory.
         self._inherited: list[str] = []
-        self._inherits_log = False
         if not isinstance(settings, Settings):
             overrides = dict(_flatten(settings or {}))
             self._inherited = [
                 key for key in History.__struct_fields__ if f"history.{key}" not in overrides
             ]
-            self._inherits_log = "storage.log" not in overrides
             settings = _with_defaults(overrides)
+        # After a fork, a child of a process that has used RocksDB hangs when it exits.
+        if settings.storage.log != "files":
+            raise ValueError(
+                "storage.log does not apply to an embedded database; use `samyama log move --to files`"
+            )
         self.settings = with_absolute_paths(settings)
 
     def settings_for(self, directory: Path | None) -> Settings:
@@ -64,8 +67,6 @@ class Options:
                 history,
                 **{key: value for key, value in defaults if key in self._inherited},
             )
-            if self._inherits_log and is_rocksdb(directory / "log"):
-                settings = replace(settings, storage=replace(settings.storage, log="rocksdb"))
         listen = Listen(bolt="", peer="127.0.0.1:0", http="")
         log = replace(settings.log, level=self.log_level)
         return replace(settings, node=node, history=history, listen=listen, log=log)
