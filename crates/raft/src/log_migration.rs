@@ -1,6 +1,7 @@
 //! Migrates a stopped node's log between the segment file and RocksDB backends.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -31,9 +32,13 @@ pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     if from == to {
         return Ok(None);
     }
-    // The log may be a link to another volume.
-    let old = old.canonicalize()?;
-    let new = old.with_added_extension("part");
+    let (metadata, new) = (old.symlink_metadata()?, data.join("log.part"));
+    if metadata.is_symlink() || metadata.dev() != data.metadata()?.dev() {
+        return Err(io::Error::other(format!(
+            "{} is a link or a mount point, so it cannot be replaced atomically: convert a copy of the data directory",
+            old.display()
+        )));
+    }
     if new.exists() {
         // It is left over from a move that was interrupted.
         std::fs::remove_dir_all(&new)?;
@@ -44,26 +49,32 @@ pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     let disk = RealDisk::new(&new)?;
     disk.sync_directory()?;
     renameat_with(CWD, &new, CWD, &old, RenameFlags::EXCHANGE)?;
-    RealDisk::new(old.parent().unwrap_or(data))?.sync_directory()?;
+    RealDisk::new(data)?.sync_directory()?;
     std::fs::remove_dir_all(&new)?;
     Ok(Some(entries))
 }
 
-/// Copies a log in RocksDB to segment files in `target`, without changing it. Returns why it is corrupt, if it is.
+/// Copies what can be read of a log in RocksDB to segment files in `target`. Returns why it is corrupt, if it is.
 ///
 /// # Errors
-/// When the copy cannot be written.
+/// When the log cannot be opened for another reason, or the copy cannot be written.
 #[cfg(feature = "rocksdb")]
 pub fn export_rocksdb_log(log: &Path, target: &Path) -> io::Result<Option<String>> {
+    use crate::log::rocks_recovery::{read_only, read_remains};
     let directory = std::sync::Arc::new(samyama_base::directory::Directory::create(log)?);
-    let (checked, reader) = match crate::log::rocks_recovery::read_only(&directory, &mut || ()) {
-        Ok(opened) => opened,
-        Err(error) => return Ok(Some(error.to_string())),
+    let (opened, corruption) = match read_only(&directory, &mut || ()) {
+        Ok(opened) => (Some(opened), None),
+        Err(error) if error.kind() == io::ErrorKind::Other => {
+            (read_remains(&directory), Some(error.to_string()))
+        }
+        Err(error) => return Err(error),
     };
-    if let Some(owner) = checked.owner {
-        copy_to(LogStore::Files, target, owner, &checked.recovered, &reader)?;
+    if let Some((contents, reader)) = opened
+        && let Some(owner) = contents.owner
+    {
+        copy_to(LogStore::Files, target, owner, &contents.recovered, &reader)?;
     }
-    Ok(None)
+    Ok(corruption)
 }
 
 /// Creates a log with these groups. Returns the number of entries.

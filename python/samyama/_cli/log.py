@@ -15,7 +15,7 @@ from samyama._base.directory import is_rocksdb
 from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, echo_json, json_option
 from samyama._cli.terminal import Console
-from samyama._ops.inspect import Corruption, group_of, read_log, replay, verify
+from samyama._ops.inspect import Corruption, group_of, replay, verify
 from samyama._ops.inspect.directory import Progress as OnProgress
 from samyama._ops.inspect.render import (
     Selection,
@@ -96,7 +96,7 @@ def show(
     """
     source = log_directory(directory)
     with progress_bar() as on_progress, as_segments(source) as segments:
-        log = read_log(segments, progress=lambda done, total: on_progress("log", done, total))
+        log = segments.read(lambda done, total: on_progress("log", done, total))
     try:
         group = None if show_all else group_of(source.resolve().parent, database, log)
     except (Corruption, ValueError) as error:
@@ -127,7 +127,9 @@ def verify_command(directory: Path, as_json: bool) -> None:
     Example: samyama log verify data
     """
     with progress_bar() as on_progress, as_segments(directory / "log") as segments:
-        report = verify(directory, on_progress, segments)
+        report = verify(directory, on_progress, segments.directory)
+    if segments.corruption:
+        report.corruptions.insert(0, segments.corruption)
     if as_json:
         log = report.log
         document = {
@@ -173,7 +175,7 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
     """
     try:
         with progress_bar() as on_progress, as_segments(log_directory(directory)) as segments:
-            log = read_log(segments)
+            log = segments.read()
             found = replay(directory, at, on_progress, group_of(directory, database, log), log)
     except ValueError as error:
         raise Rejected(str(error)) from None

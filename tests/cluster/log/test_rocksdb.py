@@ -3,8 +3,10 @@
 import json
 import os
 import random
+import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from functools import partial
 from itertools import count
 from pathlib import Path
 from threading import Event
@@ -117,19 +119,26 @@ def test_flushes_of_several_databases_fit_into_memory_and_on_the_disk() -> None:
         "limits": {"memory_bytes_max": 300 << 20},
         "history": {"bytes_max": 4 << 20},
     }
-    with closing(Cluster(1, settings=settings)) as cluster, SmallDisk(cluster.nodes[0], 400):
+    with closing(Cluster(1, settings=settings)) as cluster, SmallDisk(cluster.nodes[0], 350):
         cluster.start()
         node, names = cluster.nodes[0], [f"tenant{number}" for number in range(8)]
         with BoltConnection(node.bolt) as connection:
             for name in names:
                 connection.run(f"CREATE DATABASE {name} WAIT")
 
-            def fill() -> None:
-                for name in names * 100:
+            def write(name: str) -> bool:
+                try:
                     connection.run("MERGE (n:N) SET n.v = $v", {"v": os.urandom(500_000)}, db=name)
+                except BoltFailure as failure:
+                    if "no space for the log" not in failure.message:
+                        raise
+                    return False
+                return True
 
-            with pytest.raises(BoltFailure, match="no space for the log"):
-                fill()
+            # This is more than the disk holds, so the node must free space by itself.
+            for name in names * 100:
+                wait_until("a write", partial(write, name), 60)
+        assert "no space for the log" in node.log_text()
         node.restart()
 
 
@@ -147,18 +156,27 @@ def test_the_tools_read_the_files_of_the_log(tmp_path: Path) -> None:
         assert json.loads(run("log", "graph", data, "--json"))["nodes"] == 100
         with samyama.open(data, read_only=True) as db:
             assert db.execute("MATCH (n) RETURN count(n)").value() == [100]
+        with pytest.raises(ValueError, match="does not apply to an embedded"):
+            samyama.open(data, settings=ROCKSDB)
         (data / "REPLICAS").unlink()
         assert "MAY BE LOST" not in run("log", "salvage", data, "--to", tmp_path / "salvaged")
         with samyama.open(tmp_path / "salvaged") as db:
             assert db.execute("MATCH (n) RETURN count(n)").value() == [100]
 
 
-def test_a_corrupt_write_ahead_log_is_found_before_a_restart() -> None:
+def test_a_corrupt_write_ahead_log_is_found_before_a_restart_and_salvaged(tmp_path: Path) -> None:
     with Cluster(1, settings=ROCKSDB) as cluster:
         node = cluster.nodes[0]
+        with BoltConnection(node.bolt) as connection:
+            for text in ("first", "middle", "third"):
+                connection.run("CREATE (:N {text: $text})", {"text": text})
         with max(node.directory.glob("data/log/*.log")).open("r+b") as file:
-            file.seek(200)
-            file.write(b"corrupt")
+            file.seek(file.read().index(b"middle"))
+            file.write(b"broken")
+        before = Path(shutil.copytree(node.directory / "data", tmp_path / "before"))
+        assert "MAY BE LOST" in run("log", "salvage", before, "--to", tmp_path / "salvaged")
+        with samyama.open(tmp_path / "salvaged") as db:
+            assert db.execute("MATCH (n) RETURN n.text").value() == ["first"]
         assert "RocksDB" in run("cluster", "verify", node.http, code=Exit.FAILED)
         node.kill()
         assert "RocksDB" in run("log", "verify", node.directory / "data", code=Exit.FAILED)
@@ -175,12 +193,17 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
         before = cluster.wait_converged()[1]
         node.stop()
         data, log = str(node.directory / "data"), node.directory / "data/log"
-        log.symlink_to(log.rename(node.directory / "volume"))
+        log.symlink_to(volume := log.rename(node.directory / "volume"))
+        (volume / "lost+found").mkdir()
+        node.restart()
+        node.stop()
+        assert "is a link" in run("log", "move", data, "--to", "rocksdb", code=Exit.FAILED)
+        log.unlink()
+        volume.rename(log)
         for store in ("rocksdb", "files"):
             moved = CliRunner().invoke(command, ["move", data, "--to", store])
             assert moved.exit_code == 0, moved.output
             assert "entries are in" in moved.output
-            assert log.is_symlink()
             # The setting still names the other store.
             node.start()
             wait_until("startup to fail", lambda node=node: not node.alive)

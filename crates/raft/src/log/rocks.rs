@@ -19,7 +19,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use rocksdb::{
     BlockBasedOptions, BoundColumnFamily, DBRecoveryMode, DBWithThreadMode, Direction, IteratorMode,
-    MultiThreaded, Options, WriteBatch, WriteOptions,
+    LogLevel, MultiThreaded, Options, WriteBatch, WriteOptions,
 };
 use samyama_base::directory::Directory;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
@@ -28,7 +28,7 @@ use super::backend::{EntryReader, LogMetrics, RaftLogBackend, Recovered, WriteEr
 use super::format::LogRecord;
 use super::rocks_digest::Digest;
 use super::rocks_files::LiveFiles;
-use super::rocks_recovery::{Checked, read_only};
+use super::rocks_recovery::{Contents, read_only};
 use super::rocks_space::{BUFFERED_BYTES_MAX, FreeSpace};
 use super::types::{LogEntry, LogId};
 use crate::config::ROCKSDB_FILE;
@@ -40,6 +40,7 @@ use crate::{GroupId, LogIndex};
 pub(super) type Db = DBWithThreadMode<MultiThreaded>;
 
 pub(super) const FORMAT: &[u8; 9] = b"SAMYROCK\x02";
+pub(super) const RECOVERY_MODE: DBRecoveryMode = DBRecoveryMode::TolerateCorruptedTailRecords;
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const BATCHES_KEY: &str = "batches";
 pub(super) const DEFAULT: &str = "default";
@@ -65,7 +66,7 @@ pub(super) fn options() -> Options {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
-    options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
+    options.set_wal_recovery_mode(RECOVERY_MODE);
     // Hundreds of mostly idle groups must pin neither memory nor old write-ahead log files.
     options.set_max_total_wal_size(BUFFERED_BYTES_MAX);
     options.set_db_write_buffer_size(BUFFERED_BYTES_MAX as usize);
@@ -75,15 +76,21 @@ pub(super) fn options() -> Options {
     let mut tables = BlockBasedOptions::default();
     tables.disable_cache();
     options.set_block_based_table_factory(&tables);
+    // Debian's build aborts if it logs anything after its diagnostic file has hit a full disk.
+    options.set_log_level(LogLevel::Header);
     options.set_keep_log_file_num(2);
     options
 }
 
 pub(super) fn rocks_error(error: impl std::fmt::Display) -> io::Error {
     let message = format!("RocksDB: {error}");
-    // RocksDB does not report the errno. A scrub must not take this for corruption.
-    let is_out_of_files = message.contains("Too many open files");
-    io::Error::new(if is_out_of_files { io::ErrorKind::QuotaExceeded } else { io::ErrorKind::Other }, message)
+    // RocksDB does not report the errno, and these two must not be taken for corruption.
+    let kinds = [
+        ("Too many open files", io::ErrorKind::QuotaExceeded),
+        ("Permission denied", io::ErrorKind::PermissionDenied),
+    ];
+    let known = kinds.into_iter().find(|(text, _)| message.contains(text));
+    io::Error::new(known.map_or(io::ErrorKind::Other, |(_, kind)| kind), message)
 }
 
 fn entry_key(index: LogIndex) -> [u8; 9] {
@@ -128,8 +135,8 @@ impl RocksLog {
         }
         // Opening it for writing deletes the write-ahead logs, which a corrupt log must keep.
         let exists = directory.list()?.iter().any(|name| name == ROCKSDB_FILE);
-        let Checked { owner: found, recovered, batches, digest } =
-            if exists { read_only(&directory, &mut || ())?.0 } else { Checked::default() };
+        let Contents { owner: found, recovered, batches, digest } =
+            if exists { read_only(&directory, &mut || ())?.0 } else { Contents::default() };
         if found.is_some_and(|found| found != *owner) {
             return Err(rocks_error("the log belongs to another node"));
         }
@@ -200,6 +207,9 @@ impl RocksLog {
         let mut batch = WriteBatch::default();
         for (group, record) in records {
             self.digest.apply(*group, record);
+            if matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::DropGroup) {
+                self.space.record_purge(*group);
+            }
             if *record == LogRecord::DropGroup {
                 // The column family is dropped after the batch, and a crash may come between the two.
                 batch.delete_range_cf(&self.family(*group)?, [0], [u8::MAX]);
@@ -257,6 +267,7 @@ impl RaftLogBackend for RocksLog {
         let batch_bytes = records.iter().map(payload_bytes).sum();
         self.space.check(batch_bytes, &self.metrics)?;
         self.space.track(&self.db, batch_bytes);
+        self.space.reclaim(&self.db, &self.metrics);
         // Records after a `DropGroup` may belong to the same group, if it was reopened.
         let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::DropGroup);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
@@ -276,7 +287,9 @@ impl RaftLogBackend for RocksLog {
 
     fn idle(&mut self) -> Result<(), WriteError> {
         self.space.track(&self.db, 0);
-        self.space.check(0, &self.metrics)
+        self.space.check(0, &self.metrics)?;
+        self.space.reclaim(&self.db, &self.metrics);
+        Ok(())
     }
 }
 

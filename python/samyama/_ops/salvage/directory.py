@@ -3,7 +3,6 @@
 import re
 import secrets
 from collections.abc import Iterator
-from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -167,7 +166,9 @@ def salvage(
         if not corruptions and not is_member:
             raise Rejected(f"{source}: no required file is corrupt; start the node on it")
         if all(recovered.last is None for recovered in by_group.values()):
-            raise Rejected(f"{source}: no database is recoverable; restore a backup")
+            raise Rejected(
+                "\n".join([*corruptions, f"{source}: no database is recoverable; restore a backup"])
+            )
         databases, last_group = _repair(by_group, source, identity.node, is_member)
         if is_member:
             identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
@@ -201,19 +202,19 @@ def _read_log(
     log: Path, identity: Identity, corruptions: list[str], report_progress: Progress
 ) -> tuple[dict[int, GroupRecords], bool]:
     """Return the records of each group and whether the log is intact, appending any error to ``corruptions``."""
-    with ExitStack() as stack:
-        try:
-            segments = stack.enter_context(as_segments(log))
-        except Corruption as error:
-            corruptions.append(str(error))
-            return {}, False
+    with as_segments(log) as (segments, lost):
+        if lost:
+            corruptions.append(str(lost))
         if not segments.is_dir() or not segment_files(segments):
             corruptions.append(f"{log}: no segment is left")
             return {}, False
         if corruption := read_log(segments, owner=identity.owner).corruption:
             corruptions.append(str(corruption))
-        progress, is_intact = partial(report_progress, "log"), corruption is None
-        return scan_log(segments, identity.owner, not is_intact, progress), is_intact
+        progress = partial(report_progress, "log")
+        groups = scan_log(
+            segments, identity.owner, progress, is_corrupt=bool(corruption), is_end_lost=bool(lost)
+        )
+        return groups, not (corruption or lost)
 
 
 def _recover_group(

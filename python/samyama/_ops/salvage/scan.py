@@ -93,20 +93,27 @@ class GroupRecords:
 
 
 def scan_log(
-    directory: Path, owner: bytes, is_corrupt: bool, progress: Callable[[int, int], None]
+    directory: Path,
+    owner: bytes,
+    progress: Callable[[int, int], None],
+    *,
+    is_corrupt: bool,
+    is_end_lost: bool,
 ) -> dict[int, GroupRecords]:
     """Read the directory ``log/``, and return each group's records.
 
     Args:
         owner: The cluster id and the node id, which seed the checksums.
-        is_corrupt: Whether an unreadable end of the log may have been acknowledged.
         progress: Called with the number of segments read so far, and the total.
+        is_corrupt: Whether an unreadable end of the log may have been acknowledged.
+        is_end_lost: Whether the segments are an incomplete copy.
     """
     scan, files = _Scan(owner), segment_files(directory)
     for done, (number, file) in enumerate(files, 1):
         scan.read_segment(file, number)
         progress(done, len(files))
-    if (is_corrupt and not scan.is_end_readable) or scan.next_sequence < read_synced(directory):
+    is_end_lost |= scan.next_sequence < read_synced(directory)
+    if is_end_lost or (is_corrupt and not scan.is_end_readable):
         scan.skip_records()
     return scan.groups
 
