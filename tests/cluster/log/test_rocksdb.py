@@ -197,7 +197,7 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
         (volume / "lost+found").mkdir()
         node.restart()
         node.stop()
-        assert "is a link" in run("log", "move", data, "--to", "rocksdb", code=Exit.FAILED)
+        assert "is a link" in run("log", "move", data, "--to", "rocksdb", code=Exit.REJECTED)
         log.unlink()
         volume.rename(log)
         for store in ("rocksdb", "files"):
