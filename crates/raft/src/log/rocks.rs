@@ -140,7 +140,8 @@ impl RocksLog {
         if found.is_some_and(|found| found != *owner) {
             return Err(rocks_error("the log belongs to another node"));
         }
-        let families = if exists { Db::list_cf(&options(), path).map_err(rocks_error)? } else { Vec::new() };
+        let families =
+            if exists { Db::list_cf(&options(), path).map_err(rocks_error)? } else { vec![DEFAULT.into()] };
         let described = families.iter().map(|family| (family, options()));
         let db = Arc::new(Db::open_cf_with_opts(&options(), path, described).map_err(rocks_error)?);
         if found.is_none() {
