@@ -58,6 +58,8 @@ class Worker:
         loop = asyncio.get_running_loop()
         future = loop.run_in_executor(self._threads(), work)
         try:
+            # The thread may have finished already. Every call must still let other tasks run, and be cancellable.
+            await asyncio.sleep(0)
             return await asyncio.shield(future)
         except asyncio.CancelledError:
             self._session._interrupt()

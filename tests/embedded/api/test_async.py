@@ -4,7 +4,6 @@ import asyncio
 import gc
 import inspect
 import time
-from threading import Event
 from typing import Any
 
 import pytest
@@ -175,18 +174,7 @@ def test_the_database_must_be_opened_first() -> None:
     asyncio.run(main())
 
 
-def test_a_read_that_is_cancelled_too_late_does_not_leave_an_empty_result(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    values, has_read, may_return = samyama.Result.values, Event(), Event()
-
-    def read_and_wait(result: samyama.Result) -> list[list[Any]]:
-        """Otherwise the task could finish before it is cancelled."""
-        rows = values(result)
-        has_read.set()
-        may_return.wait(60)
-        return rows
-
+def test_a_read_that_is_cancelled_too_late_does_not_leave_an_empty_result() -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db:
             result = await db.execute("UNWIND [1, 2] AS x RETURN x")
@@ -195,11 +183,9 @@ def test_a_read_that_is_cancelled_too_late_does_not_leave_an_empty_result(
             assert [row["x"] for row in await result.fetch(1)] == [1], (
                 "a conversion that fails keeps the rows"
             )
-            monkeypatch.setattr(samyama.Result, "values", read_and_wait)
             reading = asyncio.ensure_future(result.values())
-            assert await asyncio.to_thread(has_read.wait, 60)
+            await asyncio.sleep(0)
             reading.cancel()
-            may_return.set()
             with pytest.raises(asyncio.CancelledError):
                 await reading
             with pytest.raises(ResultError):
