@@ -159,7 +159,7 @@ impl Encryption {
 fn log_expiry(certificates: &Certificates) {
     let days = certificates.expires_in_s().div_euclid(24 * 60 * 60);
     if days < CERTIFICATE_DAYS_LEFT_MIN {
-        tracing::warn!(days, "the certificate of this node expires soon or has expired: renew it");
+        tracing::warn!(days, "the certificate of this node expires soon or is not valid now: renew it");
     } else {
         tracing::info!(days, "the certificate of this node is valid");
     }

@@ -124,6 +124,32 @@ fn a_renewed_certificate_is_loaded_once_both_files_are_written() {
 }
 
 #[test]
+fn a_valid_certificate_is_replaced_only_by_a_valid_one() {
+    let fixture = Fixture::new();
+    let certificates = fixture.load().unwrap();
+    let write = |first_day: i64, last_day: i64| {
+        let at = |day: i64| {
+            rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs((now_s() + day * DAY_S) as u64)
+        };
+        let (mut parameters, key) =
+            (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
+        (parameters.not_before, parameters.not_after) = (at(first_day), at(last_day));
+        fixture.write("node.pem", &parameters.self_signed(&key).unwrap().pem());
+        fixture.write("node.key", &key.serialize_pem());
+    };
+    for (first_day, last_day) in [(-10, -1), (10, 200)] {
+        write(first_day, last_day);
+        assert!(certificates.reload_if_changed().is_none());
+        let error = certificates.reload_if_changed().unwrap().unwrap_err().to_string();
+        assert!(error.ends_with("node.pem: has expired, or is not yet valid"), "{error}");
+        assert!(certificates.reload_if_changed().is_none(), "it is reported once");
+        assert!(expires_in_days(&certificates, 90));
+    }
+    certificates.reload_at(now_s() + 11 * DAY_S).expect("it has become valid").unwrap();
+    assert!(expires_in_days(&certificates, -10), "by the real clock, it is not valid yet");
+}
+
+#[test]
 fn invalid_files_do_not_replace_the_old_certificate() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();

@@ -9,7 +9,7 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use crate::certificates::expiry;
+use crate::certificates::validity;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// New certificates are backdated by this much to allow for clock skew.
@@ -48,7 +48,7 @@ pub fn make_ca(name: &str, days: u32) -> Result<Issued, IssueError> {
 pub fn make_certificate(ca: &Issued, name: &str, hosts: &[String], days: u32) -> Result<Issued, IssueError> {
     let ca_certificate = CertificateDer::from_pem_slice(ca.certificate.as_bytes())
         .map_err(|error| IssueError::Ca(format!("is not valid PEM: {error}")))?;
-    let ca_expiry = expiry(&ca_certificate).map_err(IssueError::Ca)?;
+    let ca_expiry = validity(&ca_certificate).map_err(IssueError::Ca)?.end;
     let ca_expiry = Duration::from_secs(ca_expiry.try_into().unwrap_or_default());
     if ca_expiry <= now() {
         return Err(IssueError::Ca("has expired: create a new CA".into()));
@@ -73,7 +73,7 @@ fn new_key() -> Result<KeyPair, rcgen::Error> {
 }
 
 /// Returns the time since the Unix epoch.
-fn now() -> Duration {
+pub(crate) fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 

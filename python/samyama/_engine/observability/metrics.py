@@ -392,7 +392,7 @@ METRICS = (
         "Clients",
         "certificate_expires_seconds",
         "seconds",
-        "Time until the certificate of this node expires; below 0 after that.",
+        "Time until the certificate of this node expires; below 0 while it is not valid.",
         "It has no value without TLS.",
     ),
     _gauge(
