@@ -96,7 +96,7 @@ def show(
     """
     source = log_directory(directory)
     with progress_bar() as on_progress, as_segments(source) as segments:
-        log = segments.read(lambda done, total: on_progress("log", done, total))
+        log = segments.read(progress=lambda done, total: on_progress("log", done, total))
     try:
         group = None if show_all else group_of(source.resolve().parent, database, log)
     except (Corruption, ValueError) as error:
@@ -127,9 +127,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
     Example: samyama log verify data
     """
     with progress_bar() as on_progress, as_segments(directory / "log") as segments:
-        report = verify(directory, on_progress, segments.directory)
-    if segments.corruption:
-        report.corruptions.insert(0, segments.corruption)
+        report = verify(directory, on_progress, segments)
     if as_json:
         log = report.log
         document = {

@@ -20,7 +20,7 @@ from samyama._ops.inspect.identity import (
     read_replicas,
 )
 from samyama._ops.inspect.keys import KeyTable
-from samyama._ops.inspect.log import Log, read_log
+from samyama._ops.inspect.log import Log, LogFiles, read_log
 from samyama._ops.inspect.parts import PartStatus, Reassembler
 from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
 from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
@@ -135,7 +135,9 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     return group
 
 
-def verify(directory: Path, progress: Progress | None = None, log: Path | None = None) -> Report:
+def verify(
+    directory: Path, progress: Progress | None = None, log: LogFiles | None = None
+) -> Report:
     """Read and check everything: the identity, log records, snapshots with their fingerprints, and history files.
 
     ``log`` has the segments, if they are not in ``directory``.
@@ -153,7 +155,7 @@ def verify(directory: Path, progress: Progress | None = None, log: Path | None =
         report.corruptions.append(corruption)
     except FileNotFoundError:
         report.corruptions.append(Corruption(report.directory / "IDENTITY", 0, "it is missing"))
-    _verify_log(report, log or report.directory / "log", progress)
+    _verify_log(report, log or LogFiles(report.directory / "log"), progress)
     _verify_snapshots(report, progress)
     _verify_snapshot_coverage(report)
     _verify_peers_file(report)
@@ -164,13 +166,13 @@ def verify(directory: Path, progress: Progress | None = None, log: Path | None =
     return report
 
 
-def _verify_log(report: Report, directory: Path, progress: Progress | None) -> None:
-    if not directory.is_dir():
+def _verify_log(report: Report, files: LogFiles, progress: Progress | None) -> None:
+    if not (directory := files.directory).is_dir():
         report.corruptions.append(Corruption(directory, 0, "it is missing"))
         return
     owner = report.identity.owner if report.identity else None
     report_progress = None if progress is None else lambda done, total: progress("log", done, total)
-    report.log = log = read_log(directory, owner=owner, progress=report_progress)
+    report.log = log = files.read(owner=owner, progress=report_progress)
     if log.corruption is not None:
         report.corruptions.append(log.corruption)
     elif not log.segments and _had_log(report.directory):

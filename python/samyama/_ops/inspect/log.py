@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -35,7 +36,17 @@ from samyama._ops.inspect.records import (
 )
 from samyama.errors import Rejected
 
-__all__ = ["GroupLog", "Log", "Segment", "TornTail", "read_header", "read_log", "segment_files"]
+__all__ = [
+    "GroupLog",
+    "Log",
+    "LogFiles",
+    "Segment",
+    "TornTail",
+    "read_header",
+    "read_log",
+    "reject_newer_release",
+    "segment_files",
+]
 
 HEADER_BYTES = 512
 _NAME = re.compile(r"([0-9a-f]{16})\.wal")
@@ -122,9 +133,30 @@ def read_log(
     """
     if is_rocksdb(Path(directory)):
         raise Rejected(f"{directory} is in RocksDB: read it with `samyama log`")
-    with suppress(Corruption):
-        read_version(Path(directory).resolve().parent)
+    reject_newer_release(Path(directory))
     return _LogReader(Path(directory), owner, progress).read()
+
+
+def reject_newer_release(directory: Path) -> None:
+    """Raise ``Rejected`` if a newer release wrote the directory ``log/``, which would otherwise seem corrupt."""
+    with suppress(Corruption):
+        read_version(directory.resolve().parent)
+
+
+class LogFiles(NamedTuple):
+    """A log in segment files, which may be a copy of one in RocksDB."""
+
+    directory: Path
+    #: Why a copy may lack records of the original.
+    corruption: Corruption | None = None
+
+    def read(
+        self, *, owner: bytes | None = None, progress: Callable[[int, int], None] | None = None
+    ) -> Log:
+        """See :func:`read_log`."""
+        log = read_log(self.directory, owner=owner, progress=progress)
+        log.corruption = self.corruption or log.corruption
+        return log
 
 
 def segment_files(directory: Path) -> list[tuple[int, Path]]:
