@@ -25,7 +25,7 @@ use samyama_bytes::{EnvelopeError, WriteBytes, envelope, open_envelope, to_borsh
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
-use crate::disk::{Disk, Disks, read_file, read_value, write_atomically};
+use crate::disk::{Disk, Disks, read_value, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
 const IDENTITY_MAGIC: &[u8; 8] = b"SAMYNODE";
@@ -82,7 +82,7 @@ impl Identity {
         if names.iter().any(|name| name == REJECTED_MARKER) {
             return Err(reject(rejection_message(
                 disk,
-                &String::from_utf8_lossy(&read_file(disk, REJECTED_MARKER)?),
+                &String::from_utf8_lossy(&disk.read(REJECTED_MARKER)?),
             )));
         }
         let has_log = has_log(disks)?;
@@ -90,7 +90,7 @@ impl Identity {
         // Peers are recorded, snapshots are written and other groups are opened only when there is a log.
         let had_log = has_snapshot || names.iter().any(|name| name == "PEERS" || name == "groups");
         if names.iter().any(|name| name == "IDENTITY") {
-            let identity = Self::decode(&read_file(disk, "IDENTITY")?)
+            let identity = Self::decode(&disk.read("IDENTITY")?)
                 .map_err(|message| reject(format!("{}: {message}", disk.describe("IDENTITY"))))?;
             if identity.node != config.node_id {
                 return Err(reject(format!(
@@ -195,7 +195,7 @@ pub(crate) fn scrub_metadata(disk: &dyn Disk) -> io::Result<()> {
         (crate::version::FILE, false),
     ] {
         let is_intact = match names.iter().any(|listed| listed == name) {
-            true => verify_checksum(&read_file(disk, name)?).is_some(),
+            true => verify_checksum(&disk.read(name)?).is_some(),
             false => !is_required,
         };
         if !is_intact {

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-use crate::disk::{Disk, RealDisk, read_file};
+use crate::disk::{Disk, RealDisk};
 use crate::identity::{DirectoryLock, Identity};
 use crate::log::{EntryReader, LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
 use crate::member::environment::open_backend;
@@ -24,7 +24,7 @@ pub(crate) const OFFLINE_OPTIONS: LogOptions =
 /// When the directory is in use, its log is corrupt, or the disk fails. The old log is then left intact.
 pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     let _lock = DirectoryLock::acquire(data)?;
-    let owner = Identity::read(&read_file(&RealDisk::new(data)?, "IDENTITY")?)?.owner();
+    let owner = Identity::read(&RealDisk::new(data)?.read("IDENTITY")?)?.owner();
     let old = data.join("log");
     let Some(from) = LogStore::in_directory(&old)? else {
         return Err(io::Error::new(io::ErrorKind::NotFound, format!("{}: there is no log", old.display())));

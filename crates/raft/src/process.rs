@@ -46,7 +46,7 @@ use crate::replicas::PRESERVED_ENTRIES;
 use crate::replicas::{GroupDisks, ReplicaHost, Replicas};
 use crate::runtime::Tokio;
 use crate::startup::{StartupProgress, StartupStep};
-use crate::{GroupId, MemberId, MembershipState, NodeConfig, StateMachine, StreamHandler};
+use crate::{GroupId, LogStore, MemberId, MembershipState, NodeConfig, StateMachine, StreamHandler};
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -110,21 +110,22 @@ const QUARANTINE: &str = "quarantine";
 struct GroupDirectories {
     data: Arc<Directory>,
     startup: Arc<StartupProgress>,
+    log_store: LogStore,
 }
 
 impl GroupDisks for GroupDirectories {
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
-        let group_disk = open_disk(&open_disk(&self.data, "groups")?.0, &group.to_string())?;
+        let directory = open_directory(&open_directory(&self.data, "groups")?, &group.to_string())?;
         let metrics = DiskMetrics { startup: Arc::clone(&self.startup), ..DiskMetrics::default() };
-        Ok(Arc::new(InstrumentedDisk::new(open_disk(&group_disk.0, "snapshots")?, metrics)))
+        Ok(Arc::new(InstrumentedDisk::new(open_disk(&directory, "snapshots", self.log_store)?, metrics)))
     }
 
     fn open_history(&self, group: GroupId) -> io::Result<Option<Arc<dyn Disk>>> {
-        Ok(Some(Arc::new(open_disk(&self.data, &format!("groups/{group}/history"))?)))
+        Ok(Some(Arc::new(open_disk(&self.data, &format!("groups/{group}/history"), self.log_store)?)))
     }
 
     fn open_preserved(&self, name: &str) -> io::Result<Arc<dyn Disk>> {
-        Ok(Arc::new(open_disk(&open_disk(&self.data, QUARANTINE)?.0, name)?))
+        Ok(Arc::new(open_disk(&open_directory(&self.data, QUARANTINE)?, name, self.log_store)?))
     }
 
     fn preserve(&self, group: GroupId, name: &str) -> io::Result<()> {
@@ -142,9 +143,9 @@ impl GroupDisks for GroupDirectories {
         match self.data.open_directory(QUARANTINE) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             opened => {
-                let quarantine = RealDisk(Arc::new(opened?));
+                let quarantine = RealDisk::of(Arc::new(opened?));
                 let is_complete =
-                    |name: &String| quarantine.0.path().join(name).join(PRESERVED_ENTRIES).exists();
+                    |name: &String| quarantine.directory.path().join(name).join(PRESERVED_ENTRIES).exists();
                 Ok(quarantine.list()?.into_iter().filter(is_complete).collect())
             }
         }
@@ -163,7 +164,7 @@ impl GroupDisks for GroupDirectories {
 }
 
 /// Opens the directories of the process and of the system group, and creates them if they do not exist.
-fn open_disks(directory: &Arc<Directory>, metrics: &DiskMetrics) -> io::Result<Disks> {
+fn open_disks(directory: &Arc<Directory>, log_store: LogStore, metrics: &DiskMetrics) -> io::Result<Disks> {
     let data = directory.path();
     // Later changes of the permissions are the operator's choice. A volume may belong to another user, as
     // with `fsGroup` in Kubernetes.
@@ -172,18 +173,22 @@ fn open_disks(directory: &Arc<Directory>, metrics: &DiskMetrics) -> io::Result<D
     {
         tracing::warn!("{}: could not restrict permissions: {error}", data.display());
     }
-    let log: Arc<dyn Disk> = Arc::new(InstrumentedDisk::new(open_disk(directory, "log")?, metrics.clone()));
+    let log: Arc<dyn Disk> =
+        Arc::new(InstrumentedDisk::new(open_disk(directory, "log", log_store)?, metrics.clone()));
     // The histogram covers only the log, so snapshot syncs go to an unused one.
     let metrics = DiskMetrics { startup: Arc::clone(&metrics.startup), ..DiskMetrics::default() };
-    let snapshots = Arc::new(InstrumentedDisk::new(open_disk(directory, "snapshots")?, metrics));
-    Ok(Disks { root: Arc::new(RealDisk(Arc::clone(directory))), log, snapshots })
+    let snapshots = Arc::new(InstrumentedDisk::new(open_disk(directory, "snapshots", log_store)?, metrics));
+    Ok(Disks { root: Arc::new(RealDisk::of(Arc::clone(directory))), log, snapshots })
 }
 
-fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {
-    let with_path = |error: io::Error| {
+fn open_disk(parent: &Directory, name: &str, log_store: LogStore) -> io::Result<RealDisk> {
+    Ok(RealDisk::of(Arc::new(open_directory(parent, name)?)).with_headroom(log_store.headroom_bytes()))
+}
+
+fn open_directory(parent: &Directory, name: &str) -> io::Result<Directory> {
+    parent.create_directory(name).map_err(|error| {
         io::Error::new(error.kind(), format!("{}: {error}", parent.path().join(name).display()))
-    };
-    Ok(RealDisk(Arc::new(parent.create_directory(name).map_err(with_path)?)))
+    })
 }
 
 /// Returns whether the configuration or the data directory implies other nodes. A secret counts, since it has
@@ -207,7 +212,8 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let lock = config.directory.as_deref().map(DirectoryLock::acquire).transpose()?;
     let metrics = DiskMetrics::default();
     let directory = lock.as_ref().map(|lock| Arc::clone(&lock.directory));
-    let disks = directory.as_ref().map(|directory| open_disks(directory, &metrics)).transpose()?;
+    let disks =
+        directory.as_ref().map(|directory| open_disks(directory, config.log_store, &metrics)).transpose()?;
     disks.iter().try_for_each(|disks| config.version.open(&disks.root))?;
     let incarnation = rand::random::<u64>() | 1;
     let identity = match &disks {
@@ -293,7 +299,11 @@ impl ProcessState {
         environment.startup = Arc::clone(&self.metrics.startup);
         environment.health = Arc::clone(&self.health);
         environment.promises = Arc::clone(&self.promises);
-        let history = self.directory.as_ref().map(|data| open_disk(data, "history")).transpose()?;
+        let history = self
+            .directory
+            .as_ref()
+            .map(|data| open_disk(data, "history", self.config.log_store))
+            .transpose()?;
         environment.history = history.map(|disk| Arc::new(disk) as _);
         environment.records = self.records.clone();
         let member =
@@ -380,11 +390,12 @@ impl ProcessState {
 
     async fn shutdown(&self) {
         self.tasks.lock().drain(..).for_each(|task| task.abort());
+        let log = self.log.lock().clone();
+        log.iter().for_each(NodeLog::stop_waiting_for_space);
         let Members { system, others } = std::mem::take(&mut *self.members.lock());
         // The system group's member ends the tasks that would open further replicas.
         join_all(system.iter().map(|(member, _)| member.shutdown())).await;
         join_all(others.iter().map(Replicas::shutdown)).await;
-        let log = self.log.lock().clone();
         if let Some(log) = log {
             // The writer may still flush commit marks. Unlocking earlier could corrupt the next process's
             // log.
@@ -424,7 +435,8 @@ impl RaftProcess {
     pub fn manage_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
         let data = self.directory()?;
-        let disks = Arc::new(GroupDirectories { data, startup: Arc::clone(&inner.metrics.startup) });
+        let startup = Arc::clone(&inner.metrics.startup);
+        let disks = Arc::new(GroupDirectories { data, startup, log_store: inner.config.log_store });
         let (system, environment) = inner.members.lock().system.clone()?;
         let _runtime = inner.runtime.enter();
         let replicas = Replicas::start(system, environment, inner.groups.clone(), disks, host);

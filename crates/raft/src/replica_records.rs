@@ -7,7 +7,7 @@ use std::sync::Arc;
 use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{envelope, open_envelope, to_borsh};
 
-use crate::disk::{Disk, Disks, read_file, write_atomically};
+use crate::disk::{Disk, Disks, write_atomically};
 use crate::identity::{has_log, lost_log_error};
 use crate::log::LogId;
 use crate::{GroupId, Leadership};
@@ -87,7 +87,7 @@ impl RecordFile {
             io::Error::new(io::ErrorKind::InvalidData, reason)
         };
         if disks.root.list()?.iter().any(|name| name == NAME) {
-            file.at_start = decode(&read_file(&*disks.root, NAME)?).ok_or_else(|| rejection("corrupt"))?;
+            file.at_start = decode(&disks.root.read(NAME)?).ok_or_else(|| rejection("corrupt"))?;
             // The node has learned of these groups from a log.
             if file.at_start.last_group > 0 && !has_log(disks)? {
                 return Err(lost_log_error(disks));

@@ -614,7 +614,7 @@ impl samyama_replica::writer::ProposalLog for SimLog {
     }
 
     fn disk_full_reason(&self) -> Option<Arc<str>> {
-        self.member.log().disk_full_reason()
+        self.member.disk_full_reason()
     }
 }
 

@@ -121,6 +121,30 @@ def test_with_three_full_disks_writes_are_rejected_and_reads_survive_an_election
         assert count(leader) == 2
 
 
+def test_the_leader_names_the_followers_whose_full_disks_block_writes() -> None:
+    with ExitStack() as stack:
+        cluster = Cluster(3, settings=SETTINGS)
+        stack.callback(cluster.close)
+        disks = {node: stack.enter_context(SmallDisk(node, 16)) for node in cluster}
+        cluster.start()
+        leader, followers = cluster.leader(), cluster.followers()
+        for node in followers:
+            disks[node].fill()
+        connection = stack.enter_context(BoltConnection(leader.bolt, timeout_s=30))
+        connection.run("CREATE (:N {filler: $filler})", {"filler": "x" * 600_000})
+        wait_until(
+            "two full disks", lambda: all(node.status().disk_full_reason for node in followers), 30
+        )
+        # The first write is in the leader's log before the followers reject it.
+        assert write(connection, 0) is not None
+        rejected = write(connection, 1)
+        assert rejected is not None
+        first, second = sorted(node.id for node in followers)
+        assert f"no space for the log on node {first} and node {second}" in rejected.message
+        disks[followers[0]].free()
+        wait_until("writes to resume", lambda: write(connection, 2) is None, 60)
+
+
 @pytest.mark.parametrize("role", ["the leader", "a follower"])
 def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(role: str) -> None:
     with ExitStack() as stack:

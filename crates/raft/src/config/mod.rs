@@ -25,6 +25,14 @@ pub enum LogStore {
 }
 
 impl LogStore {
+    /// The free space that snapshots and history files must leave. RocksDB cannot preallocate the space for a flush.
+    pub(crate) const fn headroom_bytes(self) -> u64 {
+        match self {
+            LogStore::Files => 0,
+            LogStore::RocksDb => 40 << 20,
+        }
+    }
+
     /// Detects the backend of the log in a directory, if any.
     pub(crate) fn in_directory(path: &Path) -> io::Result<Option<LogStore>> {
         if !path.exists() {

@@ -1,6 +1,6 @@
 //! Sends openraft's requests to peers, as messages of this crate over a [`Transport`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::io;
 use std::marker::PhantomData;
@@ -65,6 +65,8 @@ pub(crate) struct Network<T> {
     pub(crate) timer: Arc<ElectionTimer>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) sending: SnapshotProgress,
+    /// The peers that rejected the last entries or snapshot because their disks are full.
+    pub(crate) full_peers: Arc<Mutex<BTreeSet<MemberId>>>,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// Shared with the log store.
@@ -123,10 +125,22 @@ impl<T: Runtime> Peer<T> {
         request: Request,
         ttl: Duration,
     ) -> Result<Response, CallError> {
-        let Network { transport, group, .. } = &self.network;
+        let Network { transport, group, full_peers, .. } = &self.network;
         let request = GroupRequest { group: *group, bytes: request.encode() };
-        let reply = transport.call(self.to, channel, request, ttl).await?;
-        Response::decode(reply).map_err(|error| CallError::Broken(error.to_string()))
+        let response = transport
+            .call(self.to, channel, request, ttl)
+            .await
+            .and_then(|reply| Response::decode(reply).map_err(|error| CallError::Broken(error.to_string())));
+        match &response {
+            Ok(Response::Rejected(reason)) if reason.starts_with(RECEIVER_FULL) => {
+                full_peers.lock().insert(self.to);
+            }
+            _ if channel != Channel::Heartbeat => {
+                full_peers.lock().remove(&self.to);
+            }
+            _ => {}
+        }
+        response
     }
 
     fn rpc_error(&self, error: CallError, kind: RPCTypes, ttl: Duration) -> RPCError<Cfg<T>> {

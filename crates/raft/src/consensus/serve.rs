@@ -101,7 +101,7 @@ impl<T: Runtime> Server<T> {
                 // If the disk is full, entries are rejected here. Accepted entries must be written in order,
                 // so later votes would have to wait for space too.
                 if let Some(reason) = self.disk_full_reason_for(&entries) {
-                    return Err(reason.to_string());
+                    return Err(format!("{RECEIVER_FULL}: {reason}"));
                 }
                 if let Some((first, committed)) = entries.first().zip(committed) {
                     self.machine.missed.record_append(first.id.index, committed.index);

@@ -9,7 +9,8 @@ use bytes::Bytes;
 
 use super::snapshot_header::SnapshotHeader;
 use super::snapshots::SnapshotStore;
-use crate::disk::memory_fs::{Image, MemoryFs, crash_states};
+use crate::disk::crash_model::crash_states;
+use crate::disk::memory_fs::{Image, MemoryFs};
 use crate::log::LogId;
 use crate::threads::scheduler::{draw, explore};
 use crate::threads::spawn_thread;

@@ -23,7 +23,7 @@ use crate::{Decode, LogIndex, StagedState};
 /// The prefix of a peer's error when a fully received snapshot cannot be read.
 pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
 /// The prefix of a peer's error when its disk is full.
-pub(crate) const RECEIVER_FULL: &str = "no space to receive a snapshot";
+pub(crate) const RECEIVER_FULL: &str = "no space to receive data";
 /// The kind of error for a new snapshot whose source, or whose file when it is read back, is corrupt.
 pub const FAILED_VERIFICATION: io::ErrorKind = io::ErrorKind::InvalidInput;
 /// How soon a snapshot is retried after a disk was full.
@@ -464,7 +464,8 @@ mod tests {
 
     use super::*;
     use crate::Leadership;
-    use crate::disk::memory_fs::{Image, MemoryFs, crash_states, describe};
+    use crate::disk::crash_model::crash_states;
+    use crate::disk::memory_fs::{Image, MemoryFs, describe};
     use crate::log::LogId;
 
     const OWNER: SnapshotOwner = ([9; 16], crate::GroupId::SYSTEM);

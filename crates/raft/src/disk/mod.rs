@@ -1,6 +1,8 @@
 //! The disk abstraction: a flat directory of files. It is a trait, so that a simulation can run the real log
 //! on a disk that loses unsynced writes.
 
+#[cfg(test)]
+pub(crate) mod crash_model;
 pub(crate) mod instrumented;
 #[cfg(test)]
 pub(crate) mod memory_fs;
@@ -22,6 +24,13 @@ pub use writer::FileWriter;
 pub trait Disk: Send + Sync + 'static {
     /// Opens a file for reading and writing. Creates it if it does not exist.
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>>;
+    /// Returns the whole content of an existing file.
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        let file = self.open(name)?;
+        let mut bytes = vec![0; file.len()? as usize];
+        file.read_exact_at(&mut bytes, 0)?;
+        Ok(bytes)
+    }
     /// Renames a file atomically. The new name is durable only after [`Disk::sync_directory`].
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     fn remove(&self, name: &str) -> io::Result<()>;
@@ -114,17 +123,6 @@ pub(crate) fn directory_bytes(disk: &dyn Disk) -> io::Result<u64> {
     disk.list()?.iter().map(bytes).sum()
 }
 
-/// Returns the whole content of a file.
-///
-/// # Errors
-/// Any I/O error.
-pub fn read_file(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
-    let file = disk.open(name)?;
-    let mut bytes = vec![0; file.len()? as usize];
-    file.read_exact_at(&mut bytes, 0)?;
-    Ok(bytes)
-}
-
 /// Reads a small file with one value in an envelope. Returns the default if it is missing, and None if it is corrupt.
 pub(crate) fn read_value<T: BorshDeserialize + Default>(
     disk: &dyn Disk,
@@ -135,7 +133,7 @@ pub(crate) fn read_value<T: BorshDeserialize + Default>(
     if !disk.list()?.iter().any(|listed| listed == name) {
         return Ok(Some(T::default()));
     }
-    let bytes = read_file(disk, name)?;
+    let bytes = disk.read(name)?;
     Ok(open_envelope(magic, version, &bytes).ok().and_then(|content| borsh::from_slice(content).ok()))
 }
 

@@ -1,13 +1,14 @@
 //! A disk in the operating system's file system.
 
 use std::fs::{self, File, Permissions};
-use std::io;
+use std::io::{self, Read};
 use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
 use samyama_base::directory::Directory;
+use samyama_base::os_usage::file_system;
 
 use super::{Disk, DiskFile};
 
@@ -32,7 +33,11 @@ fn inode(file: impl AsFd, name: &str) -> io::Result<u64> {
 }
 
 /// A directory in the operating system's file system.
-pub struct RealDisk(pub(crate) Arc<Directory>);
+pub struct RealDisk {
+    pub(crate) directory: Arc<Directory>,
+    /// A write fails if it would leave less free space.
+    headroom_bytes: u64,
+}
 
 /// The process or system is out of file descriptors. The error kind is `QuotaExceeded`, so that callers retry
 /// as they would for a full disk.
@@ -67,39 +72,61 @@ impl RealDisk {
     /// # Errors
     /// When the directory cannot be created.
     pub fn new(directory: &Path) -> io::Result<Self> {
-        Ok(Self(Arc::new(Directory::create(directory)?)))
+        Ok(Self::of(Arc::new(Directory::create(directory)?)))
+    }
+
+    pub(crate) fn of(directory: Arc<Directory>) -> Self {
+        Self { directory, headroom_bytes: 0 }
+    }
+
+    /// Treats the disk as full while it has less free space than this.
+    pub(crate) fn with_headroom(self, headroom_bytes: u64) -> Self {
+        Self { headroom_bytes, ..self }
     }
 }
 
 impl Disk for RealDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let file = self.0.open_or_create(name).map_err(OutOfFiles::classify)?;
-        Ok(Arc::new(RealFile(file, Arc::clone(&self.0))))
+        let file = self.directory.open_or_create(name).map_err(OutOfFiles::classify)?;
+        let (inode, directory) = (inode(&file, "")?, Arc::clone(&self.directory));
+        Ok(Arc::new(RealFile { file, inode, directory, headroom_bytes: self.headroom_bytes }))
+    }
+
+    /// Needs no write permission.
+    fn read(&self, name: &str) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.directory.open(name).map_err(OutOfFiles::classify)?.read_to_end(&mut bytes)?;
+        Ok(bytes)
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.0.rename(from, to)
+        self.directory.rename(from, to)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.0.remove(name)
+        self.directory.remove(name)
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.0.sync()
+        self.directory.sync()
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let names = self.0.list().map_err(OutOfFiles::classify)?;
+        let names = self.directory.list().map_err(OutOfFiles::classify)?;
         Ok(names.into_iter().filter_map(|name| name.into_os_string().into_string().ok()).collect())
     }
 
     fn describe(&self, name: &str) -> String {
-        self.0.path().join(name).display().to_string()
+        self.directory.path().join(name).display().to_string()
     }
 }
 
-struct RealFile(File, Arc<Directory>);
+struct RealFile {
+    file: File,
+    inode: u64,
+    directory: Arc<Directory>,
+    headroom_bytes: u64,
+}
 
 impl RealFile {
     /// Appends zeros up to offset `until`, for file systems that cannot reserve space: overwriting zeros that
@@ -117,15 +144,24 @@ impl RealFile {
 
 impl DiskFile for RealFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        self.0.read_exact_at(buffer, offset)
+        self.file.read_exact_at(buffer, offset)
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, offset)
+        if self.headroom_bytes > 0
+            && let Some(disk) = file_system(&self.directory)
+            && disk.free_bytes < self.headroom_bytes + bytes.len() as u64
+        {
+            return Err(io::Error::new(
+                io::ErrorKind::StorageFull,
+                "the remaining space is reserved for the log",
+            ));
+        }
+        self.file.write_all_at(bytes, offset)
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data()
     }
 
     #[cfg(not(target_os = "linux"))]
@@ -136,7 +172,7 @@ impl DiskFile for RealFile {
     #[cfg(target_os = "linux")]
     fn reserve(&self, bytes: u64) -> io::Result<()> {
         let keep = rustix::fs::FallocateFlags::KEEP_SIZE;
-        match rustix::io::retry_on_intr(|| rustix::fs::fallocate(&self.0, keep, 0, bytes)) {
+        match rustix::io::retry_on_intr(|| rustix::fs::fallocate(&self.file, keep, 0, bytes)) {
             Ok(()) => Ok(()),
             Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => self.append_zeros(bytes),
             Err(error) => Err(error.into()),
@@ -144,8 +180,8 @@ impl DiskFile for RealFile {
     }
 
     fn check_name(&self, name: &str) -> io::Result<()> {
-        match inode(&*self.1, name) {
-            Ok(found) if found == inode(&self.0, "")? => Ok(()),
+        match inode(&*self.directory, name) {
+            Ok(found) if found == self.inode => Ok(()),
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Err(io::Error::new(
                 io::ErrorKind::NotFound,
@@ -155,6 +191,22 @@ impl DiskFile for RealFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::is_no_space;
+
+    #[test]
+    fn a_write_must_leave_the_headroom_free() -> io::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let write = |headroom_bytes| {
+            RealDisk::new(directory.path())?.with_headroom(headroom_bytes).open("file")?.write_all_at(b"x", 0)
+        };
+        assert!(write(u64::MAX / 2).is_err_and(|error| is_no_space(&error)));
+        write(1)
     }
 }

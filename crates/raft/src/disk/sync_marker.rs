@@ -7,9 +7,9 @@
 use std::io;
 use std::sync::Arc;
 
-use samyama_bytes::{envelope, open_envelope, to_borsh};
+use samyama_bytes::{envelope, to_borsh};
 
-use super::{Disk, DiskFile, is_no_space, read_file};
+use super::{Disk, DiskFile, is_no_space, read_value};
 
 pub(crate) const NAME: &str = "SYNCED";
 const MAGIC: &[u8; 8] = b"SAMYSYNC";
@@ -37,14 +37,7 @@ fn unless_full<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     }
 }
 
-/// Returns the count in the file, or 0 if it is missing.
+/// Returns the count in the file, or 0 if it is missing or torn.
 pub(crate) fn read(disk: &dyn Disk) -> io::Result<u64> {
-    let exists = disk.list()?.iter().any(|name| name == NAME);
-    Ok(if exists { decode(&read_file(disk, NAME)?) } else { 0 })
-}
-
-/// Returns the count in the content of the file, or 0 if it was not written completely.
-pub(crate) fn decode(bytes: &[u8]) -> u64 {
-    let payload = open_envelope(MAGIC, SYNC_MARKER_VERSION, bytes).ok();
-    payload.and_then(|payload| borsh::from_slice(payload).ok()).unwrap_or(0)
+    Ok(read_value(disk, NAME, MAGIC, SYNC_MARKER_VERSION)?.unwrap_or(0))
 }

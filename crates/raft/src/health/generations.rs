@@ -50,7 +50,8 @@ pub(super) fn store(disk: &dyn Disk, generations: &Generations) -> io::Result<()
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
+    use crate::disk::crash_model::synced_only;
+    use crate::disk::memory_fs::{Image, MemoryFs};
 
     #[test]
     fn what_a_restart_has_read_survives_a_power_loss() -> io::Result<()> {

@@ -19,7 +19,8 @@ use bytes::Bytes;
 use super::*;
 use crate::consensus::snapshot_header::SnapshotHeader;
 use crate::consensus::snapshots::SnapshotStore;
-use crate::disk::memory_fs::{Call, Fault, Image, MemoryFs, crash_states, describe, synced_only};
+use crate::disk::crash_model::{crash_states, synced_only};
+use crate::disk::memory_fs::{Call, Fault, Image, MemoryFs, describe};
 use crate::{GroupId, Leadership};
 
 const OWNER: [u8; 24] = [7; 24];

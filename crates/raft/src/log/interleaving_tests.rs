@@ -12,7 +12,8 @@ use bytes::Bytes;
 use futures_util::FutureExt;
 
 use super::*;
-use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
+use crate::disk::crash_model::synced_only;
+use crate::disk::memory_fs::{Image, MemoryFs};
 use crate::threads::scheduler::{draw, explore};
 use crate::threads::{channel, sleep, spawn_thread};
 use crate::{GroupId, Leadership};

@@ -201,13 +201,18 @@ impl NodeLog {
         self.shared.metrics.disk_full_reason()
     }
 
+    /// Makes a write fail if the disk is full, so that it cannot delay a shutdown.
+    pub(crate) fn stop_waiting_for_space(&self) {
+        if let Some(queue) = &self.shared.queue {
+            queue.is_closing.store(true, Ordering::Release);
+        }
+    }
+
     /// Writes everything that was accepted before this call, and nothing after it. When the future resolves,
     /// another process or this one may open the directory, even if handles of this log still exist.
     pub fn close(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
         let (callback, done) = flush_future();
-        if let Some(queue) = &self.shared.queue {
-            queue.is_closing.store(true, Ordering::Release);
-        }
+        self.stop_waiting_for_space();
         let last =
             Queued { group: GroupId::SYSTEM, records: Vec::new(), callback: Some(callback), is_last: true };
         // If the writer has already ended, the callback is dropped with the message, and the future resolves

@@ -36,7 +36,7 @@ use super::segments::{LogOptions, Segments, WritePosition};
 use super::tail::Scan;
 use crate::GroupId;
 use crate::disk::sync_marker;
-use crate::disk::{Disk, DiskFile, read_file};
+use crate::disk::{Disk, DiskFile};
 
 /// Why the log cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -134,8 +134,7 @@ fn read(disk: &dyn Disk, owner: &[u8; 24]) -> Result<Option<LogScan>, Corruption
     for &first in &first_sequences {
         let name = segment::name(first);
         let file = disk.describe(&name);
-        let bytes =
-            read_file(disk, &name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
+        let bytes = disk.read(&name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
         let corrupt = |offset: usize, message: String| CorruptionError::Corrupt {
             file: file.clone(),
             offset: offset as u64,

@@ -31,7 +31,7 @@ use super::rocks_files::LiveFiles;
 use super::rocks_recovery::{Contents, read_only};
 use super::rocks_space::{BUFFERED_BYTES_MAX, FreeSpace};
 use super::types::{LogEntry, LogId};
-use crate::config::ROCKSDB_FILE;
+use crate::config::LogStore;
 use crate::disk::RealDisk;
 use crate::disk::instrumented::DiskMetrics;
 use crate::disk::sync_marker::SyncMarker;
@@ -134,21 +134,22 @@ impl RocksLog {
             ));
         }
         // Opening it for writing deletes the write-ahead logs, which a corrupt log must keep.
-        let exists = directory.list()?.iter().any(|name| name == ROCKSDB_FILE);
-        let Contents { owner: found, recovered, batches, digest } =
-            if exists { read_only(&directory, &mut || ())?.0 } else { Contents::default() };
+        let Contents { owner: found, recovered, families, batches, digest } =
+            if LogStore::in_directory(path)? == Some(LogStore::RocksDb) {
+                read_only(&directory, &mut || ())?.0
+            } else {
+                Contents { families: vec![DEFAULT.into()], ..Contents::default() }
+            };
         if found.is_some_and(|found| found != *owner) {
             return Err(rocks_error("the log belongs to another node"));
         }
-        let families =
-            if exists { Db::list_cf(&options(), path).map_err(rocks_error)? } else { vec![DEFAULT.into()] };
         let described = families.iter().map(|family| (family, options()));
         let db = Arc::new(Db::open_cf_with_opts(&options(), path, described).map_err(rocks_error)?);
         if found.is_none() {
             db.put(FORMAT_KEY, [&FORMAT[..], owner].concat()).map_err(rocks_error)?;
         }
         let (sync_marker, files) =
-            (SyncMarker::open(&RealDisk(Arc::clone(&directory)))?, LiveFiles::new(&directory)?);
+            (SyncMarker::open(&RealDisk::of(Arc::clone(&directory)))?, LiveFiles::new(&directory)?);
         let disk_metrics = DiskMetrics::default();
         let log = RocksLog {
             db,

@@ -4,7 +4,7 @@
 //! records, while the latest batch is intact. A leadership and an index identify an entry, so the digest needs no
 //! payloads.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use borsh::BorshSerialize;
 use samyama_bytes::to_borsh;
@@ -16,7 +16,9 @@ use crate::{GroupId, Leadership, LogIndex};
 #[derive(Default)]
 pub(super) struct Digest {
     groups: BTreeMap<GroupId, Outline>,
-    /// The sum of the checksums of all outlines.
+    /// The groups that have changed since the last call of [`Digest::value`].
+    changed: BTreeSet<GroupId>,
+    /// The sum of the checksums of all other groups.
     sum: u64,
 }
 
@@ -37,15 +39,19 @@ struct Run {
 }
 
 impl Digest {
-    pub(super) fn value(&self) -> u64 {
+    pub(super) fn value(&mut self) -> u64 {
+        while let Some(group) = self.changed.pop_first() {
+            self.sum += self.groups.get(&group).map_or(0, |outline| outline.checksum(group));
+        }
         self.sum
     }
 
     pub(super) fn apply(&mut self, group: GroupId, record: &LogRecord) {
         let outline = self.groups.entry(group).or_default();
-        self.sum -= outline.checksum(group);
+        if self.changed.insert(group) {
+            self.sum -= outline.checksum(group);
+        }
         outline.apply(record);
-        self.sum += outline.checksum(group);
         if *record == LogRecord::DropGroup {
             self.groups.remove(&group);
         }

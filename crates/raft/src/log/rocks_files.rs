@@ -42,7 +42,7 @@ impl LiveFiles {
         if let Some(lost) = self.logs.iter().rfind(|number| !logs.contains(number))
             && db.property_int_value(MIN_LOG_NUMBER_TO_KEEP).map_err(rocks_error)? <= Some(*lost)
         {
-            return Err(deleted(directory, format!("{lost:06}.log").into()));
+            return Err(deleted(directory, log_name(*lost)));
         }
         if logs.is_empty() {
             return Err(deleted(directory, "*.log".into()));
@@ -60,7 +60,11 @@ impl LiveFiles {
     }
 }
 
-fn log_numbers(names: &[PathBuf]) -> Vec<u64> {
+pub(super) fn log_name(number: u64) -> PathBuf {
+    format!("{number:06}.log").into()
+}
+
+pub(super) fn log_numbers(names: &[PathBuf]) -> Vec<u64> {
     let mut numbers: Vec<u64> =
         names.iter().filter_map(|name| name.to_str()?.strip_suffix(".log")?.parse().ok()).collect();
     numbers.sort_unstable();

@@ -1,7 +1,6 @@
 //! Reads the whole RocksDB log and checks that nothing is missing: at startup, for a scrub, and for offline tools.
 
-use std::collections::BTreeSet;
-use std::io::{self, Read};
+use std::io;
 use std::sync::Arc;
 
 use borsh::BorshDeserialize;
@@ -16,8 +15,7 @@ use super::rocks::{
 use super::rocks_digest::Digest;
 use super::types::LogId;
 use crate::GroupId;
-use crate::disk::real::OutOfFiles;
-use crate::disk::sync_marker;
+use crate::disk::{Disk, RealDisk, sync_marker};
 
 /// What could be read of a log. Each group has its entries up to the first unreadable one.
 #[derive(Default)]
@@ -25,14 +23,16 @@ pub(crate) struct Contents {
     /// None if the log is new.
     pub(crate) owner: Option<[u8; 24]>,
     pub(crate) recovered: Recovered,
+    pub(super) families: Vec<String>,
     pub(super) batches: u64,
     pub(super) digest: Digest,
 }
 
 impl Contents {
-    /// Reads all groups, calling `pace` for each entry. `synced` is [`read_synced`] from before the database was opened.
+    /// Reads all groups, calling `pace` for each entry. `synced` is the sync marker from before the database was opened.
     fn read(&mut self, opened: &Opened, synced: u64, pace: &mut dyn FnMut()) -> io::Result<()> {
         let db = &opened.reader.db;
+        self.families.clone_from(&opened.families);
         if let Some(format) = db.get(FORMAT_KEY).map_err(rocks_error)? {
             let owner = format.strip_prefix(FORMAT).and_then(|owner| owner.try_into().ok());
             self.owner = Some(owner.ok_or_else(|| rocks_error("the log has another format"))?);
@@ -60,15 +60,6 @@ impl Contents {
             )));
         }
         Ok(())
-    }
-}
-
-/// Returns the number of synced batches. Needs no write permission.
-fn read_synced(directory: &Directory) -> io::Result<u64> {
-    let mut bytes = Vec::new();
-    match directory.open(sync_marker::NAME) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(0),
-        file => file?.read_to_end(&mut bytes).map(|_| sync_marker::decode(&bytes)),
     }
 }
 
@@ -111,13 +102,13 @@ pub(crate) fn read_only(
     directory: &Arc<Directory>,
     pace: &mut dyn FnMut(),
 ) -> io::Result<(Contents, RocksReader)> {
-    let names = || directory.list().map(BTreeSet::from_iter).map_err(OutOfFiles::classify);
+    let disk = RealDisk::of(Arc::clone(directory));
     let mut has_failed = false;
     loop {
-        let (before, synced) = (names()?, read_synced(directory).map_err(OutOfFiles::classify)?);
+        let (before, synced) = (disk.list()?, sync_marker::read(&disk)?);
         let opened = Opened::new(directory, RECOVERY_MODE);
         // An open instance holds all its files. Until then, the writer may have replaced some.
-        let is_unchanged = names()? == before;
+        let is_unchanged = disk.list()? == before;
         let mut contents = Contents::default();
         match opened.and_then(|opened| contents.read(&opened, synced, pace).map(|()| opened.reader)) {
             Ok(reader) => return Ok((contents, reader)),

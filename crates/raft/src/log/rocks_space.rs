@@ -9,10 +9,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_base::directory::Directory;
+use samyama_base::os_usage::file_system;
 
 use super::backend::{LogMetrics, WriteError};
 use super::rocks::Db;
+use super::rocks_files::{log_name, log_numbers};
 use crate::GroupId;
+use crate::config::LogStore;
 
 /// The limit of the write-ahead logs, and of the memtables. A flush writes up to that much.
 pub(super) const BUFFERED_BYTES_MAX: u64 = 32 << 20;
@@ -24,6 +27,7 @@ const RECLAIMED_BYTES_MIN: u64 = 8 << 20;
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 /// A batch is written only if this much space remains afterwards.
 const MARGIN_BYTES: u64 = 4 << 20;
+const _: () = assert!(LogStore::RocksDb.headroom_bytes() >= BUFFERED_BYTES_MAX + MARGIN_BYTES);
 
 /// The free space of the directory of the log.
 pub(super) struct FreeSpace {
@@ -50,9 +54,8 @@ impl FreeSpace {
 
     /// Returns the size of the write-ahead logs.
     pub(super) fn unflushed_bytes(&self) -> io::Result<u64> {
-        let mut names = self.directory.list()?;
-        names.retain(|name| name.extension().is_some_and(|extension| extension == "log"));
-        names.iter().map(|name| Ok(self.directory.open(name)?.metadata()?.len())).sum()
+        let bytes = |number| Ok(self.directory.open(log_name(number))?.metadata()?.len());
+        log_numbers(&self.directory.list()?).into_iter().map(bytes).sum()
     }
 
     /// Accounts for a batch of this size.
@@ -99,8 +102,8 @@ impl FreeSpace {
     /// [`WriteError::NoSpace`] if a batch of this size must wait.
     pub(super) fn check(&self, batch_bytes: u64, metrics: &LogMetrics) -> Result<(), WriteError> {
         // If the space cannot be measured, the write itself will report the error.
-        let Ok(disk) = rustix::fs::fstatvfs(&self.directory) else { return Ok(()) };
-        let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
+        let Some(disk) = file_system(&self.directory) else { return Ok(()) };
+        let left_bytes = disk.free_bytes.saturating_sub(batch_bytes);
         let needed_bytes = FREE_BYTES_MIN + self.compaction_bytes;
         let reason = || {
             format!(

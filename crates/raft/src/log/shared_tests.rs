@@ -5,7 +5,8 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::disk::memory_fs::{Image, MemoryFs, synced_only};
+use crate::disk::crash_model::synced_only;
+use crate::disk::memory_fs::{Image, MemoryFs};
 use crate::{GroupId, Leadership};
 
 const OPTIONS: LogOptions =

@@ -170,6 +170,7 @@ impl<T: Runtime> Member<T> {
             timer: Arc::clone(&timer),
             health: Arc::clone(&environment.health),
             sending: Arc::clone(&watched.sending),
+            full_peers: Arc::clone(&watched.full_peers),
             is_snapshot_corrupt: Arc::clone(&watched.is_snapshot_corrupt),
             unreadable_before: Arc::default(),
             runtime: std::marker::PhantomData,
@@ -393,6 +394,11 @@ impl<T: Runtime> Member<T> {
     /// Returns the log, for read-only use.
     pub fn log(&self) -> &Log {
         &self.inner.log
+    }
+
+    /// Returns why no write can commit, if the disk of this node is full, or those of too many followers.
+    pub fn disk_full_reason(&self) -> Option<Arc<str>> {
+        self.inner.log.disk_full_reason().or_else(|| status::full_followers(&self.inner))
     }
 
     /// Returns a read index for linearizable reads. The leader asks a quorum whether it still leads, and a

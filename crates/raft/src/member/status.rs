@@ -1,6 +1,7 @@
 //! The status of a node, assembled from values that the watcher keeps up to date, from the log, and from
 //! openraft's metrics.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::{Instant as _, ServerState};
@@ -9,6 +10,18 @@ use super::reconfiguration::is_unfinished;
 use super::state::{MemberState, Metrics, metrics};
 use crate::runtime::Runtime;
 use crate::{LogIndex, MemberId, MemberStatus, RaftStatus, Role};
+
+/// Names the followers with full disks, if this node leads and the other voters are not a majority.
+pub(super) fn full_followers<T: Runtime>(inner: &MemberState<T>) -> Option<Arc<str>> {
+    let (metrics, full_peers) = (metrics(inner), inner.watched.full_peers.lock().clone());
+    let (full, others): (Vec<_>, Vec<_>) =
+        metrics.membership_config.membership().voter_ids().partition(|id| full_peers.contains(id));
+    (metrics.state == ServerState::Leader && !full.is_empty() && others.len() <= full.len()).then(|| {
+        let names: Vec<_> = full.iter().map(|id| format!("node {id}")).collect();
+        format!("no space for the log on {}. Writes are rejected until space is freed", names.join(" and "))
+            .into()
+    })
+}
 
 pub(crate) fn collect<T: Runtime>(inner: &MemberState<T>) -> RaftStatus {
     let (metrics, log, watched) = (metrics(inner), inner.log.status(), &inner.watched);

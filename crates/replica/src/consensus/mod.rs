@@ -189,7 +189,7 @@ impl ProposalLog for Consensus {
 
     fn disk_full_reason(&self) -> Option<Arc<str>> {
         match self {
-            Consensus::Raft(raft) => raft.log().disk_full_reason(),
+            Consensus::Raft(raft) => raft.disk_full_reason(),
             Consensus::InMemory(_) => None,
         }
     }

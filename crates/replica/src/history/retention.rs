@@ -3,7 +3,7 @@
 use std::io;
 
 use samyama_bytes::{read_block, write_block};
-use samyama_raft::disk::{Disk, read_file};
+use samyama_raft::disk::Disk;
 
 use super::directory::{CORRUPT_SUFFIX, HistoryDirectory};
 use super::file::{HistoryFile, parse_name};
@@ -58,7 +58,7 @@ impl Default for DiskShare {
 
 /// A corrupt file means that nothing is known to be archived.
 pub(super) fn read_archived(disk: &dyn Disk) -> io::Result<Option<u64>> {
-    Ok(read_block(&mut &read_file(disk, ARCHIVED)?[..], ARCHIVED, 16).unwrap_or(Some(0)))
+    Ok(read_block(&mut &disk.read(ARCHIVED)?[..], ARCHIVED, 16).unwrap_or(Some(0)))
 }
 
 impl HistoryIndex {
