@@ -46,9 +46,6 @@ pub(crate) const STEPS_PER_CHECK: usize = 1_024;
 
 /// Maximum length of a date pattern in bytes.
 pub const DATE_PATTERN_BYTES_MAX: usize = 4 << 10;
-/// Maximum size in bytes of a value in a full-text index. Indexing it cannot be interrupted, and a much larger one
-/// would make the leader appear stalled.
-pub const FULLTEXT_BYTES_MAX: usize = 16 << 20;
 /// Maximum length in bytes of the name of a new label, type, property key, index or constraint.
 pub const NAME_BYTES_MAX: usize = 16_383;
 /// Maximum product of the lengths of two strings whose edit distance is computed. The computation is not

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use samyama_base::ticks::Ticker;
@@ -106,8 +105,7 @@ impl Watchdog {
             let rounds =
                 if database.has_applied_all_as_leader() { ROUNDS_PER_TIMEOUT } else { LONG_STEP_ROUNDS };
             let batch = database.raft.member().and_then(|member| member.applying().current());
-            let progress = database.replica.apply_progress.load(Ordering::Relaxed);
-            observe(Stall::Apply(name()), batch.map(|batch| batch + progress), rounds);
+            observe(Stall::Apply(name()), batch, rounds);
         }
         self.steps.iter().find(|(_, (_, left))| *left == 0).map(|(part, _)| part.clone())
     }

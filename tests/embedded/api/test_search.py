@@ -104,24 +104,6 @@ def test_fulltext_search_skips_frequent_terms_without_losing_hits() -> None:
             assert db.execute(search, q=query).value() == ["abc"] * 100, query
 
 
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE (:Indexed {text: $text})",
-        "MATCH (n:Indexed) SET n.text = [left($text, 9000000), left($text, 9000000)]",
-        "MATCH (n:Long) SET n:Indexed",
-        "CREATE FULLTEXT INDEX FOR (n:Long) ON EACH [n.text]",
-    ],
-)
-def test_a_fulltext_index_rejects_a_value_that_would_stall_the_writer(statement: str) -> None:
-    text = "x" * ((16 << 20) + 1)
-    with samyama.open() as db:
-        db.execute_query("CREATE FULLTEXT INDEX FOR (n:Indexed) ON EACH [n.text]")
-        db.execute_query("CREATE (:Indexed {other: $text}), (:Long {text: $text})", text=text)
-        with pytest.raises(samyama.SamyamaError, match="at most 16 MiB per value"):
-            db.execute_query(statement, text=text)
-
-
 def test_the_benchmark_reports_the_recall() -> None:
     result = CliRunner().invoke(benchmark, "--count 5000 --dimensions 48 --queries 20")
     assert result.exit_code == 0, result.output

@@ -7,6 +7,7 @@ use std::sync::LazyLock;
 
 use frostem::{Algorithm, Stemmer};
 use rustc_hash::FxHashSet;
+use samyama_base::activity::report_progress;
 use unicode_normalization::UnicodeNormalization;
 
 use super::languages::{self, Language};
@@ -169,6 +170,7 @@ impl Analyzer {
         let mut position = 0;
         let token = &mut |token: &str| {
             self.word(token).filter(|term| !term.is_empty()).inspect(|term| emit(term, position));
+            report_progress(position as usize);
             position += 1;
         };
         match self.method {

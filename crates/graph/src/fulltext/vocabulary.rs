@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::hash::BuildHasher;
 
 use rustc_hash::FxBuildHasher;
+use samyama_base::activity::report_progress;
 
 use super::postings::{encode_positions, norm_of_length};
 use super::{Analyzer, texts};
@@ -90,7 +91,8 @@ impl Vocabulary {
         let length = occurrences.len() as u32;
         occurrences.push((self.number(LENGTH_TERM), length));
         occurrences.sort_unstable();
-        for group in occurrences.chunk_by(|a, b| a.0 == b.0) {
+        for (done, group) in occurrences.chunk_by(|a, b| a.0 == b.0).enumerate() {
+            report_progress(done);
             encoded.clear();
             encode_positions(group.iter().map(|(_, position)| *position), &mut encoded);
             visit(
@@ -107,6 +109,18 @@ impl Vocabulary {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn both_passes_over_a_long_value_report_progress() {
+        let text: String = (0..1_000).map(|number| format!("{number} ")).collect();
+        let (activity, mut steps) = (samyama_base::activity::Activity::default(), Vec::new());
+        let analyzer = Analyzer::by_name_or_default("whitespace");
+        activity.step(|| {
+            Vocabulary::default().analyze(analyzer, &text.into(), |_, _, _, _| steps.push(activity.current()))
+        });
+        steps.dedup();
+        assert!(steps[0] > Some(20) && steps.len() > 20, "{steps:?}");
+    }
 
     #[test]
     fn terms_keep_their_numbers_beyond_the_first_chunk() {

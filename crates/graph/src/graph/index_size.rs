@@ -39,58 +39,34 @@ impl Graph {
 
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
+        let type_indexes =
+            |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
         match effect {
             Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
                 self.build_bytes(index)
             }
-            _ => self.sum_indexed(effect, &value_bytes),
-        }
-    }
-
-    /// Returns whether an effect adds a value of more than `bytes_max` to a full-text index.
-    pub fn indexes_long_text(&self, effect: &Effect, bytes_max: usize) -> bool {
-        let is_long = |kind: &IndexKind, value: &Value| {
-            let is_fulltext = matches!(kind, IndexKind::Fulltext { .. });
-            usize::from(is_fulltext && texts(value).map(|text| text.len()).sum::<usize>() > bytes_max)
-        };
-        match effect {
-            Effect::CreateIndex(index) if matches!(index.kind, IndexKind::Fulltext { .. }) => {
-                let source = self.source_of(index.entities(), &index.keys);
-                source.scan(&|_| true).any(|id| self.sum_of_entity(index, id, &is_long) > 0)
-            }
-            _ => self.sum_indexed(effect, &is_long) > 0,
-        }
-    }
-
-    /// Adds up a measure of the values that an effect adds to existing indexes.
-    fn sum_indexed(&self, effect: &Effect, measure: &impl Fn(&IndexKind, &Value) -> usize) -> usize {
-        let type_indexes =
-            |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
-        let sum_in = |indexes: &Numbers, key: KeyId, value: &Value| -> usize {
-            let with_key = self.definitions(indexes).filter(|index| index.keys.contains(&key));
-            with_key.map(|index| measure(&index.kind, value)).sum()
-        };
-        match effect {
             Effect::CreateNode { labels, properties, .. } => {
                 let indexes = self.indexes.covering(labels.iter().map(|label| EntityKind::Node(*label)));
-                properties.iter().map(|(key, value)| sum_in(&indexes, *key, value)).sum()
+                properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             Effect::CreateRelationship { type_id, properties, .. } => {
                 let indexes = type_indexes(*type_id);
-                properties.iter().map(|(key, value)| sum_in(&indexes, *key, value)).sum()
+                properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             // Other values take about as much in an index as in the graph, and are not worth the lookup.
             Effect::SetNodeProperty { id, key, value: value @ (Value::String(_) | Value::List(_)) } => {
-                self.node(*id).map_or(0, |node| sum_in(&self.indexes_of(&node.labels), *key, value))
+                self.node(*id).map_or(0, |node| self.bytes_in(&self.indexes_of(&node.labels), *key, value))
             }
             Effect::SetRelationshipProperty {
                 id,
                 key,
                 value: value @ (Value::String(_) | Value::List(_)),
-            } => self.relationship(*id).map_or(0, |ends| sum_in(&type_indexes(ends.type_id), *key, value)),
+            } => self
+                .relationship(*id)
+                .map_or(0, |ends| self.bytes_in(&type_indexes(ends.type_id), *key, value)),
             Effect::AddLabel { id, label } => {
                 let indexes = self.indexes.covering(std::iter::once(EntityKind::Node(*label)));
-                self.definitions(&indexes).map(|index| self.sum_of_entity(index, id.0, measure)).sum()
+                self.definitions(&indexes).map(|index| self.entity_bytes(index, id.0)).sum()
             }
             _ => 0,
         }
@@ -109,22 +85,22 @@ impl Graph {
         indexes.iter().filter_map(|number| Some(&self.indexes.get(*number)?.definition))
     }
 
+    fn bytes_in(&self, indexes: &Numbers, key: KeyId, value: &Value) -> usize {
+        let with_key = self.definitions(indexes).filter(|index| index.keys.contains(&key));
+        with_key.map(|index| value_bytes(&index.kind, value)).sum()
+    }
+
     pub(super) fn build_bytes(&self, index: &IndexDefinition) -> usize {
         let source = self.source_of(index.entities(), &index.keys);
         let ids = || source.scan(&|_| true);
         let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
-            return ids().map(|id| self.sum_of_entity(index, id, &value_bytes)).sum();
+            return ids().map(|id| self.entity_bytes(index, id)).sum();
         };
         index.keys.iter().map(|key| field_bytes(analyzer, ids().map(|id| self.stored(index, id, *key)))).sum()
     }
 
-    fn sum_of_entity(
-        &self,
-        index: &IndexDefinition,
-        id: u64,
-        measure: &impl Fn(&IndexKind, &Value) -> usize,
-    ) -> usize {
-        index.keys.iter().map(|key| measure(&index.kind, &self.stored(index, id, *key))).sum()
+    fn entity_bytes(&self, index: &IndexDefinition, id: u64) -> usize {
+        index.keys.iter().map(|key| value_bytes(&index.kind, &self.stored(index, id, *key))).sum()
     }
 
     fn stored(&self, index: &IndexDefinition, id: u64, key: KeyId) -> Value {

@@ -191,8 +191,6 @@ pub struct ReplicaState {
     /// See [`ReplicaState::allocated_bytes`].
     allocated_bytes: AtomicU64,
     versions: Mutex<Versions>,
-    /// Advances while effects are applied, because one entry that reindexes large values can take minutes.
-    pub apply_progress: AtomicU64,
     /// Whether the state machine holds the first parts of a large entry.
     pub(crate) has_partial_entry: AtomicBool,
     vector_files: OnceLock<Arc<VectorFiles>>,
@@ -241,7 +239,6 @@ impl ReplicaState {
             changed: watch::Sender::new(0),
             allocated_bytes: AtomicU64::new(0),
             versions: Mutex::default(),
-            apply_progress: AtomicU64::new(0),
             has_partial_entry: AtomicBool::new(false),
         })
     }

@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use samyama_base::activity::report_progress;
 use samyama_base::allocator::{measured, untracked};
 use samyama_base::panics::{self, Fatal, PanicId};
 use samyama_graph::{Draft, View};
@@ -43,7 +44,6 @@ use crate::keys::KeyRecord;
 use crate::state::ReplicaState;
 use crate::state::index_admission::{build_indexes, build_required_indexes, claim_of};
 
-const EFFECTS_PER_PROGRESS: usize = 16;
 /// The replay cost of one [`samyama_graph::Graph::updates`]. A log that costs a quarter of its snapshot's size, the
 /// default trigger, then takes about as long to replay as that snapshot takes to load.
 const UPDATE_COST_BYTES: u64 = 24;
@@ -262,7 +262,7 @@ impl Machine {
             let mut reader = BodyReader::new(&header, !reads_effects);
             let draft = reads_effects.then(|| work.draft());
             let mut key_record = Vec::new();
-            let read = feed(&self.replica, &mut reader, &entry.body, draft, index, &mut key_record);
+            let read = feed(&mut reader, &entry.body, draft, index, &mut key_record);
             if let Err(error) = read.and_then(|()| reader.finish()) {
                 unreadable(index, &error);
             }
@@ -332,7 +332,6 @@ impl Machine {
 /// Reads the next bytes of an entry's body. Applies the effects to the draft, if there is one, and collects
 /// the keys.
 fn feed(
-    replica: &ReplicaState,
     reader: &mut BodyReader,
     body: &[u8],
     mut draft: Option<&mut Draft>,
@@ -343,9 +342,7 @@ fn feed(
     reader.feed(body, &mut |item| match item {
         EntryItem::Effect(number, effect) => {
             effects += 1;
-            if effects.is_multiple_of(EFFECTS_PER_PROGRESS) {
-                replica.apply_progress.fetch_add(1, Ordering::Relaxed);
-            }
+            report_progress(effects);
             let applied = draft.as_mut().map_or(Ok(()), |draft| draft.apply(&effect));
             if let Err(error) = applied {
                 panic!("transaction {number} in log entry {index} does not apply to the graph: {error}");

@@ -61,7 +61,7 @@ impl Machine {
         });
         let PartialApply { reader, draft, key_record, read } = partial;
         for body in &parts.bodies[*read..] {
-            if let Err(error) = feed(&self.replica, reader, body, Some(&mut *draft), index, key_record) {
+            if let Err(error) = feed(reader, body, Some(&mut *draft), index, key_record) {
                 unreadable(index, &error);
             }
             *read += 1;
@@ -82,7 +82,7 @@ impl Machine {
             None => {
                 let (mut reader, mut key_record) = (BodyReader::new(&parts.header, true), Vec::new());
                 for body in &parts.bodies {
-                    if let Err(error) = feed(&self.replica, &mut reader, body, None, index, &mut key_record) {
+                    if let Err(error) = feed(&mut reader, body, None, index, &mut key_record) {
                         unreadable(index, &error);
                     }
                 }

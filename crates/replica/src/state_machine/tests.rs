@@ -348,8 +348,11 @@ fn a_small_entry_is_not_quick_if_it_can_touch_a_large_value() {
 fn a_large_transaction_reports_progress() {
     let replica = ReplicaState::new();
     let payload = entry(EPOCH, 1, &[label(), (0..1_000).flat_map(transaction).collect()]);
-    Machine::new(Arc::clone(&replica), false).apply(vec![committed(1, LEADER, payload)]);
-    assert!(replica.apply_progress.load(std::sync::atomic::Ordering::Relaxed) > 10);
+    let activity = samyama_base::activity::Activity::default();
+    activity.step(|| {
+        Machine::new(replica, false).apply(vec![committed(1, LEADER, payload)]);
+        assert!(activity.current() > Some(20));
+    });
 }
 
 #[test]

@@ -9,7 +9,7 @@ use super::unshare::unshare_values;
 use crate::expression::shared_memory::{UNTRACKED_BYTES, growth_of, overwritten_by};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
-use crate::limits::{FULLTEXT_BYTES_MAX, INLINE_EFFECT_BYTES_MAX, NAME_BYTES_MAX};
+use crate::limits::{INLINE_EFFECT_BYTES_MAX, NAME_BYTES_MAX};
 use crate::operators::schema::errors;
 use crate::{Access, Entity, ExecError};
 
@@ -65,21 +65,6 @@ impl Context<'_> {
         if fits { Ok(()) } else { Err(rejection) }
     }
 
-    fn check_indexed_text(&self, effect: &Effect, growth: usize) -> Result<(), ExecError> {
-        let is_candidate =
-            growth > FULLTEXT_BYTES_MAX || matches!(effect, Effect::AddLabel { .. } | Effect::CreateIndex(_));
-        if !(is_candidate && self.graph().indexes_long_text(effect, FULLTEXT_BYTES_MAX)) {
-            return Ok(());
-        }
-        let limit_mib = FULLTEXT_BYTES_MAX >> 20;
-        Err(ExecError::argument_error(
-            "InvalidArgumentValue",
-            format!(
-                "A full-text index accepts at most {limit_mib} MiB per value. Split the text into passages."
-            ),
-        ))
-    }
-
     fn grow(&self, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
         self.memory.budget.iter().try_for_each(|budget| budget.grow(self.graph(), bytes, index_bytes))
     }
@@ -93,7 +78,6 @@ impl Context<'_> {
         self.move_to_pool_if(|| {
             effect.changes_schema() || self.graph().touched_bytes(&effect) > INLINE_EFFECT_BYTES_MAX
         })?;
-        self.check_indexed_text(&effect, growth)?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;
         self.throttle_for_builds(&effect)?;
