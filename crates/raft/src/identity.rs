@@ -214,6 +214,13 @@ pub(crate) fn mark_rejected(disk: &dyn Disk, reason: &str) -> String {
     }
 }
 
+/// Returns the incarnation of a new data directory. It starts with the time, so a later directory has a higher one.
+pub(crate) fn new_incarnation() -> u64 {
+    const RANDOM_BITS: u32 = 22;
+    let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    (now.as_millis() as u64) << RANDOM_BITS | rand::random::<u64>() >> (u64::BITS - RANDOM_BITS) | 1
+}
+
 fn rejection_message(disk: &dyn Disk, reason: &str) -> String {
     format!("{}: {reason}", disk.describe(REJECTED_MARKER))
 }

@@ -71,9 +71,10 @@ struct MembershipTable {
     removal: Option<String>,
     /// When this process created the data directory, if it did.
     created_at: Option<Instant>,
+    has_leader: bool,
     /// Whether this node leads the group, and a quorum responds to it.
     has_quorum: bool,
-    /// When a leader with a quorum last expected another disk in place of this node.
+    /// When a leader with a quorum last expected an older disk in place of this node.
     displaced_at: Option<Instant>,
 }
 
@@ -167,27 +168,25 @@ impl ClusterMembership {
         if id == self.me.node {
             return Some(self.me.incarnation);
         }
-        self.logged_incarnation(id).or_else(|| self.known_peers.get(id))
-    }
-
-    /// Returns the incarnation that the log names for a node.
-    pub(crate) fn logged_incarnation(&self, id: MemberId) -> Option<u64> {
-        self.state.lock().incarnations.get(&id).copied()
+        let logged = self.state.lock().incarnations.get(&id).copied();
+        logged.or_else(|| self.known_peers.get(id))
     }
 
     pub(crate) fn record_creation(&self, at: Instant) {
         self.state.lock().created_at = Some(at);
     }
 
-    pub(crate) fn record_quorum(&self, has_quorum: bool) {
+    /// Records the leader of the group, and whether a quorum has acknowledged this node.
+    pub(crate) fn record_leader(&self, leader: Option<MemberId>, is_acknowledged: bool) {
         let mut state = self.state.lock();
-        state.has_quorum = has_quorum;
+        (state.has_leader, state.has_quorum) =
+            (leader.is_some(), leader == Some(self.me.node) && is_acknowledged);
         self.stop_if_displaced(&state);
     }
 
-    /// A displaced initial member must not lead: its quorum consists of others that have lost their disks.
+    /// A displaced initial member must not have a leader: that was elected by others that have lost their disks.
     fn stop_if_displaced(&self, state: &MembershipTable) {
-        if state.has_quorum && self.me.initial_member && is_within(DISPLACEMENT_TTL, state.displaced_at) {
+        if state.has_leader && self.me.initial_member && is_within(DISPLACEMENT_TTL, state.displaced_at) {
             self.wiped.notify_one();
         }
     }
@@ -197,13 +196,14 @@ impl ClusterMembership {
         self.state.lock().has_quorum
     }
 
-    /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any.
+    /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any. Of two
+    /// clusters with the same secret, only the newer one stops, so a caller that expects a later disk is ignored.
     ///
     /// A node with peers usually leaves it to them to check its incarnation. A node that has always been standalone
     /// must trust the caller. After its probation, it trusts only a leader with a quorum: any other caller may be a
     /// remnant of the cluster that this node was restored to replace.
     pub(crate) fn record_expected(&self, to: MemberId, expected: u64, caller_has_quorum: bool) {
-        if to != self.me.node || [0, self.me.incarnation].contains(&expected) {
+        if to != self.me.node || !(1..self.me.incarnation).contains(&expected) {
             return;
         }
         if caller_has_quorum {
@@ -427,6 +427,24 @@ mod tests {
         assert!(is_stopped(Duration::ZERO, false));
         assert!(!is_stopped(BOOTSTRAP_PROBATION, false));
         assert!(is_stopped(BOOTSTRAP_PROBATION, true));
+    }
+
+    #[test]
+    fn only_a_member_of_the_newer_of_two_working_clusters_stops() {
+        let is_stopped = |expected, leader| {
+            let cluster_membership = cluster_membership(1);
+            cluster_membership.record_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
+            cluster_membership.record_expected(1, expected, true);
+            cluster_membership.record_leader(leader, true);
+            cluster_membership.wiped.notified().now_or_never().is_some()
+        };
+        for leader in [1, 3] {
+            assert_eq!(
+                [0, 5, 9, 11].map(|expected| is_stopped(expected, Some(leader))),
+                [false, true, false, false]
+            );
+        }
+        assert!(!is_stopped(5, None), "its peers reject a single wiped member");
     }
 
     #[test]

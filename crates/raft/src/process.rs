@@ -28,7 +28,7 @@ use crate::disk::real::make_private;
 use crate::disk::{Disk, Disks, RealDisk, directory_bytes};
 use crate::groups::Groups;
 use crate::health::NodeHealth;
-use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_rejected};
+use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_rejected, new_incarnation};
 use crate::lease::PromiseRecord;
 use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::log::NodeLog;
@@ -36,6 +36,7 @@ use crate::member::Member;
 use crate::member::environment::{MemberEnvironment, open_log};
 use crate::member::failover::has_exited;
 use crate::membership::ClusterMembership;
+use crate::messages::Request;
 use crate::network::handshake::Credentials;
 use crate::network::listen::{OnPeerLost, PeerListener, listen};
 use crate::network::secrets::Secrets;
@@ -215,7 +216,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     let disks =
         directory.as_ref().map(|directory| open_disks(directory, config.log_store, &metrics)).transpose()?;
     disks.iter().try_for_each(|disks| config.version.open(&disks.root))?;
-    let incarnation = rand::random::<u64>() | 1;
+    let incarnation = new_incarnation();
     let identity = match &disks {
         Some(disks) => Identity::load_or_create(disks, &config, incarnation)?,
         None => Identity::new(&config, incarnation),
@@ -334,15 +335,14 @@ impl ProcessState {
         let Some(disks) = self.disks.clone() else { return };
         let task = tokio::spawn(async move {
             system.inner.cluster_membership.wiped.notified().await;
+            // The older cluster calls only the addresses that it still uses, so the others would keep their quorum.
+            system.inner.announce_exit(&Request::Displaced).await;
             // Neither side can tell which of the two clusters the operator wants.
-            let reason = format!(
-                "a member of a cluster with the same secret reports that node {} previously connected with a \
-                 different disk. Data written to this directory is not in that cluster. If that cluster is \
-                 obsolete, for example after a restore, stop its nodes, delete this file, and start this node \
-                 with a new secret. Otherwise keep a copy of this directory, and replace the node",
-                system.inner.id
-            );
-            system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, &reason)));
+            let reason = "a member of a cluster with the same secret reports that a node of this newer cluster \
+                 previously connected with a different disk. Data written to this directory is not in the older \
+                 cluster. If that is obsolete, for example after a restore, stop its nodes, delete this file, and \
+                 start this node with a new secret. Otherwise keep a copy of this directory, and replace the node";
+            system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, reason)));
         });
         self.tasks.lock().push(task.abort_handle());
     }
@@ -448,7 +448,7 @@ impl RaftProcess {
     /// out.
     pub fn announce_crash(&self) {
         let Some((system, _)) = self.inner.members.lock().system.clone() else { return };
-        self.inner.runtime.block_on(system.inner.announce_crash());
+        self.inner.runtime.block_on(system.inner.announce_exit(&Request::Crashing));
     }
 
     /// Returns whether another member has announced a crash at or after `since`.

@@ -106,8 +106,9 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
     clock_offset_ms: int = 0
     #: The members that have reported that their disks were rolled back.
     rolled_back_members: list[int] = []
-    #: The members that did not answer this node's last health check.
+    #: The members at whose addresses a node with another data directory answers.
     members_with_another_disk: list[int] = []
+    #: The members that did not answer this node's last health check.
     unreachable_members: list[int] = []
     #: What the last scrub has found in the log.
     log_corruption: str | None = None

@@ -160,24 +160,38 @@ def test_only_a_cluster_with_a_quorum_stops_the_node_that_has_replaced_it() -> N
         with BoltConnection(first.bolt) as connection:
             connection.run("CREATE ()")
         status = partial(samyama_command, "cluster", "status", second.http)
-        wait_until("a finding", lambda: "serves a new cluster on its own" in status().stdout, 60)
+        wait_until("a finding", lambda: "node 1 serves a new cluster" in status().stdout, 60)
         third.start()
         wait_until("the node to stop", lambda: not first.alive, 60)
         assert "previously connected with a different disk" in first.log_text()
 
 
 def test_wiped_initial_members_do_not_serve_beside_the_quorum_of_later_ones() -> None:
-    with Cluster(3, spares=4) as cluster:
-        initial, later = list(cluster.nodes), [cluster.join() for _ in range(4)]
+    with Cluster(3, spares=2) as cluster:
+        # The cluster never calls the former members 2 and 3, and node 3 wins the first election.
+        initial, later = list(cluster.nodes), [cluster.join(replaces=id) for id in (2, 3)]
         cluster.wait_converged()
         for node in initial:
             node.kill()
             shutil.rmtree(node.directory / "data")
         for node in initial:
             node.start()
-        wait_until("their leader to stop", lambda: not all(node.alive for node in initial), 60)
-        assert any((node.directory / "data/REFUSED").exists() for node in initial)
+        wait_until("them to stop", lambda: not any(node.alive for node in initial), 60)
+        assert all((node.directory / "data/REFUSED").exists() for node in initial)
         assert all(node.alive for node in later)
+
+
+def test_a_wiped_member_cannot_bootstrap_beside_a_cluster_that_has_never_changed() -> None:
+    with Cluster(3) as cluster:
+        first, *others = cluster.nodes
+        first.kill()
+        shutil.rmtree(first.directory / "data")
+        first.config_file.write_text(first.config_file.read_text().split("[[cluster.members]]")[0])
+        first.bootstraps = True
+        first.start()
+        wait_until("the node to stop", lambda: not first.alive, 60)
+        assert "previously connected with a different disk" in first.log_text()
+        assert all(node.alive for node in others)
 
 
 def test_only_a_caller_with_the_secret_can_notify_a_node_that_it_was_wiped() -> None:

@@ -63,7 +63,7 @@ CHANGES = {
     },
     # Another request replaces the health check.
     "crates/raft/src/messages/mod.rs": {
-        "    Matched = 20,": "Matched = 20, NamedHealth(String, HealthReport) = 22,",
+        "    Matched = 20,": "Matched = 20, NamedHealth(String, HealthReport) = 200,",
         "decode(&message)\n    }\n}\n\nimpl Response": f"""let request = decode(&message)?;
             let Self::NamedHealth(_, report) = request else {{ return Ok(request) }};
             static LOGGED: std::sync::Once = std::sync::Once::new();

@@ -144,6 +144,7 @@ impl<T: Runtime> Server<T> {
             Request::Heartbeat { .. }
             | Request::Report
             | Request::Crashing
+            | Request::Displaced
             | Request::Health(_)
             | Request::Matched
             | Request::History { .. }

@@ -126,6 +126,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Heartbeat { .. }
         | Request::Report
         | Request::Crashing
+        | Request::Displaced
         | Request::Health(_)
         | Request::Matched
         | Request::History { .. }

@@ -15,10 +15,10 @@ use crate::runtime::Runtime;
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl<T: Runtime> MemberState<T> {
-    /// Notifies all other members that this process is crashing, and waits for their responses, so that they
-    /// know before its connections close.
-    pub(crate) async fn announce_crash(&self) {
-        let notify = |node| self.call(node, Channel::Heartbeat, &Request::Crashing, NOTICE_TIMEOUT);
+    /// Sends a last notice to all other members, and waits for their responses, so that they know before the
+    /// connections of this process close.
+    pub(crate) async fn announce_exit(&self, notice: &Request) {
+        let notify = |node| self.call(node, Channel::Heartbeat, notice, NOTICE_TIMEOUT);
         join_all(self.cluster_membership.others().into_iter().map(notify)).await;
     }
 

@@ -47,6 +47,10 @@ impl<T: Runtime> Member<T> {
                         Ok(Request::Matched) => inner.handle_matched(from),
                         Ok(Request::History { name }) => inner.resend_history(from, &name),
                         Ok(Request::Crashing) => inner.record_crash(from),
+                        Ok(Request::Displaced) => {
+                            inner.cluster_membership.wiped.notify_one();
+                            Response::Accepted
+                        }
                         Ok(Request::LeaderTimeout { leader }) => inner.handle_leader_timeout(leader),
                         Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
                             Some(report) => Response::Report(report),

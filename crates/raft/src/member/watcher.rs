@@ -105,7 +105,7 @@ fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<M
         !is_sole_voter && (current.state != ServerState::Leader || has_lost_quorum(inner, current));
     let leader = current.current_leader.filter(|leader| *leader != inner.id || !is_deposed);
     inner.watched.leader.send_if_modified(|before| std::mem::replace(before, leader) != leader);
-    inner.cluster_membership.record_quorum(leader == Some(inner.id) && current.last_quorum_acked.is_some());
+    inner.cluster_membership.record_leader(leader, current.last_quorum_acked.is_some());
     let ready = writer_epoch(inner, current);
     if !is_sole_voter || ready.is_none() {
         inner.watched.can_read_locally.store(false, Ordering::Release);

@@ -102,6 +102,8 @@ pub enum Request {
     } = 16,
     /// The sender has received a fatal signal, and is about to terminate.
     Crashing = 17,
+    /// The sender runs in place of a member of an older cluster, so its whole cluster must stop.
+    Displaced = 22,
     Health(HealthReport) = 19,
     /// Asks the leader for the last index that the sender has acknowledged.
     Matched = 20,

@@ -74,7 +74,7 @@ pub(super) struct CallerIdentity {
     pub(super) from: MemberId,
     pub(super) to: MemberId,
     pub(super) incarnation: u64,
-    /// The incarnation that the caller's log names for the callee, or 0.
+    /// The incarnation that the caller knows for the callee, or 0.
     pub(super) expected: u64,
     pub(super) channel: u8,
     /// See [`NodeVersion::range`].
@@ -87,7 +87,7 @@ impl CallerIdentity {
     pub(super) fn new(caller: &Credentials, to: MemberId, channel: Channel) -> CallerIdentity {
         let members = &caller.cluster_membership;
         let (me, channel) = (members.identity(), channel as u8);
-        let expected = members.logged_incarnation(to).unwrap_or(0);
+        let expected = members.incarnation(to).unwrap_or(0);
         CallerIdentity {
             cluster: me.cluster,
             from: me.node,

@@ -68,14 +68,14 @@ def _several_clusters(state: ClusterState) -> Finding:
 
 def _split(state: ClusterState) -> Iterator[Finding]:
     """A node that was bootstrapped again has the same cluster id. Only the operator knows which data is wanted."""
-    for alone in state.statuses:
-        others = [node for node in state.statuses if alone.id in node.members_with_another_disk]
-        if others and [member.id for member in alone.members] == [alone.id]:
+    for new in state.statuses:
+        others = [node for node in state.statuses if new.id in node.members_with_another_disk]
+        if others and new.leader is not None:
             names = " and ".join(f"node {node.id}" for node in others)
             yield Finding(
                 severity="critical",
-                text=f"node {alone.id} serves a new cluster on its own, in place of a member known to {names}",
-                advice=f"if node {alone.id} has lost its disk, replace it. If it was restored, stop {names}",
+                text=f"node {new.id} serves a new cluster in place of a member known to {names}",
+                advice=f"if node {new.id} has lost its disk, replace it. If it was restored, stop {names}",
             )
 
 
