@@ -10,6 +10,7 @@ ID_STEP: int
 KEY_RETENTION_S: float
 PROJECTION_NAMES_MAX: int
 TRANSACTION_EFFECTS_MAX: int
+QUERY_BYTES_MAX: int
 
 def functions() -> list[tuple[str, tuple[int, int | None]]]: ...
 def algorithm_operations() -> list[tuple[str, list[tuple[str, str]], str]]: ...

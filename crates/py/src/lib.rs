@@ -134,6 +134,8 @@ mod _core {
     const ID_STEP: u64 = samyama_raft::ID_STEP;
     #[pymodule_export]
     const TRANSACTION_EFFECTS_MAX: usize = samyama_replica::limits::TRANSACTION_EFFECTS_MAX;
+    #[pymodule_export]
+    const QUERY_BYTES_MAX: usize = samyama_bolt::limits::QUERY_BYTES_MAX;
 
     #[pymodule_export]
     use super::algorithms::{EngineArray, ProgressGauge, ReadScope, algorithm_operations};

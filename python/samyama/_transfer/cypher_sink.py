@@ -90,7 +90,10 @@ def _relationship_inserts(rows: list[Row]) -> _Inserts:
 
 
 class ScriptSink(CypherSink):
-    """A script for Samyama or Neo4j. Raises: TypeError: a property is a byte array, which has no literal."""
+    """A script for Samyama or Neo4j.
+
+    Raises: TypeError: a property is a byte array, which has no literal. Rejected: an entity is too large.
+    """
 
     def __init__(self, output: Callable[[bytes], object]) -> None:
         self._output = output
@@ -116,8 +119,22 @@ class ScriptSink(CypherSink):
 
     def _unwind(self, rows: list[list[Any]], clauses: str) -> None:
         for first in range(0, len(rows), SCRIPT_ROWS_MAX):
-            items = ",\n".join(f"  {literal(row)}" for row in rows[first : first + SCRIPT_ROWS_MAX])
-            self._execute(f"UNWIND [\n{items}\n] AS row\n{clauses}")
+            self._emit([literal(row) for row in rows[first : first + SCRIPT_ROWS_MAX]], clauses)
+
+    def _emit(self, rows: list[str], clauses: str) -> None:
+        """Write one statement, or several if a server would reject its size."""
+        items = ",\n".join(f"  {row}" for row in rows)
+        statement = f"UNWIND [\n{items}\n] AS row\n{clauses}"
+        if len(statement.encode()) <= _core.QUERY_BYTES_MAX:
+            self._execute(statement)
+        elif half := len(rows) // 2:
+            self._emit(rows[:half], clauses)
+            self._emit(rows[half:], clauses)
+        else:
+            limit_mib = _core.QUERY_BYTES_MAX >> 20
+            raise Rejected(
+                f"an entity exceeds the {limit_mib} MiB of a statement: use --format jsonl"
+            )
 
 
 class _SessionSink(CypherSink):

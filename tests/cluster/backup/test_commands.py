@@ -11,7 +11,7 @@ from tests.cluster.backup.graphs import canonical_graph, canonical_graph_of, fil
 from tests.support.command import samyama_command
 
 import samyama
-from samyama import connect
+from samyama import _core, connect
 from samyama._transfer.backup.logical import BackupSink, BackupSource, Header
 from samyama._transfer.cypher_sink import TransactionSink
 from samyama._transfer.graph_source import GraphSource
@@ -201,6 +201,19 @@ def test_a_dump_script_recreates_the_graph(tmp_path: Path) -> None:
     run_ok("dump", "--path", str(tmp_path / "source"), "--to", str(script))
     run_ok("shell", "--path", str(copy), "-f", str(script))
     assert canonical_graph_of(copy) == before
+
+
+def test_every_statement_of_a_dump_is_small_enough_to_run(tmp_path: Path) -> None:
+    source, script, limit = tmp_path / "source", tmp_path / "graph.cypher", _core.QUERY_BYTES_MAX
+    with samyama.open(source) as db:
+        # A backslash takes two bytes in a literal.
+        db.execute_query("UNWIND [1, 2] AS i CREATE ({text: $text})", text="\\" * (limit // 3))
+    run_ok("dump", "--path", str(source), "--to", str(script))
+    assert sum(limit // 2 < len(part) <= limit for part in script.read_bytes().split(b";\n")) == 2
+    with samyama.open(source) as db:
+        db.execute_query("CREATE ({text: $text})", text="x" * limit)
+    rejected = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
+    assert (rejected.returncode, "use --format jsonl" in rejected.stderr) == (4, True)
 
 
 def test_bytes_have_no_literal_and_json_lines_are_readable(source: Path, tmp_path: Path) -> None:
