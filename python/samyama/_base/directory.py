@@ -15,6 +15,7 @@ from typing import BinaryIO
 
 __all__ = [
     "ENGINE_DIRECTORIES",
+    "REFUSED_FILE",
     "check_not_foreign",
     "create_private",
     "check_new_path",
@@ -34,6 +35,8 @@ __all__ = [
 ]
 
 ENGINE_DIRECTORIES = ("log", "snapshots", "history", "groups")
+#: A node does not start while this file exists. It contains the reason.
+REFUSED_FILE = "REFUSED"
 _MAGIC = b"SAMYNODE"
 #: Magic, version, cluster, node, incarnation, initial member, checksum (see ``docs/format/identity.md``).
 _LAYOUT = struct.Struct("<8sH16sQQ?I")

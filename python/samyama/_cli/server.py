@@ -17,6 +17,7 @@ from types import FrameType
 
 import click
 
+from samyama._base.directory import REFUSED_FILE
 from samyama._base.exit_codes import Exit
 from samyama._cli.config_command import config_option
 from samyama._cli.failures import DiskFailed, NodeFailed, report
@@ -24,6 +25,7 @@ from samyama._cli.output import echo
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Settings
+from samyama._engine.directory_watch import DirectoryWatch
 from samyama._engine.node import start_node
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.user_procedures import UserProcedures
@@ -234,23 +236,30 @@ def run(settings: Settings, procedures: Definitions) -> None:
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
     trimmed_at, identity = time.monotonic(), IdentityWatch(settings, lambda: node.is_empty)
+    path, moved = settings.node.data_directory, None
     try:
+        directory = DirectoryWatch(Path(path)) if path else None
         while not node.wait(POLL_INTERVAL_S):
             if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
                 if node.is_live:
                     _notify_systemd(b"READY=1\nWATCHDOG=1")
+                moved = directory.check() if directory else None
                 compilers.end_idle_workers()
                 _call_glibc("malloc_trim", 0)
                 trimmed_at = time.monotonic()
-            if stop_requested or identity.is_rejected:
+            if stop_requested or identity.is_rejected or moved:
                 # Blocks until the node has stopped; further signals have no effect.
                 node.stop(True)
     except OSError as error:
+        if Path(path, REFUSED_FILE).exists():
+            raise DiskFailed(str(error)) from None
         raise DiskFailed(f"the node's disk failed: {error}\n{DISK_FAILED}") from None
     except ValueError as error:
         raise Rejected(str(error)) from None
     except RuntimeError as error:
         raise NodeFailed(f"the node failed: {error}") from None
+    if moved:
+        raise DiskFailed(moved)
     if identity.is_rejected:
         identity.discard_identity()
         raise Rejected(

@@ -63,3 +63,31 @@ def test_a_node_stops_when_a_segment_was_deleted(
         assert node.exit_code == Exit.DISK_FAILED
         assert str(segments[index]) in node.log_text()
         assert "was deleted while the node was running" in node.log_text()
+
+
+@pytest.mark.parametrize("name", ["data", "data/log"])
+def test_a_copy_that_replaces_a_directory_stops_the_node_and_does_not_start(name: str) -> None:
+    with Cluster(1) as cluster:
+        node = cluster.nodes[0]
+        path, copy, original = (node.directory / name for name in (name, "copy", "original"))
+        node.pause()
+        shutil.copytree(path, copy)
+        node.resume()
+        with BoltConnection(node.bolt) as connection:
+            connection.run("CREATE ()")
+        node.pause()
+        path.rename(original)
+        copy.rename(path)
+        node.resume()
+        wait_until("the node to stop", lambda: not node.alive, 60)
+        assert node.exit_code == Exit.DISK_FAILED
+        assert f"{path} was deleted, moved or replaced" in node.log_text()
+        node.start()
+        wait_until("startup to fail", lambda: not node.alive, 60)
+        assert "data/REFUSED" in node.log_tail()
+        (node.directory / "data/REFUSED").unlink()
+        shutil.rmtree(path)
+        original.rename(path)
+        cluster.start()
+        with BoltConnection(node.bolt) as connection:
+            assert connection.run("MATCH (n) RETURN count(n)").rows == [[1]]
