@@ -14,6 +14,8 @@ from threading import Event
 import pytest
 from click.testing import CliRunner
 from tests.cluster.history.archives import run
+from tests.cluster.security.tenants import secure_cluster
+from tests.cluster.versions.fixtures import FIXTURES, VERSIONS, content
 
 import samyama
 from samyama import _core
@@ -103,8 +105,7 @@ def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> 
         disk.fill()
         wait_until("the idle node to notice", lambda: node.status().disk_full_reason, 60)
         assert write(1_001) is not None
-        assert node.alive
-        node.kill()
+        assert node.stop() == 0
         node.start()
         wait_until("startup to fail", lambda: not node.alive, 60)
         assert "then restart" in node.log_tail()
@@ -217,3 +218,12 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
             assert after.databases[0].fingerprint == before.databases[0].fingerprint
             node.stop()
         assert "already" in CliRunner().invoke(command, ["move", data, "--to", "files"]).output
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_a_node_starts_on_the_log_of_every_cluster_version(version: int, tmp_path: Path) -> None:
+    shutil.unpack_archive(FIXTURES / f"{version}.tar.xz", files := tmp_path / "node-1")
+    shutil.rmtree(files / "data/log")
+    shutil.unpack_archive(FIXTURES / f"rocksdb/{version}.tar.xz", files)
+    with secure_cluster(1, tmp_path, **ROCKSDB) as cluster:
+        assert content(cluster.nodes[0]) == json.loads((files / "content.json").read_text())

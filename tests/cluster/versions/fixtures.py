@@ -1,6 +1,6 @@
 """``python -m tests.cluster.versions.fixtures``: records what this build writes, once per cluster version.
 
-A fixture is never changed or deleted, because every later release must open it.
+A fixture is never changed or deleted, because every later release must open it. The engine must include RocksDB.
 """
 
 import json
@@ -20,9 +20,10 @@ from samyama._ops.inspect.log import read_log
 from samyama._ops.inspect.records import EntryKind
 from samyama.testing import Node, wait_until
 
-__all__ = ["FIXTURES", "content"]
+__all__ = ["FIXTURES", "VERSIONS", "content"]
 
 FIXTURES = Path(__file__).with_name("fixtures")
+VERSIONS = sorted(int(file.name.split(".")[0]) for file in FIXTURES.glob("*.tar.xz"))
 #: With ``fill``, these produce every kind of effect, value and index.
 CHANGES = (
     "CREATE CONSTRAINT FOR ()-[r:RATED]-() REQUIRE r.id IS UNIQUE",
@@ -115,6 +116,11 @@ def _record(work: Path) -> tuple[int, bytes]:
     )
 
 
+def _record_rocksdb(work: Path, version: int) -> None:
+    run("log", "move", work / "data", "--to", "rocksdb")
+    print(shutil.make_archive(str(FIXTURES / f"rocksdb/{version}"), "xztar", work, "data/log"))
+
+
 def main() -> None:
     os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     with tempfile.TemporaryDirectory() as work:
@@ -122,6 +128,7 @@ def main() -> None:
         with (FIXTURES / f"{version}.entries").open("xb") as file:
             file.write(entries)
         print(shutil.make_archive(str(FIXTURES / str(version)), "xztar", work))
+        _record_rocksdb(Path(work), version)
 
 
 if __name__ == "__main__":

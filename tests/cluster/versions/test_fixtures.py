@@ -9,7 +9,7 @@ import msgspec
 import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.security.tenants import PASSWORD, administer, secure_cluster
-from tests.cluster.versions.fixtures import FIXTURES, content
+from tests.cluster.versions.fixtures import FIXTURES, VERSIONS, content
 from tests.cluster.versions.next_release import CHANGES, apply
 
 import samyama
@@ -19,8 +19,6 @@ from samyama._transfer.backup.cluster.directory import dump_checked
 from samyama.testing import StartFailed
 
 pytestmark = pytest.mark.cluster
-
-VERSIONS = sorted(int(file.name.split(".")[0]) for file in FIXTURES.glob("*.tar.xz"))
 
 
 @pytest.fixture(params=VERSIONS)
