@@ -60,7 +60,9 @@ class Worker:
         try:
             # The thread may have finished already. Every call must still let other tasks run, and be cancellable.
             await asyncio.sleep(0)
-            return await asyncio.shield(future)
+            # Unlike `asyncio.shield`, this does not log the error of an interrupted call.
+            await asyncio.wait([future])
+            return future.result()
         except asyncio.CancelledError:
             self._session._interrupt()
             await _wait_shielded(future)

@@ -246,6 +246,7 @@ class Transaction:
         self._session_state = session_state
         #: Distinguishes this transaction from later ones in the same session.
         self._identity = session_state.transaction
+        #: Whether the caller has ended it. After a failure it has not, so leaving a ``with`` block raises.
         self._ended = False
 
     def __enter__(self) -> Transaction:
@@ -334,7 +335,6 @@ class Transaction:
         if self._ended:
             raise RuntimeError("the transaction has ended")
         if self.closed():
-            self._ended = True
             raise RuntimeError("the transaction was rolled back when one of its statements failed")
 
 

@@ -3,6 +3,7 @@
 The node writes through open descriptors, which follow the directory. A restart resolves the configured path.
 """
 
+import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -11,12 +12,12 @@ from samyama._base.directory import REFUSED_FILE, create_durable, sync_directory
 __all__ = ["DirectoryWatch"]
 
 
-def _inode(path: Path) -> tuple[int, int] | None:
+def _has_moved(path: Path, original: os.stat_result) -> bool:
     try:
-        status = path.stat()
-    except FileNotFoundError, NotADirectoryError:
-        return None
-    return status.st_dev, status.st_ino
+        return not os.path.samestat(path.stat(), original)
+    except OSError as error:
+        # Any other error, such as a changed permission, says nothing about the open directory.
+        return isinstance(error, FileNotFoundError | NotADirectoryError)
 
 
 class DirectoryWatch:
@@ -24,12 +25,14 @@ class DirectoryWatch:
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
-        self._inodes = {path: _inode(path) for path in (directory, directory / "log")}
+        self._originals = {path: path.stat() for path in (directory, directory / "log")}
         self._identity = (directory / "IDENTITY").read_bytes()
 
     def check(self) -> str | None:
         """Return why the node must stop, if it must. Marks a copy of its files, so that it cannot start on them."""
-        moved = next((path for path, inode in self._inodes.items() if _inode(path) != inode), None)
+        moved = next(
+            (path for path, status in self._originals.items() if _has_moved(path, status)), None
+        )
         if moved is None:
             return None
         reason = (

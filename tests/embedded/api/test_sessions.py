@@ -3,6 +3,7 @@
 import signal
 import threading
 from collections.abc import Iterator
+from contextlib import suppress
 from types import SimpleNamespace
 
 import pytest
@@ -35,6 +36,20 @@ def test_a_transaction_commits_at_the_end_of_its_block_and_rolls_back_on_an_exce
     with pytest.raises(RuntimeError, match="has ended"):
         transaction.run("CREATE ()")
     assert db.begin().commit().startswith("samyama:neo4j/1:")
+
+
+@pytest.mark.parametrize("divisors", [[1, 0], [1, 0, 1]])
+def test_a_transaction_function_that_ignores_errors_does_not_succeed(
+    db: samyama.Database, divisors: list[int]
+) -> None:
+    def work(transaction: samyama.Transaction) -> None:
+        for divisor in divisors:
+            with suppress(Exception):
+                transaction.run("CREATE ({n: 1 / $divisor})", divisor=divisor).consume()
+
+    with db.session() as session, pytest.raises(RuntimeError, match="was rolled back"):
+        session.execute_write(work)
+    assert count(db) == 0
 
 
 def test_a_failed_statement_ends_its_transaction(db: samyama.Database) -> None:
