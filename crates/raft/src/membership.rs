@@ -33,7 +33,7 @@ use tokio::sync::Notify;
 use crate::identity::{Identity, KnownPeers};
 use crate::limits::{BOOTSTRAP_PROBATION, DISPLACEMENT_TTL};
 use crate::types::MemberRecord;
-use crate::{MemberId, MembershipState};
+use crate::{ClusterId, MemberId, MembershipState};
 
 /// The members of a group as far as this node knows them. The state machine and the log of the group update
 /// it when they see a membership.
@@ -76,6 +76,8 @@ struct MembershipTable {
     has_quorum: bool,
     /// When a leader with a quorum last expected an older disk in place of this node.
     displaced_at: Option<Instant>,
+    /// Whether that leader had the cluster id of this node.
+    is_cluster_displaced: bool,
 }
 
 /// The status of another node according to the local log.
@@ -191,30 +193,53 @@ impl ClusterMembership {
         }
     }
 
+    /// Returns whether the whole cluster of this node was bootstrapped in place of an older one. With another cluster id,
+    /// that may be an unrelated cluster that shares the secret and once used this address.
+    pub(crate) fn is_cluster_displaced(&self) -> bool {
+        self.state.lock().is_cluster_displaced
+    }
+
     /// Returns whether this node leads the group, and a quorum responds to it.
     pub(crate) fn has_quorum(&self) -> bool {
         self.state.lock().has_quorum
     }
 
-    /// Records which incarnation an authenticated caller expects of the node `to`; 0 means any. Of two
-    /// clusters with the same secret, only the newer one stops, so a caller that expects a later disk is ignored.
+    /// Records which incarnation an authenticated caller expects of the node `to` of its cluster; 0 means any. Of two
+    /// clusters with the same secret, only the newer one stops.
     ///
     /// A node with peers usually leaves it to them to check its incarnation. A node that has always been standalone
     /// must trust the caller. After its probation, it trusts only a leader with a quorum: any other caller may be a
     /// remnant of the cluster that this node was restored to replace.
-    pub(crate) fn record_expected(&self, to: MemberId, expected: u64, caller_has_quorum: bool) {
-        if to != self.me.node || !(1..self.me.incarnation).contains(&expected) {
+    pub(crate) fn record_expected(
+        &self,
+        (cluster, to): (ClusterId, MemberId),
+        expected: u64,
+        caller_has_quorum: bool,
+    ) {
+        if to != self.me.node || [0, self.me.incarnation].contains(&expected) {
+            return;
+        }
+        // A directory that was just created is the newer one, whatever the clock said.
+        let is_on_probation = is_within(BOOTSTRAP_PROBATION, self.state.lock().created_at);
+        if expected > self.me.incarnation && !is_on_probation {
+            if caller_has_quorum && self.warnings.due().is_some() {
+                tracing::error!(
+                    "a newer cluster with the same secret has a quorum, and expects another disk in place of this \
+                     node. Stop one of the two clusters"
+                );
+            }
             return;
         }
         if caller_has_quorum {
             let mut state = self.state.lock();
             state.displaced_at = Some(Instant::now());
+            state.is_cluster_displaced = cluster == self.me.cluster;
             self.stop_if_displaced(&state);
         }
         if !(self.me.initial_member && self.others().is_empty() && self.known_peers.is_empty()) {
             return;
         }
-        if caller_has_quorum || is_within(BOOTSTRAP_PROBATION, self.state.lock().created_at) {
+        if caller_has_quorum || is_on_probation {
             self.wiped.notify_one();
         } else if self.warnings.due().is_some() {
             tracing::warn!(
@@ -421,7 +446,7 @@ mod tests {
         let is_stopped = |age, caller_has_quorum| {
             let cluster_membership = cluster_membership(1);
             cluster_membership.record_creation(Instant::now() - age);
-            cluster_membership.record_expected(1, 5, caller_has_quorum);
+            cluster_membership.record_expected(([7; 16], 1), 5, caller_has_quorum);
             cluster_membership.wiped.notified().now_or_never().is_some()
         };
         assert!(is_stopped(Duration::ZERO, false));
@@ -434,7 +459,7 @@ mod tests {
         let is_stopped = |expected, leader| {
             let cluster_membership = cluster_membership(1);
             cluster_membership.record_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
-            cluster_membership.record_expected(1, expected, true);
+            cluster_membership.record_expected(([7; 16], 1), expected, true);
             cluster_membership.record_leader(leader, true);
             cluster_membership.wiped.notified().now_or_never().is_some()
         };
@@ -445,6 +470,23 @@ mod tests {
             );
         }
         assert!(!is_stopped(5, None), "its peers reject a single wiped member");
+    }
+
+    #[test]
+    fn a_new_directory_is_displaced_although_its_clock_was_behind() {
+        let cluster_membership = cluster_membership(1);
+        cluster_membership.record_creation(Instant::now());
+        cluster_membership.record_expected(([7; 16], 1), 11, true);
+        assert!(cluster_membership.wiped.notified().now_or_never().is_some());
+    }
+
+    #[test]
+    fn a_caller_with_another_cluster_id_does_not_displace_the_peers_of_a_node() {
+        for (cluster, expected) in [([7; 16], true), ([8; 16], false)] {
+            let cluster_membership = cluster_membership(1);
+            cluster_membership.record_expected((cluster, 1), 5, true);
+            assert_eq!(cluster_membership.is_cluster_displaced(), expected);
+        }
     }
 
     #[test]

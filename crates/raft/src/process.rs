@@ -336,12 +336,14 @@ impl ProcessState {
         let task = tokio::spawn(async move {
             system.inner.cluster_membership.wiped.notified().await;
             // The older cluster calls only the addresses that it still uses, so the others would keep their quorum.
-            system.inner.announce_exit(&Request::Displaced).await;
+            if system.inner.cluster_membership.is_cluster_displaced() {
+                system.inner.announce_exit(&Request::Displaced).await;
+            }
             // Neither side can tell which of the two clusters the operator wants.
             let reason = "a member of a cluster with the same secret reports that a node of this newer cluster \
                  previously connected with a different disk. Data written to this directory is not in the older \
-                 cluster. If that is obsolete, for example after a restore, stop its nodes, delete this file, and \
-                 start this node with a new secret. Otherwise keep a copy of this directory, and replace the node";
+                 cluster. If that is obsolete or unrelated, for example after a restore, delete this file, and \
+                 give this cluster a new secret. Otherwise keep a copy of this directory, and replace the node";
             system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, reason)));
         });
         self.tasks.lock().push(task.abort_handle());

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
@@ -12,7 +13,6 @@ use x509_parser::parse_x509_certificate;
 
 use crate::default_provider;
 use crate::files::{Stamp, TlsError, read_certificates, read_key, stamp};
-use crate::issue::now;
 use crate::nodes::{NodeConfigurations, node_configurations};
 
 /// The files of a node. All are PEM.
@@ -66,6 +66,11 @@ pub(crate) fn validity(certificate: &CertificateDer<'_>) -> Result<Range<i64>, S
     let (_, parsed) = parse_x509_certificate(certificate)
         .map_err(|error| format!("contains a certificate that cannot be read: {error}"))?;
     Ok(parsed.validity().not_before.timestamp()..parsed.validity().not_after.timestamp())
+}
+
+/// Returns the time since the Unix epoch.
+pub(crate) fn now() -> Duration {
+    UNIX_EPOCH.elapsed().unwrap_or_default()
 }
 
 fn now_s() -> i64 {

@@ -128,9 +128,8 @@ fn a_valid_certificate_is_replaced_only_by_a_valid_one() {
     let fixture = Fixture::new();
     let certificates = fixture.load().unwrap();
     let write = |first_day: i64, last_day: i64| {
-        let at = |day: i64| {
-            rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs((now_s() + day * DAY_S) as u64)
-        };
+        let at =
+            |day: i64| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs((now_s() + day * DAY_S) as u64);
         let (mut parameters, key) =
             (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
         (parameters.not_before, parameters.not_after) = (at(first_day), at(last_day));

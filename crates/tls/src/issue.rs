@@ -1,6 +1,6 @@
 //! Creates a CA and issues certificates.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
@@ -9,7 +9,7 @@ use rcgen::{
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use crate::certificates::validity;
+use crate::certificates::{now, validity};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// New certificates are backdated by this much to allow for clock skew.
@@ -70,11 +70,6 @@ pub fn make_certificate(ca: &Issued, name: &str, hosts: &[String], days: u32) ->
 /// Generates a key. With the larger P-384, every new connection would cost the node much more.
 fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
-}
-
-/// Returns the time since the Unix epoch.
-pub(crate) fn now() -> Duration {
-    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
 fn distinguished_name(name: &str) -> DistinguishedName {

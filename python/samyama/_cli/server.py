@@ -258,7 +258,8 @@ def run(settings: Settings, procedures: Definitions) -> None:
         raise Rejected(str(error)) from None
     except RuntimeError as error:
         raise NodeFailed(f"the node failed: {error}") from None
-    if moved:
+    # A script may swap the directory right before it restarts the node.
+    if directory and (moved := moved or directory.check()):
         raise DiskFailed(moved)
     if identity.is_rejected:
         identity.discard_identity()

@@ -65,8 +65,10 @@ def test_a_node_stops_when_a_segment_was_deleted(
         assert "was deleted while the node was running" in node.log_text()
 
 
-@pytest.mark.parametrize("name", ["data", "data/log"])
-def test_a_copy_that_replaces_a_directory_stops_the_node_and_does_not_start(name: str) -> None:
+@pytest.mark.parametrize(("name", "is_stopped"), [("data", True), ("data/log", False)])
+def test_a_node_does_not_start_on_a_copy_that_replaced_its_directory(
+    name: str, is_stopped: bool
+) -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         path, copy, original = (node.directory / name for name in (name, "copy", "original"))
@@ -78,7 +80,10 @@ def test_a_copy_that_replaces_a_directory_stops_the_node_and_does_not_start(name
         node.pause()
         path.rename(original)
         copy.rename(path)
-        node.resume()
+        if is_stopped:
+            node.stop()
+        else:
+            node.resume()
         wait_until("the node to stop", lambda: not node.alive, 60)
         assert node.exit_code == Exit.DISK_FAILED
         assert f"{path} was deleted, moved or replaced" in node.log_text()

@@ -277,9 +277,13 @@ impl Credentials {
             write_flushed(stream, &[AUTH_FAILED]).await?;
             return Err(rejected("invalid proof of the cluster secret"));
         };
-        // The id of the cluster is not compared: a wiped node computes another one if its address has ever changed.
+        // The id of the cluster need not match: a wiped node computes another one if its address has ever changed.
         if requires_proof {
-            self.cluster_membership.record_expected(claimed.to, claimed.expected, claimed.has_quorum);
+            self.cluster_membership.record_expected(
+                (claimed.cluster, claimed.to),
+                claimed.expected,
+                claimed.has_quorum,
+            );
         }
         let status = self.authorize(&claimed);
         let (kind, text) = encode_status(&status);
