@@ -123,6 +123,13 @@ def command(
                     database,
                 )
             stored = sink.stored_position()
+            is_named = start in ("now", "earliest", "snapshot")
+            if stored is None and is_named and isinstance(sink, KafkaSink) and sink.was_used():
+                raise Rejected(
+                    "the topic was used before, but its position is gone, so changes could be skipped. Pass"
+                    " the id of its last change to --from, or use a new --topic. The topic of the position"
+                    " needs cleanup.policy=compact"
+                )
             feed = ChangeFeed(
                 source,
                 database=database,
@@ -131,7 +138,7 @@ def command(
                 follow=not once,
             )
         try:
-            if start in ("now", "earliest", "snapshot"):
+            if is_named:
                 sink.write([], feed.position)
             for batch in feed.batches():
                 sink.write(batch, feed.position)

@@ -1,12 +1,11 @@
 """The iterator over the changes of a database."""
 
-import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from samyama._client.retry import Backoff, RetryPolicy
-from samyama._transfer.graph_source import LATEST_TRANSACTION
+from samyama._transfer.graph_source import BATCH_CHARACTERS, LATEST_TRANSACTION
 from samyama.changes.change import Change
 from samyama.changes.initial_snapshot import SnapshotPosition, read_snapshot
 
@@ -149,7 +148,7 @@ class ChangeFeed:
     def _snapshot_batches(self, at: SnapshotPosition, backoff: Backoff) -> Iterator[list[Change]]:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
             changes = read_snapshot(transaction, at)
-            while batch := list(itertools.islice(changes, BATCH_CHANGES_MAX)):
+            while batch := _take_batch(changes)[0]:
                 self.position = batch[-1].id
                 backoff.reset()
                 yield batch
@@ -165,11 +164,23 @@ class ChangeFeed:
                 "selectors": self._selectors,
                 "limit": BATCH_CHANGES_MAX,
             }
-            changes = [Change(*row) for row in transaction.run(_QUERY, parameters).values()]
-            if len(changes) == BATCH_CHANGES_MAX:
+            rows = transaction.run(_QUERY, parameters)
+            changes, is_full = _take_batch(Change(*row) for row in rows)
+            if is_full:
                 return changes, changes[-1].id, False
             [[current]] = transaction.run("CALL db.cdc.current()").values()
         return changes, current, True
+
+
+def _take_batch(changes: Iterator[Change]) -> tuple[list[Change], bool]:
+    """Return the next changes, and whether they have reached the limit of their number or size."""
+    batch, characters = [], 0
+    for change in changes:
+        batch.append(change)
+        characters += len(repr(change.event))
+        if len(batch) == BATCH_CHANGES_MAX or characters >= BATCH_CHARACTERS:
+            return batch, True
+    return batch, False
 
 
 def _is_retryable(error: Exception) -> bool:

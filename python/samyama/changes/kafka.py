@@ -84,7 +84,7 @@ class KafkaSink:
         ):
             consumer.assign([kafka.TopicPartition(self._positions, 0, kafka.OFFSET_BEGINNING)])
             # The markers of the last transaction may still be in flight, which hides its position.
-            end = self._end_offset()
+            _, end = self._offsets(self._positions)
             while (message := consumer.poll(TIMEOUT_S)) is not None:
                 if message.error() is None:
                     position = (message.value() or b"").decode() or None
@@ -94,14 +94,21 @@ class KafkaSink:
                     return position
         raise ConnectionError(f"Kafka: timed out reading {self._positions}")
 
-    def _end_offset(self) -> int:
+    def was_used(self) -> bool:
+        """Return whether the topic has had messages, or records of its position were deleted."""
+        with self._translate_errors():
+            return self._offsets(self._topic)[1] > 0 or self._offsets(self._positions)[0] > 0
+
+    def _offsets(self, topic: str) -> tuple[int, int]:
+        """Return the first offset of a topic's first partition, and its end."""
         options = self._options | {
             "group.id": f"samyama-{self._topic}",
             "isolation.level": "read_uncommitted",
         }
         with closing(self._kafka.Consumer(options)) as consumer:
-            partition = self._kafka.TopicPartition(self._positions, 0)
-            return int(consumer.get_watermark_offsets(partition, TIMEOUT_S)[1])
+            partition = self._kafka.TopicPartition(topic, 0)
+            first, end = consumer.get_watermark_offsets(partition, TIMEOUT_S)
+            return first, end
 
     def write(self, changes: list[Change], position: str) -> None:
         """Raises: also ValueError, as :func:`envelope` does, or for a message that the topic rejects."""

@@ -124,6 +124,9 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
 
 
 def test_kafka_errors_say_how_to_continue(cluster: Cluster, tmp_path: Path) -> None:
+    from confluent_kafka import OFFSET_END, TopicPartition
+    from confluent_kafka.admin import AdminClient
+
     with Kafka(tmp_path / "kafka") as kafka, cluster.driver() as driver:
         command = ("changes", cluster.uri, "--once", "--from", "snapshot", "--kafka", kafka.address)
         driver.execute_query("CREATE (:N {text: $text})", text="x" * 3_000_000)
@@ -135,3 +138,8 @@ def test_kafka_errors_say_how_to_continue(cluster: Cluster, tmp_path: Path) -> N
         )
         assert "a new --topic" in run(*command, code=Exit.REJECTED)
         run(*command, "--topic", "second")
+        client = AdminClient({"bootstrap.servers": kafka.address})
+        position = TopicPartition("second.position", 0, OFFSET_END)
+        [deletion] = client.delete_records([position]).values()
+        deletion.result(60)
+        assert "position is gone" in run(*command, "--topic", "second", code=Exit.REJECTED)

@@ -12,6 +12,7 @@ from tests.support.mirror import GRAPH, Mirror, entities
 
 import samyama
 from samyama._engine.config.schema import History
+from samyama._transfer.graph_source import BATCH_CHARACTERS
 from samyama.changes import feed as feed_module
 
 SET_MODE = "ALTER DATABASE neo4j SET OPTION txLogEnrichment $mode"
@@ -137,6 +138,14 @@ def test_a_mirror_from_the_feed_equals_the_source(
     for change in samyama.ChangeFeed(db, after=position, follow=False):
         mirror.apply(change.event, mode)
     assert mirror.entities == entities(db.execute(GRAPH).values())
+
+
+@pytest.mark.parametrize("after", ["earliest", "snapshot"])
+def test_large_changes_come_in_small_batches(db: samyama.Database, after: str) -> None:
+    text = "x" * (BATCH_CHARACTERS // 2)
+    db.execute("UNWIND range(1, 5) AS i CREATE ({text: $text})", text=text)
+    batches = samyama.ChangeFeed(db, after=after, follow=False).batches()
+    assert [len(batch) for batch in batches if batch] == [2, 2, 1]
 
 
 def test_a_position_that_a_restore_has_undone_is_rejected(tmp_path: Path) -> None:
