@@ -124,8 +124,7 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
 
 
 def test_kafka_errors_say_how_to_continue(cluster: Cluster, tmp_path: Path) -> None:
-    from confluent_kafka import OFFSET_END, TopicPartition
-    from confluent_kafka.admin import AdminClient
+    from confluent_kafka import Producer
 
     with Kafka(tmp_path / "kafka") as kafka, cluster.driver() as driver:
         command = ("changes", cluster.uri, "--once", "--from", "snapshot", "--kafka", kafka.address)
@@ -138,8 +137,7 @@ def test_kafka_errors_say_how_to_continue(cluster: Cluster, tmp_path: Path) -> N
         )
         assert "a new --topic" in run(*command, code=Exit.REJECTED)
         run(*command, "--topic", "second")
-        client = AdminClient({"bootstrap.servers": kafka.address})
-        position = TopicPartition("second.position", 0, OFFSET_END)
-        [deletion] = client.delete_records([position]).values()
-        deletion.result(60)
-        assert "position is gone" in run(*command, "--topic", "second", code=Exit.REJECTED)
+        producer = Producer({"bootstrap.servers": kafka.address})
+        producer.produce("samyama.neo4j.position", None, b"position")
+        assert producer.flush(60) == 0
+        assert "position is gone" in run(*command, code=Exit.REJECTED)
