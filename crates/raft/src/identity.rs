@@ -2,7 +2,7 @@
 //! to every peer.
 //!
 //! The file `IDENTITY` contains magic bytes, a version, the cluster id, the node id, the incarnation, whether
-//! the node is an initial member of its cluster, and a CRC32C. The incarnation is a random number that is
+//! the node is an initial member of its cluster, and a CRC32C. The incarnation is a unique number that is
 //! generated at first startup and identifies the data directory. (The incarnation in forwarding keys is a
 //! separate number, which increases with each start.) A node that lost its disk returns with a different
 //! incarnation. Its peers have recorded the old one and reject the node, because it has lost its vote and

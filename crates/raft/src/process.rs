@@ -343,7 +343,8 @@ impl ProcessState {
             let reason = "a member of a cluster with the same secret reports that a node of this newer cluster \
                  previously connected with a different disk. Data written to this directory is not in the older \
                  cluster. If that is obsolete or unrelated, for example after a restore, delete this file, and \
-                 give this cluster a new secret. Otherwise keep a copy of this directory, and replace the node";
+                 give this cluster a new secret. If no cluster has served yet, wipe all initial members, and start \
+                 again. Otherwise keep a copy of this directory, and replace the node";
             system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, reason)));
         });
         self.tasks.lock().push(task.abort_handle());
