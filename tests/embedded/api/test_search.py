@@ -1,6 +1,9 @@
 """Vector indexes that are large enough for the approximate search, and the options of searches."""
 
+import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor, wait
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -136,3 +139,19 @@ def test_vector_index_settings_are_stored_or_rejected(tmp_path: Path) -> None:
         assert db.execute(
             "SHOW VECTOR INDEXES YIELD options RETURN options.indexConfig"
         ).value() == [config]
+
+
+def test_indexing_a_long_string_does_not_block_other_writes() -> None:
+    """The longest write is compared with the indexing time, so machine speed does not matter."""
+    text = " ".join(f"w{number:x}" for number in range(700_000))
+    with samyama.open() as db, ThreadPoolExecutor(1) as pool:
+        db.execute_query("CREATE FULLTEXT INDEX FOR (n:Text) ON EACH [n.text]")
+        db.execute_query("CREATE (:Small)")
+        times = [time.monotonic()]
+        indexing = pool.submit(db.execute_query, "CREATE (:Text {text: $text})", text=text)
+        while not wait([indexing], 0.02).done:
+            db.execute_query("CREATE (:Small)")
+            times.append(time.monotonic())
+        indexing.result()
+    longest_s = max(later - earlier for earlier, later in pairwise(times))
+    assert longest_s < (times[-1] - times[0]) / 4

@@ -9,6 +9,7 @@ use super::history::Effects;
 use super::job::{Job, JobKind, Rejection, reject};
 use super::keys::KeyStatus;
 use super::locks::LockRequest;
+use super::merge::weight_of;
 use super::transaction::Transaction;
 use crate::engine::{Statement, WriteResult};
 use crate::keys::TransactionKeys;
@@ -105,8 +106,8 @@ impl Core {
             return self.end(id);
         }
         transaction.adopt_tokens(open.head.draft());
-        let count = transaction.effects.len();
-        let path = match open.plan_merge(&mut job.attempts, transaction, count) {
+        let weight = transaction.weight;
+        let path = match open.plan_merge(&mut job.attempts, transaction, weight) {
             Ok(path) => path,
             Err(deferral) => return self.defer(job, &deferral),
         };
@@ -146,7 +147,8 @@ impl Core {
         } else {
             transaction.changes_bytes = result.effects_bytes;
             transaction.builds.append(&mut result.builds);
-            let path = match open.plan_merge(&mut job.attempts, &mut transaction, result.effects.len()) {
+            let weight = weight_of(&result.effects, &transaction.before);
+            let path = match open.plan_merge(&mut job.attempts, &mut transaction, weight) {
                 Ok(path) => path,
                 Err(deferral) => {
                     job.attempts.suspended = Some((transaction, Box::new(result)));

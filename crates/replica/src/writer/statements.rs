@@ -11,6 +11,7 @@ use super::core::{Core, has_many_rows};
 use super::epoch::{OpenEpoch, PendingActions, Waiter};
 use super::job::{Job, JobKind, Rejection};
 use super::locks::{HeldChanges, LockRequest, LockWait};
+use super::merge::weight_of;
 use super::transaction::Transaction;
 use super::validation::SnapshotState;
 use crate::engine::{self, RunOn, Statement, WriteResult};
@@ -64,6 +65,7 @@ impl OpenEpoch {
         let is_locking = transaction.is_writing && may_lock || self.locks.is_granted(job.id);
         let entries_max = self.locks.settings.read_set_entries_max;
         transaction.changes_bytes += result.effects_bytes + update_locks.map_or(0, IdBitmap::memory_bytes);
+        transaction.weight += weight_of(&result.effects, &transaction.before);
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;

@@ -114,6 +114,8 @@ pub struct Transaction {
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
+    /// The [`weight_of`](super::merge::weight_of) `effects`.
+    pub(super) weight: usize,
     /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
     pub(super) draft_bytes: isize,
     /// The view pinned by the last statement's rows or lock. The next statement copies pages from it, so
@@ -162,6 +164,7 @@ impl Transaction {
             stored_results: Vec::new(),
             authorizations: Vec::new(),
             changes_bytes: 0,
+            weight: 0,
             draft_bytes: 0,
             last_view: None,
             claims_key: false,
@@ -195,7 +198,7 @@ impl Transaction {
 
     /// Returns whether rebuilding its draft may take too long for the writer.
     pub(super) fn needs_pool(&self) -> bool {
-        self.is_large() || self.changes_schema() || self.needs_memory_check
+        self.weight > SMALL_EFFECTS_MAX || self.changes_schema() || self.needs_memory_check
     }
 
     /// Returns whether the head has an index in which the memory of its entries is not accounted for.

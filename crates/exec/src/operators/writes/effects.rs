@@ -76,7 +76,8 @@ impl Context<'_> {
         let build = self.graph().build_for(&effect);
         // Only a commit from the pool passes through the merge queue, which schema changes must not bypass.
         self.move_to_pool_if(|| {
-            effect.changes_schema() || self.graph().touched_bytes(&effect) > INLINE_EFFECT_BYTES_MAX
+            effect.changes_schema()
+                || self.graph().touched_bytes(&effect) + growth as u64 > INLINE_EFFECT_BYTES_MAX
         })?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;

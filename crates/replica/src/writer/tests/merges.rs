@@ -73,3 +73,25 @@ async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
     }
     assert_eq!(nodes_and_indexes(core), (NODES, 3));
 }
+
+#[tokio::test]
+async fn the_writer_does_not_reapply_a_long_value() {
+    let replica = Fixture::new(0).await.replica;
+    let core = &mut Core::new(Arc::clone(&replica), Arc::default());
+    let epoch = WriterEpoch { leader: Leadership { term: 2, node: 1 }, opened_at: 0 };
+    core.open(epoch, &replica.published(), writer_limits(usize::MAX));
+    let write = |id, bytes| {
+        statement(move |draft| {
+            let text = Effect::SetNodeProperty { id, key: KEY, value: "x".repeat(bytes).into() };
+            apply_effects(draft, ReadSet::default(), vec![create(id, 0), text])
+        })
+    };
+    let nodes = |core: &Core| core.open.as_ref().map(|open| open.head.draft().node_count());
+
+    let commit_long = start(core, write(NodeId(0), 8 << 20));
+    // This is too large for the writer to apply it to the other draft.
+    let _replies = [start(core, write(NodeId(1), 2 << 20))(core), commit_long(core)];
+    assert_eq!((nodes(core), core.preparing.len()), (Some(1), 1));
+    finish_rebase(core);
+    assert_eq!(nodes(core), Some(2));
+}
