@@ -73,7 +73,8 @@ def plan_on_graph(
         parameters=sorted(parameters),
         imports=[f"@@{display_name(name)}" for name in part.imports],
         values=[p.Slot(names[name]) for name in part.imports],
-        slots=[slot for _, slot, _ in columns],
+        # Without a slot, the operator would return one row, like a unit subquery.
+        slots=[context.new_slot()] if part.counted_by else [slot for _, slot, _ in columns],
         writes=is_write,
         uses_projections=calls_gds(part),
         # With a single input row there is no need to cache the result.
@@ -110,11 +111,14 @@ def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Colu
 def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
     """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
     body = _body(context, part)
+    if part.counted_by:
+        prefix = f"UNWIND range(1, toInteger({part.counted_by.upper()} {{ "
+        body = [prefix, *body, " })) AS `@@row` RETURN `@@row`"]
     if not part.imports:
         return body
     names = [display_name(name) for name in part.imports]
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
-    if not part.keeps_imports:
+    if part.counted_by or not part.keeps_imports:
         return [f"WITH {bound} ", *body]
     suffix = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
     return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]
