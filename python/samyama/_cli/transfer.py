@@ -10,7 +10,7 @@ import click
 from samyama._cli.connection import check_local, connect, reject_options
 from samyama._client.base import BaseDatabase
 from samyama._client.database import Database, open_lost_member
-from samyama._transfer.graph_source import GraphSource
+from samyama._transfer.graph_source import BATCH_ROWS_FIRST, GraphSource
 from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory, SnapshotSink
 from samyama.errors import Rejected
 
@@ -34,7 +34,12 @@ def open_graph(
     else:
         check_local()
         server = open_lost_member(path) if rescue else Database(path, read_only=True)
-    with server, server.session(database=database, default_access_mode="READ") as session:
+    with (
+        server,
+        server.session(
+            database=database, default_access_mode="READ", fetch_size=BATCH_ROWS_FIRST
+        ) as session,
+    ):
         yield GraphSource(session.begin_transaction())
 
 

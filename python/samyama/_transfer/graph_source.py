@@ -16,7 +16,13 @@ from samyama._transfer.visibility import PartialView, has_full_visibility
 if TYPE_CHECKING:
     from samyama._transfer.parquet.table import Table
 
-__all__ = ["BATCH_CHARACTERS", "COUNT_NODES", "GraphSource", "LATEST_TRANSACTION"]
+__all__ = [
+    "BATCH_CHARACTERS",
+    "BATCH_ROWS_FIRST",
+    "COUNT_NODES",
+    "GraphSource",
+    "LATEST_TRANSACTION",
+]
 
 
 COUNT_NODES = "MATCH (n) RETURN count(n)"

@@ -5,7 +5,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from samyama._client.retry import Backoff, RetryPolicy
-from samyama._transfer.graph_source import BATCH_CHARACTERS, LATEST_TRANSACTION
+from samyama._transfer.graph_source import BATCH_CHARACTERS, BATCH_ROWS_FIRST, LATEST_TRANSACTION
 from samyama.changes.change import Change
 from samyama.changes.initial_snapshot import SnapshotPosition, read_snapshot
 
@@ -23,7 +23,9 @@ _QUERY = """CALL db.cdc.query($after, $selectors) YIELD id, txId, seq, metadata,
 class Sessions(Protocol):
     """An embedded database, a client or a Neo4j driver."""
 
-    def session(self, *, database: str | None, default_access_mode: Any) -> Any: ...
+    def session(
+        self, *, database: str | None, default_access_mode: Any, fetch_size: int
+    ) -> Any: ...
 
 
 class ChangeFeed:
@@ -77,6 +79,8 @@ class ChangeFeed:
             [dict(selector) for selector in selectors],
         )
         self._follow, self._retry = follow, RetryPolicy(retry_s)
+        #: How many changes are expected to fill a batch. Any that do not fit have to be fetched again.
+        self._limit = BATCH_CHANGES_MAX
         #: Save this to resume later. It follows the last change yielded, and also advances past changes that the
         #: selectors exclude.
         self.position = after
@@ -126,7 +130,9 @@ class ChangeFeed:
     def _transaction(self, metadata: dict[str, Any]) -> Iterator[Any]:
         # At a weaker level, a lagging member could move the position backwards.
         metadata = metadata | {"samyama.read": "linearizable"}
-        session = self._source.session(database=self._database, default_access_mode="READ")
+        session = self._source.session(
+            database=self._database, default_access_mode="READ", fetch_size=BATCH_ROWS_FIRST
+        )
         try:
             yield session.begin_transaction(metadata=metadata)
         finally:
@@ -162,25 +168,29 @@ class ChangeFeed:
             parameters = {
                 "after": self.position,
                 "selectors": self._selectors,
-                "limit": BATCH_CHANGES_MAX,
+                "limit": self._limit,
             }
             rows = transaction.run(_QUERY, parameters)
-            changes, is_full = _take_batch(Change(*row) for row in rows)
+            changes, characters = _take_batch(Change(*row) for row in rows)
+            is_full = len(changes) == self._limit or characters >= BATCH_CHARACTERS
+            if changes:
+                fitting = BATCH_CHARACTERS * len(changes) // characters
+                self._limit = max(1, min(fitting, BATCH_CHANGES_MAX))
             if is_full:
                 return changes, changes[-1].id, False
             [[current]] = transaction.run("CALL db.cdc.current()").values()
         return changes, current, True
 
 
-def _take_batch(changes: Iterator[Change]) -> tuple[list[Change], bool]:
-    """Return the next changes, and whether they have reached the limit of their number or size."""
+def _take_batch(changes: Iterator[Change]) -> tuple[list[Change], int]:
+    """Return the next changes, up to the limit of their number or size, and their size in characters."""
     batch, characters = [], 0
     for change in changes:
         batch.append(change)
         characters += len(repr(change.event))
         if len(batch) == BATCH_CHANGES_MAX or characters >= BATCH_CHARACTERS:
-            return batch, True
-    return batch, False
+            break
+    return batch, characters
 
 
 def _is_retryable(error: Exception) -> bool:

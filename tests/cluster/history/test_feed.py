@@ -11,8 +11,8 @@ import pytest
 from tests.support.mirror import GRAPH, Mirror, entities
 
 import samyama
+from samyama._client.session_state import SessionState
 from samyama._engine.config.schema import History
-from samyama._transfer.graph_source import BATCH_CHARACTERS
 from samyama.changes import feed as feed_module
 
 SET_MODE = "ALTER DATABASE neo4j SET OPTION txLogEnrichment $mode"
@@ -141,11 +141,22 @@ def test_a_mirror_from_the_feed_equals_the_source(
 
 
 @pytest.mark.parametrize("after", ["earliest", "snapshot"])
-def test_large_changes_come_in_small_batches(db: samyama.Database, after: str) -> None:
-    text = "x" * (BATCH_CHARACTERS // 2)
-    db.execute("UNWIND range(1, 5) AS i CREATE ({text: $text})", text=text)
-    batches = samyama.ChangeFeed(db, after=after, follow=False).batches()
-    assert [len(batch) for batch in batches if batch] == [2, 2, 1]
+def test_large_changes_come_in_small_batches_and_few_are_fetched_twice(
+    db: samyama.Database, after: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(feed_module, "BATCH_CHARACTERS", 100_000)
+    db.execute("UNWIND range(1, 500) AS i CREATE ({text: $text})", text="x" * 10_000)
+    fetched, pull = [], SessionState.pull
+
+    def counted_pull(*arguments: Any) -> Any:
+        rows, summary = pull(*arguments)
+        fetched.append(len(rows))
+        return rows, summary
+
+    monkeypatch.setattr(SessionState, "pull", counted_pull)
+    sizes = [len(batch) for batch in samyama.ChangeFeed(db, after=after, follow=False).batches()]
+    assert (sum(sizes), max(sizes)) == (500, 10)
+    assert sum(fetched) < 2 * 500
 
 
 def test_a_position_that_a_restore_has_undone_is_rejected(tmp_path: Path) -> None:
