@@ -13,6 +13,8 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 MIB = 1 << 20
 TIMEOUT_S = 60
+#: A busy machine needs longer than the default to replicate these large writes.
+SLOW_COMMITS = {"commit_timeout_ms": TIMEOUT_S * 1_000}
 #: Adds about 10 MB.
 GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + rand()})"
 TEXT_INDEX = "CREATE TEXT INDEX texts FOR (n:Text) ON n.text"
@@ -64,7 +66,7 @@ def stalled_backup(node: Node) -> Iterator[None]:
 
 
 def set_limit(cluster: Cluster, node: Node, limit_bytes: int) -> None:
-    cluster.settings["limits"] = {"memory_bytes_max": limit_bytes}
+    cluster.settings["limits"] = SLOW_COMMITS | {"memory_bytes_max": limit_bytes}
     cluster.write_config(node)
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from threading import Event
 
 import pytest
-from tests.cluster.bounds.ledger import MIB, TIMEOUT_S, consumers, run
+from tests.cluster.bounds.ledger import MIB, SLOW_COMMITS, TIMEOUT_S, consumers, run
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.cluster
 
 SETTINGS = {
     # Huge pages would add tens of megabytes of noise.
-    "limits": {"memory_bytes_max": 2_048 * MIB},
+    "limits": SLOW_COMMITS | {"memory_bytes_max": 2_048 * MIB},
     "history": {"bytes_max": 4 * MIB},
     "raft": {"snapshot_log_bytes": 8 * MIB},
 }

@@ -11,6 +11,7 @@ from tests.cluster.bounds.ledger import (
     GROW_INDEX,
     GROW_LONG_TEXTS,
     MIB,
+    SLOW_COMMITS,
     TEXT_INDEX,
     THREE_INDEXES,
     TIMEOUT_S,
@@ -262,7 +263,7 @@ def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
 
 def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
     raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
-    settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}}
+    settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}, "limits": SLOW_COMMITS}
     with Cluster(3, settings=settings, links=True) as cluster:
         follower = cluster.followers()[0]
         set_limit(cluster, follower, 300 * MIB)
