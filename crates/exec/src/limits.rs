@@ -29,8 +29,8 @@ pub const INLINE_OPERAND_LENGTH_MAX: usize = 4 << 10;
 pub(crate) const INLINE_OPERAND_PARTS_MAX: usize = 32 << 10;
 /// Likewise before building operators for a plan document larger than this.
 pub(crate) const INLINE_PLAN_BYTES_MAX: usize = 128 << 10;
-/// Likewise before applying an effect whose new and stored values are larger than this.
-pub(crate) const INLINE_EFFECT_BYTES_MAX: u64 = 1 << 20;
+/// Likewise before applying an effect whose values weigh more than this ([`samyama_graph::Graph::weight_of_values`]).
+pub(crate) const INLINE_EFFECT_WEIGHT_MAX: usize = 1 << 10;
 /// Maximum length of a regular expression in bytes. Compilation is not interruptible.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
 /// Maximum worst-case cost of one search with a regular expression, in steps of about 10 ns. Searches are not

@@ -246,3 +246,27 @@ def test_an_access_mode_applies_as_soon_as_it_is_acknowledged(db: samyama.Databa
             db.execute("CREATE ()")
         db.execute("ALTER DATABASE neo4j SET ACCESS READ WRITE")
         db.execute("CREATE ()")
+
+
+def test_a_repeated_transaction_does_not_run_on_the_effects_of_the_original(
+    db: samyama.Database,
+) -> None:
+    db.execute("CREATE CONSTRAINT FOR (o:Order) REQUIRE o.id IS UNIQUE")
+    metadata, create = (
+        {"samyama.idempotency_key": "order 17"},
+        "CREATE (o:Order {id: 17}) RETURN o.id",
+    )
+
+    def begin() -> samyama.Transaction:
+        transaction = db.session().begin_transaction(metadata)
+        transaction.run("MATCH (p:Product) RETURN p").consume()
+        return transaction
+
+    original, repeated = begin(), begin()
+    original.run(create).consume()
+    original.commit()
+    with pytest.raises(TransientError, match="with the same key"):
+        repeated.run(create)
+    with begin() as retried:
+        assert retried.run(create).value() == [17]
+    assert count(db) == 1

@@ -224,6 +224,8 @@ pub struct WriteResult {
     pub effects: Vec<Effect>,
     /// Measured where the statement runs, so that the writer need not read the effects for it.
     pub effects_bytes: usize,
+    /// The cost of applying the effects again, in typical effects. Not measured for a write that runs on the head.
+    pub weight: usize,
     /// Computed lazily from the effects.
     pub changes: Option<ChangeSet>,
     /// See [`samyama_exec::Finished::builds`].

@@ -9,7 +9,6 @@ use super::history::Effects;
 use super::job::{Job, JobKind, Rejection, reject};
 use super::keys::KeyStatus;
 use super::locks::LockRequest;
-use super::merge::weight_of;
 use super::transaction::Transaction;
 use crate::engine::{Statement, WriteResult};
 use crate::keys::TransactionKeys;
@@ -23,6 +22,13 @@ pub(super) fn catalog_rejection(options: &WriteOptions) -> Option<Rejection> {
     } else {
         options.is_read_only.then_some(Rejection::ReadOnly)
     }
+}
+
+/// A client retry receives the result of the transaction that holds the key.
+pub(super) fn key_taken() -> Rejection {
+    Rejection::Outdated(
+        "a concurrent transaction committed with the same key; this one was not committed".into(),
+    )
 }
 
 impl OpenEpoch {
@@ -46,10 +52,7 @@ impl OpenEpoch {
                 all.try_for_each(|authorization| authorization.check(Some(self.head.draft())))
                     .map_err(Rejection::Failed)
             }
-            // A client retry receives the result of the transaction that holds the key.
-            KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Rejection::Outdated(
-                "a concurrent transaction committed with the same key; this one was not committed".into(),
-            )),
+            KeyStatus::OnHead | KeyStatus::Applied(_) => Err(key_taken()),
             KeyStatus::Rejected(rejection) => Err(rejection),
         }
     }
@@ -106,8 +109,7 @@ impl Core {
             return self.end(id);
         }
         transaction.adopt_tokens(open.head.draft());
-        let weight = transaction.weight;
-        let path = match open.plan_merge(&mut job.attempts, transaction, weight) {
+        let path = match open.plan_merge(&mut job.attempts, transaction) {
             Ok(path) => path,
             Err(deferral) => return self.defer(job, &deferral),
         };
@@ -115,6 +117,7 @@ impl Core {
             builds: transaction.builds.clone(),
             changes: transaction.changes.take(),
             effects_bytes: transaction.changes_bytes,
+            weight: transaction.weight,
             ..WriteResult::default()
         };
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
@@ -145,10 +148,9 @@ impl Core {
         } else if let Some(rejection) = catalog_rejection(&permit.options) {
             reject(job, rejection);
         } else {
-            transaction.changes_bytes = result.effects_bytes;
+            (transaction.changes_bytes, transaction.weight) = (result.effects_bytes, result.weight);
             transaction.builds.append(&mut result.builds);
-            let weight = weight_of(&result.effects, &transaction.before);
-            let path = match open.plan_merge(&mut job.attempts, &mut transaction, weight) {
+            let path = match open.plan_merge(&mut job.attempts, &mut transaction) {
                 Ok(path) => path,
                 Err(deferral) => {
                     job.attempts.suspended = Some((transaction, Box::new(result)));

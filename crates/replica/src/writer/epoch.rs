@@ -239,7 +239,7 @@ impl OpenEpoch {
         key_record: Option<KeyRecord>,
     ) {
         self.history.unregister(job.id);
-        self.history.push(number, effects, result.effects_bytes, result.changes.take());
+        self.history.push(number, effects, &mut result);
         let mut keys = TransactionKeys::default();
         if let Some(key_record) = key_record {
             self.keys.add(&key_record.keys, key_record.stored_results.len());
@@ -255,7 +255,8 @@ impl OpenEpoch {
         }
         let effects: Effects = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
-        self.history.push(number, &effects, effects_bytes(&effects), None);
+        let mut result = WriteResult { effects_bytes: effects_bytes(&effects), ..WriteResult::default() };
+        self.history.push(number, &effects, &mut result);
         Ok(())
     }
 }

@@ -6,6 +6,8 @@ use std::sync::Arc;
 use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
+use crate::engine::WriteResult;
+
 const CAPACITY_MIN: usize = 256;
 /// Effects get an additional budget of this fraction of the change budget.
 const EFFECTS_DIVISOR: usize = 4;
@@ -26,6 +28,13 @@ impl LargeCommit {
     }
 }
 
+/// The effects of a transaction, kept so that they can be applied to the draft of another.
+struct RetainedEffects {
+    effects: Effects,
+    bytes: usize,
+    weight: usize,
+}
+
 /// The latest transactions on the head, and the open transactions that need them. All queues are oldest first.
 #[derive(Default)]
 pub struct History {
@@ -34,8 +43,8 @@ pub struct History {
     changes: VecDeque<(u64, GraphChange)>,
     large: VecDeque<LargeCommit>,
     large_bytes: usize,
-    /// The effects of the newest transactions without gaps, each with its size.
-    effects: VecDeque<(Effects, usize)>,
+    /// The effects of the newest transactions without gaps.
+    effects: VecDeque<RetainedEffects>,
     effects_bytes: usize,
     /// All transactions with a number above this one are kept.
     from: u64,
@@ -63,13 +72,13 @@ impl History {
     }
 
     /// Adds a transaction that was put on the head. Nothing is kept while no transaction is open.
-    pub fn push(&mut self, number: u64, effects: &Effects, effects_bytes: usize, changes: Option<ChangeSet>) {
+    pub fn push(&mut self, number: u64, effects: &Effects, result: &mut WriteResult) {
         self.last = number;
         if self.bases.is_empty() {
             return self.drop_until(number);
         }
-        self.retain_effects(effects, effects_bytes);
-        if let Some(ChangeSet { list, footprint: Some(footprint) }) = changes {
+        self.retain_effects(effects, result);
+        if let Some(ChangeSet { list, footprint: Some(footprint) }) = result.changes.take() {
             let commit = LargeCommit { number, footprint, changes: Some(list) };
             self.large_bytes += commit.memory_bytes();
             self.large.push_back(commit);
@@ -110,11 +119,11 @@ impl History {
         (base >= self.from).then(|| large.map(|commit| commit.changes.as_deref()).collect())?
     }
 
-    /// Returns the effects after transaction number `base`, if they are kept and take at most `bytes_max`.
-    pub fn effects_since(&self, base: u64, bytes_max: usize) -> Option<Vec<Effects>> {
+    /// Returns the effects after transaction number `base`, if they are kept and weigh at most `weight_max`.
+    pub fn effects_since(&self, base: u64, weight_max: usize) -> Option<Vec<Effects>> {
         let later = self.effects.range(self.effects.len().checked_sub((self.last - base) as usize)?..);
-        later.clone().try_fold(bytes_max, |left, (_, bytes)| left.checked_sub(*bytes))?;
-        Some(later.map(|(effects, _)| Arc::clone(effects)).collect())
+        later.clone().try_fold(weight_max, |left, commit| left.checked_sub(commit.weight))?;
+        Some(later.map(|commit| Arc::clone(&commit.effects)).collect())
     }
 
     /// Returns the number of changes after `base`, or None if they may soon be dropped.
@@ -133,9 +142,10 @@ impl History {
         self.changes.partition_point(|(number, _)| *number <= last)
     }
 
-    fn retain_effects(&mut self, effects: &Effects, used_bytes: usize) {
-        let bytes = used_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
-        self.effects.push_back((Arc::clone(effects), bytes));
+    fn retain_effects(&mut self, effects: &Effects, result: &WriteResult) {
+        let bytes = result.effects_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
+        let weight = result.weight.max(effects.len());
+        self.effects.push_back(RetainedEffects { effects: Arc::clone(effects), bytes, weight });
         self.effects_bytes += bytes;
         while self.effects_bytes > self.bytes_max / EFFECTS_DIVISOR {
             self.drop_effects(1);
@@ -143,7 +153,7 @@ impl History {
     }
 
     fn drop_effects(&mut self, count: usize) {
-        self.effects_bytes -= self.effects.drain(..count).map(|(_, bytes)| bytes).sum::<usize>();
+        self.effects_bytes -= self.effects.drain(..count).map(|commit| commit.bytes).sum::<usize>();
     }
 
     /// Drops the changes that all open transactions have in their snapshots.
@@ -181,7 +191,8 @@ mod tests {
         for number in 1..=10_000 {
             let count = if number == 10_000 { 300 } else { 1 };
             let effects = Arc::new(vec![Effect::DeleteNode { id: NodeId(0) }; count]);
-            history.push(number, &effects, 0, Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX)));
+            let changes = Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX));
+            history.push(number, &effects, &mut WriteResult { changes, ..WriteResult::default() });
         }
         let reads = ReadSet::from_iter([Read::AllNodes]);
         assert_eq!(

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use samyama_exec::expression::growth_of;
-use samyama_graph::{Draft, Effect, Graph};
+use samyama_graph::Draft;
 
 use super::core::Core;
 use super::epoch::OpenEpoch;
@@ -13,13 +12,10 @@ use super::history::Effects;
 use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
 use crate::keys::KeyRecord;
-use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
+use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
-const TYPICAL_EFFECT_BYTES: usize = 256;
-/// Indexing or freeing this much of a value takes at least as long as applying a typical effect.
-const BYTES_PER_WEIGHT: usize = 1 << 10;
 /// If a draft cannot be adopted after this many rebuilds, it probably never can.
 const REBUILDS_FOR_SIZE_MAX: u32 = 3;
 
@@ -76,26 +72,25 @@ impl Core {
 }
 
 impl OpenEpoch {
-    /// Chooses how to merge a transaction. `weight` is the [`weight_of`] its effects.
+    /// Chooses how to merge a transaction.
     pub(super) fn plan_merge(
         &mut self,
         attempts: &mut AttemptState,
         transaction: &mut Transaction,
-        weight: usize,
     ) -> Result<CommitPath, Deferral> {
         self.head.draft_mut().install_ready_indexes();
         let size_bytes = self.head.draft().size_bytes();
-        let is_large = weight > self.locks.settings.light_effects_max();
+        let is_large = transaction.weight > self.locks.settings.light_effects_max();
         if (is_large || transaction.changes_schema()) && !self.merges.admits(attempts) {
             return Err(Deferral::Turn);
         }
         let mut between = None;
         if has_outgrown_estimate(transaction, size_bytes) {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
-        } else if let Some(draft) = self.merged_draft(transaction, weight) {
+        } else if let Some(draft) = self.merged_draft(transaction) {
             return Ok(CommitPath::Adopt(Box::new(draft)));
-        } else if self.needs_rebase(transaction, weight) {
-            between = self.commits_if_smaller(transaction, weight, usize::MAX);
+        } else if self.needs_rebase(transaction) {
+            between = self.commits_if_smaller(transaction, usize::MAX);
         } else {
             return Ok(CommitPath::Reapply);
         }
@@ -135,7 +130,7 @@ impl OpenEpoch {
     }
 
     /// Applies the later commits to the transaction's draft, if that is quick.
-    fn merged_draft(&self, transaction: &Transaction, weight: usize) -> Option<Draft> {
+    fn merged_draft(&self, transaction: &Transaction) -> Option<Draft> {
         let (Transaction { before, draft, .. }, head) = (transaction, self.head.draft());
         if draft.lacks_index_of(head) {
             return None;
@@ -143,27 +138,20 @@ impl OpenEpoch {
         if transaction.base() == self.head.number() {
             return Some(draft.clone());
         }
-        let light_bytes = self.effects_max_for(transaction) * TYPICAL_EFFECT_BYTES;
-        let between = self.commits_if_smaller(transaction, weight, light_bytes)?;
+        let between = self.commits_if_smaller(transaction, self.effects_max_for(transaction))?;
         draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
     }
 
-    /// Returns the commits since the snapshot, if they are smaller than the transaction's own effects and than `bytes_max`.
-    fn commits_if_smaller(
-        &self,
-        transaction: &Transaction,
-        weight: usize,
-        bytes_max: usize,
-    ) -> Option<Vec<Effects>> {
-        if weight <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
+    /// Returns the commits since the snapshot, if they weigh no more than the transaction, nor than `weight_max`.
+    fn commits_if_smaller(&self, transaction: &Transaction, weight_max: usize) -> Option<Vec<Effects>> {
+        if transaction.weight <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
             return None;
         }
-        let own_bytes = transaction.changes_bytes.max(weight * size_of::<Effect>());
-        self.history.effects_since(transaction.base(), own_bytes.min(bytes_max))
+        self.history.effects_since(transaction.base(), transaction.weight.min(weight_max))
     }
 
-    fn needs_rebase(&self, transaction: &Transaction, weight: usize) -> bool {
-        let light_max = self.effects_max_for(transaction);
+    fn needs_rebase(&self, transaction: &Transaction) -> bool {
+        let (weight, light_max) = (transaction.weight, self.effects_max_for(transaction));
         let is_worthwhile = if transaction.changes_schema() {
             // A new constraint has to catch up.
             self.history.safe_lag(transaction.base()).is_none_or(|lag| lag > weight + light_max)
@@ -172,14 +160,6 @@ impl OpenEpoch {
         };
         (transaction.misses_index_of(self.head.draft()) || is_worthwhile) && transaction.rebases < REBASES_MAX
     }
-}
-
-/// Estimates the cost of applying effects to `graph`, in typical effects. A single long text can take minutes to index.
-pub(super) fn weight_of(effects: &[Effect], graph: &Graph) -> usize {
-    let value_bytes = |effect: &Effect| growth_of(effect) + graph.touched_bytes(effect) as usize;
-    // The others are large in any case, and too many to visit on the writer.
-    let weighed = effects.iter().take(LIGHT_EFFECTS_MAX).filter(|effect| !effect.changes_schema());
-    effects.len() + weighed.map(|effect| value_bytes(effect) / BYTES_PER_WEIGHT).sum::<usize>()
 }
 
 fn has_outgrown_estimate(transaction: &Transaction, graph_bytes: u64) -> bool {

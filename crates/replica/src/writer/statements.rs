@@ -7,11 +7,12 @@ use samyama_base::allocator::measured;
 use samyama_exec::{ExecError, IdBitmap};
 use samyama_graph::{Draft, Effect};
 
+use super::commit::key_taken;
 use super::core::{Core, has_many_rows};
 use super::epoch::{OpenEpoch, PendingActions, Waiter};
 use super::job::{Job, JobKind, Rejection};
+use super::keys::KeyStatus;
 use super::locks::{HeldChanges, LockRequest, LockWait};
-use super::merge::weight_of;
 use super::transaction::Transaction;
 use super::validation::SnapshotState;
 use crate::engine::{self, RunOn, Statement, WriteResult};
@@ -65,7 +66,7 @@ impl OpenEpoch {
         let is_locking = transaction.is_writing && may_lock || self.locks.is_granted(job.id);
         let entries_max = self.locks.settings.read_set_entries_max;
         transaction.changes_bytes += result.effects_bytes + update_locks.map_or(0, IdBitmap::memory_bytes);
-        transaction.weight += weight_of(&result.effects, &transaction.before);
+        transaction.weight += result.weight;
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;
@@ -114,6 +115,11 @@ impl Core {
         };
         if let Err(rejection) = open.check_open(&transaction) {
             return self.abort_job(job, rejection);
+        }
+        // A later snapshot would contain the effects of the transaction that this one repeats.
+        let keys = TransactionKeys { forward: None, client: transaction.client_key.clone() };
+        if matches!(open.keys.status(&keys, &self.replica), KeyStatus::OnHead | KeyStatus::Applied(_)) {
+            return self.abort_job(job, key_taken());
         }
         if transaction.client_key.is_some() && !stored_results::has_capacity(&transaction.stored_results) {
             let message = "it has more statements than can be recorded under an idempotency key".to_owned();

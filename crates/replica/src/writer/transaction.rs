@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use samyama_api::{codes, gql};
 use samyama_base::allocator::measured;
 use samyama_base::panics;
+use samyama_exec::expression::growth_of;
 use samyama_exec::{
     Authorization, CancelFlag, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
     SharedMemory, recheck_index_memory,
@@ -114,7 +115,7 @@ pub struct Transaction {
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
-    /// The [`weight_of`](super::merge::weight_of) `effects`.
+    /// The sum of the [`WriteResult::weight`] of its statements.
     pub(super) weight: usize,
     /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
     pub(super) draft_bytes: isize,
@@ -271,6 +272,9 @@ impl Transaction {
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - started;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
+        let values = result.effects.iter().filter(|effect| !effect.changes_schema());
+        result.weight = result.effects.len()
+            + values.map(|effect| self.before.weight_of_values(effect, growth_of(effect))).sum::<usize>();
         if result.effects.iter().any(Effect::changes_schema) {
             self.estimated_at_bytes.get_or_insert(self.before.size_bytes());
         }
@@ -352,7 +356,7 @@ impl Transaction {
     pub(super) fn is_heavy(&self) -> bool {
         self.run_time > LIGHT_RUN_TIME_MAX
             || self.changes_schema()
-            || self.effects.len() > LIGHT_EFFECTS_MAX
+            || self.weight > LIGHT_EFFECTS_MAX
             || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
     }
 

@@ -9,7 +9,7 @@ use super::unshare::unshare_values;
 use crate::expression::shared_memory::{UNTRACKED_BYTES, growth_of, overwritten_by};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
-use crate::limits::{INLINE_EFFECT_BYTES_MAX, NAME_BYTES_MAX};
+use crate::limits::{INLINE_EFFECT_WEIGHT_MAX, NAME_BYTES_MAX};
 use crate::operators::schema::errors;
 use crate::{Access, Entity, ExecError};
 
@@ -77,7 +77,7 @@ impl Context<'_> {
         // Only a commit from the pool passes through the merge queue, which schema changes must not bypass.
         self.move_to_pool_if(|| {
             effect.changes_schema()
-                || self.graph().touched_bytes(&effect) + growth as u64 > INLINE_EFFECT_BYTES_MAX
+                || self.graph().weight_of_values(&effect, growth) > INLINE_EFFECT_WEIGHT_MAX
         })?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;

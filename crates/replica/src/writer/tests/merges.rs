@@ -90,7 +90,7 @@ async fn the_writer_does_not_reapply_a_long_value() {
 
     let commit_long = start(core, write(NodeId(0), 8 << 20));
     // This is too large for the writer to apply it to the other draft.
-    let _replies = [start(core, write(NodeId(1), 2 << 20))(core), commit_long(core)];
+    let _replies = [start(core, write(NodeId(1), 6 << 20))(core), commit_long(core)];
     assert_eq!((nodes(core), core.preparing.len()), (Some(1), 1));
     finish_rebase(core);
     assert_eq!(nodes(core), Some(2));
