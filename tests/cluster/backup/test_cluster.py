@@ -43,7 +43,7 @@ CREATE DATABASE films TOPOLOGY 2 PRIMARIES 1 SECONDARY WAIT
 CREATE DATABASE `old.books` TOPOLOGY 1 PRIMARY WAIT
 USE films CREATE (:Film {{title: 'Alien'}})-[:LIKE]->(:Secret {{code: 7}})
 USE `old.books` UNWIND range(1, 3) AS i CREATE (:Book {{i: i}})
-CREATE COMPOSITE DATABASE all
+CREATE COMPOSITE DATABASE all DEFAULT LANGUAGE CYPHER 25
 CREATE ALIAS all.films FOR DATABASE films PROPERTIES {{since: 2020, land: 'SE'}}
 CREATE ALIAS everything FOR DATABASE all
 CREATE ROLE TO AS COPY OF reader
@@ -67,7 +67,7 @@ LISTINGS = (
     "SHOW ROLES WITH USERS",
     "SHOW PRIVILEGES",
     "SHOW ALIASES FOR DATABASE YIELD name, database, properties",
-    "SHOW DATABASES YIELD name, type, access, requestedStatus RETURN DISTINCT name, type, access, requestedStatus",
+    "SHOW DATABASES YIELD * RETURN DISTINCT name, type, access, requestedStatus, defaultLanguage",
 )
 GRAPH = (
     "MATCH (n) OPTIONAL MATCH (n)-[r]->() RETURN elementId(n) AS n, elementId(r) AS r ORDER BY n, r"

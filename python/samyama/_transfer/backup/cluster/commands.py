@@ -9,12 +9,14 @@ from typing import Any
 
 from samyama._base.escaping import quoted_name
 from samyama._engine.admin.bootstrap import BUILT_IN_ROLES
+from samyama._engine.admin.cluster import DatabaseNode
 from samyama._engine.admin.databases import ALIAS_PROPERTY
 from samyama._engine.admin.show_accounts import privilege_command
 from samyama._engine.admin.users import is_plain_name
 from samyama._transfer.backup.cluster.catalog import Catalog
 
 __all__ = [
+    "language_clause",
     "Command",
     "access_revocations",
     "catalog_commands",
@@ -212,9 +214,16 @@ def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
             yield "STOP DATABASE $name", {"name": name}
 
 
+def language_clause(database: DatabaseNode) -> str:
+    return "DEFAULT LANGUAGE CYPHER 25" * (database.default_language == "CYPHER 25")
+
+
 def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
     for name in sorted(saved.databases.keys() - saved.standard.keys()):
-        yield "CREATE COMPOSITE DATABASE $name", {"name": name}
+        yield (
+            f"CREATE COMPOSITE DATABASE $name {language_clause(saved.databases[name])}",
+            {"name": name},
+        )
     nested = nested_composites(saved)
     yield from _aliases(alias for alias in saved.aliases if alias not in nested)
 

@@ -24,6 +24,7 @@ from samyama._transfer.backup.cluster.commands import (
     denials,
     expected_privileges,
     has_built_in_roles,
+    language_clause,
     nested_composites,
     replacement_commands,
     without,
@@ -258,8 +259,9 @@ class Restore:
             "defaultIsolation": saved.default_isolation or "serializable",
         }
         entries = ", ".join(f"{key}: ${key}" for key in options)
-        language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
-        statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{entries}}}"
+        statement = (
+            f"CREATE DATABASE $name {language_clause(saved)} {_topology(new)} OPTIONS {{{entries}}}"
+        )
         return statement, {"name": name, **options}
 
     def _fit_topology(self, name: str, saved: DatabaseNode) -> DatabaseNode:
