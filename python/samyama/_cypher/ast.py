@@ -595,15 +595,15 @@ class SingleQuery(Node):
     """Clauses without UNION. ``use`` names the graph on which they run, if specified.
 
     On a composite database, ``imports`` holds the outer variables that such a query can use. With ``keeps_imports``
-    they stay visible to its end, as in ``CALL (name) { }``; without it, until its next WITH. ``counted_by`` is
-    ``exists`` or ``count`` if such a query has no RETURN, and is the body of that expression.
+    they stay visible to its end, as in ``CALL (name) { }``; without it, until its next WITH. With ``wrapped_in``,
+    the other database evaluates the query as the body of that kind of expression, such as ``exists``.
     """
 
     clauses: list[Clause]
     use: Use | None = None
     imports: list[str] = field(default_factory=list)
     keeps_imports: bool = False
-    counted_by: str | None = None
+    wrapped_in: str | None = None
 
 
 @dataclass(slots=True)

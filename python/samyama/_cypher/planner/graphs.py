@@ -23,6 +23,13 @@ from samyama._cypher.tree import walk
 
 __all__ = ["plan_on_graph", "writes"]
 
+#: For each kind of subquery expression, the text around its body that makes a list with an item for each row.
+_WRAPPERS = {
+    "exists": ("range(1, toInteger(EXISTS { ", " }))"),
+    "count": ("range(1, COUNT { ", " })"),
+    "collect": ("COLLECT { ", " }"),
+}
+
 
 def writes(context: Context, part: ast.SingleQuery) -> bool:
     """Returns whether a query changes its graph."""
@@ -65,6 +72,10 @@ def plan_on_graph(
     is_write = writes(context, part)
     context.writes = context.writes or is_write
     columns = _columns(context, part, top=top)
+    slots = [slot for _, slot, _ in columns]
+    if part.wrapped_in:
+        # It has exactly one column. Without a slot, the operator would return one row, like a unit subquery.
+        slots = slots[:1] or [context.new_slot()]
     operator = p.RunOnGraph(
         input=source,
         graph=lowering.lower(graph),
@@ -73,8 +84,7 @@ def plan_on_graph(
         parameters=sorted(parameters),
         imports=[f"@@{display_name(name)}" for name in part.imports],
         values=[p.Slot(names[name]) for name in part.imports],
-        # Without a slot, the operator would return one row, like a unit subquery.
-        slots=[context.new_slot()] if part.counted_by else [slot for _, slot, _ in columns],
+        slots=slots,
         writes=is_write,
         uses_projections=calls_gds(part),
         # With a single input row there is no need to cache the result.
@@ -111,14 +121,14 @@ def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Colu
 def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
     """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
     body = _body(context, part)
-    if part.counted_by:
-        prefix = f"UNWIND range(1, toInteger({part.counted_by.upper()} {{ "
-        body = [prefix, *body, " })) AS `@@row` RETURN `@@row`"]
+    if part.wrapped_in:
+        before, after = _WRAPPERS[part.wrapped_in]
+        body = [f"UNWIND {before}", *body, f"{after} AS `@@row` RETURN `@@row`"]
     if not part.imports:
         return body
     names = [display_name(name) for name in part.imports]
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
-    if part.counted_by or not part.keeps_imports:
+    if part.wrapped_in or not part.keeps_imports:
         return [f"WITH {bound} ", *body]
     suffix = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
     return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]

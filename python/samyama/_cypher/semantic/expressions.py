@@ -373,7 +373,7 @@ class Expressions:
             columns = self.queries.query(node.query, scope.enclosing())
         for part in node.query.parts:
             if part.use is not None:
-                self.queries.subqueries.import_visible(part, node.kind, scope)
+                self.queries.subqueries.import_visible(part, node, scope)
         if node.kind != "collect":
             return BOOLEAN if node.kind == "exists" else INTEGER
         if len(columns) != 1:

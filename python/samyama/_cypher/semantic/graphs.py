@@ -96,7 +96,8 @@ class _Composite:
                 self._check_inside_use(node)
                 return
             node.use = None
-        if isinstance(node, _NEEDS_GRAPH):
+        is_lookup = isinstance(node, ast.Call) and node.name.lower().startswith("gds.util.asnode")
+        if is_lookup or isinstance(node, _NEEDS_GRAPH):
             _fail_without_graph(self.analyser, node)
         if isinstance(node, ast.ProcedureCall):
             procedure = self.analyser.registry.find(node.name)

@@ -72,7 +72,7 @@ class Subqueries:
             names = [name for name in found if name in outside]
         return self._referenced_names(part, names)
 
-    def import_visible(self, part: ast.SingleQuery, kind: str, scope: Scope) -> None:
+    def import_visible(self, part: ast.SingleQuery, subquery: ast.Subquery, scope: Scope) -> None:
         """Imports the outer variables into a query on another graph that appears in EXISTS, COUNT or COLLECT."""
         part.imports = self._referenced_names(
             part, [symbol.name for symbol in scope.visible().values()]
@@ -80,7 +80,10 @@ class Subqueries:
         # Only CALL (name) { } keeps a variable in scope after WITH, and it can only return named columns.
         last = part.clauses[-1]
         part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
-        part.counted_by = None if isinstance(last, ast.Projection) and last.is_return else kind
+        # An expression counts rows without columns and keeps its imports, but would hide columns from a UNION.
+        has_return = isinstance(last, ast.Projection) and last.is_return
+        if not has_return or (not part.keeps_imports and len(subquery.query.parts) == 1):
+            part.wrapped_in = subquery.kind
 
     def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
         """Returns the subset of the names that occur after a query's USE."""
