@@ -74,8 +74,8 @@ def plan_on_graph(
     columns = _columns(context, part, top=top)
     slots = [slot for _, slot, _ in columns]
     if part.wrapped_in:
-        # It has exactly one column. Without a slot, the operator would return one row, like a unit subquery.
-        slots = slots[:1] or [context.new_slot()]
+        # Without a slot, the operator would return one row, like a unit subquery.
+        slots = slots or [context.new_slot()]
     operator = p.RunOnGraph(
         input=source,
         graph=lowering.lower(graph),
@@ -90,7 +90,7 @@ def plan_on_graph(
         # With a single input row there is no need to cache the result.
         once=may_prefetch
         and not isinstance(source, p.Argument)
-        and bool(columns)
+        and bool(slots)
         and not is_write
         and _is_same_for_all_rows(part),
     )
@@ -123,12 +123,13 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     body = _body(context, part)
     if part.wrapped_in:
         before, after = _WRAPPERS[part.wrapped_in]
-        body = [f"UNWIND {before}", *body, f"{after} AS `@@row` RETURN `@@row`"]
+        items = ", ".join(f"`@@row` AS `@@{number}`" for number in range(len(columns) or 1))
+        body = [f"UNWIND {before}", *body, f"{after} AS `@@row` RETURN {items}"]
     if not part.imports:
         return body
     names = [display_name(name) for name in part.imports]
     bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
-    if part.wrapped_in or not part.keeps_imports:
+    if not part.keeps_imports:
         return [f"WITH {bound} ", *body]
     suffix = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
     return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]

@@ -77,13 +77,14 @@ class Subqueries:
         part.imports = self._referenced_names(
             part, [symbol.name for symbol in scope.visible().values()]
         )
-        # Only CALL (name) { } keeps a variable in scope after WITH, and it can only return named columns.
         last = part.clauses[-1]
-        part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
-        # An expression counts rows without columns and keeps its imports, but would hide columns from a UNION.
-        has_return = isinstance(last, ast.Projection) and last.is_return
-        if not has_return or (not part.keeps_imports and len(subquery.query.parts) == 1):
+        has_columns = isinstance(last, ast.Projection) and last.is_return
+        if subquery.kind != "count" or all(subquery.query.all) or not has_columns:
             part.wrapped_in = subquery.kind
+        elif part.imports:
+            # Counting distinct rows needs their columns, which CALL (name) { } can only return by name.
+            part.keeps_imports = True
+            self._check_aliases(part)
 
     def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
         """Returns the subset of the names that occur after a query's USE."""
