@@ -141,14 +141,17 @@ def test_vector_index_settings_are_stored_or_rejected(tmp_path: Path) -> None:
         ).value() == [config]
 
 
-def test_indexing_a_long_string_does_not_block_other_writes() -> None:
+@pytest.mark.parametrize(
+    "statement", ["CREATE (:Text {text: $text})", "MATCH (n:Draft) SET n:Text"]
+)
+def test_indexing_a_long_string_does_not_block_other_writes(statement: str) -> None:
     """The longest write is compared with the indexing time, so machine speed does not matter."""
     text = " ".join(f"w{number:x}" for number in range(700_000))
     with samyama.open() as db, ThreadPoolExecutor(1) as pool:
         db.execute_query("CREATE FULLTEXT INDEX FOR (n:Text) ON EACH [n.text]")
-        db.execute_query("CREATE (:Small)")
+        db.execute_query("CREATE (:Small), (:Draft {text: $text})", text=text)
         times = [time.monotonic()]
-        indexing = pool.submit(db.execute_query, "CREATE (:Text {text: $text})", text=text)
+        indexing = pool.submit(db.execute_query, statement, text=text)
         while not wait([indexing], 0.02).done:
             db.execute_query("CREATE (:Small)")
             times.append(time.monotonic())

@@ -81,7 +81,10 @@ impl Graph {
             + index.statistics().0 * entry_bytes(&index.definition)
     }
 
-    fn definitions<'a>(&'a self, indexes: &'a Numbers) -> impl Iterator<Item = &'a IndexDefinition> {
+    pub(super) fn definitions<'a>(
+        &'a self,
+        indexes: &'a Numbers,
+    ) -> impl Iterator<Item = &'a IndexDefinition> {
         indexes.iter().filter_map(|number| Some(&self.indexes.get(*number)?.definition))
     }
 

@@ -26,6 +26,7 @@ pub(crate) mod size;
 mod undo;
 pub mod vector;
 pub(crate) mod verify;
+mod weight;
 pub(crate) mod write_guard;
 
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use crate::limits::ENTITY_BYTES_MAX;
 use crate::store::slots::locate;
-use crate::{ApplyError, Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, Value, ValueRef};
+use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
 /// The base size of a node, relationship or token name.
 pub(crate) const ENTITY_BYTES: u64 = 64;
@@ -12,9 +12,6 @@ pub(crate) const VALUE_BYTES: u64 = 16;
 const BOXED_VALUE_BYTES: u64 = 48;
 /// The size of each co-occurring label and relationship type pair. One node can have millions of pairs.
 const PAIR_BYTES: u64 = 32;
-/// Copying and hashing this much of a value takes about as long as a typical effect, and so does analyzing this much text.
-const BYTES_PER_WEIGHT: usize = 1 << 10;
-const FULLTEXT_BYTES_PER_WEIGHT: usize = 16;
 /// With more labels and types than this, one effect can update too many pair counts to be considered cheap.
 const FEW_NAMES_MAX: usize = 256;
 /// An effect is cheap if it updates at most this many pair counts per node.
@@ -84,19 +81,8 @@ impl Graph {
         key.map_or_else(|| store.borrowed(id).map(bytes).sum(), |key| bytes((key, store.get(id, key))))
     }
 
-    /// Estimates the cost of an effect's values, in typical effects. `new_bytes` is the size of those that it adds.
-    /// A single long text can take minutes to index.
-    pub fn weight_of_values(&self, effect: &Effect, new_bytes: usize) -> usize {
-        let is_fulltext = |index: &IndexDefinition| matches!(index.kind, IndexKind::Fulltext { .. });
-        match new_bytes + self.touched_bytes(effect) as usize {
-            ..BYTES_PER_WEIGHT => 0,
-            bytes if self.indexes().any(is_fulltext) => bytes / FULLTEXT_BYTES_PER_WEIGHT,
-            bytes => bytes / BYTES_PER_WEIGHT,
-        }
-    }
-
     /// Returns the size of the stored values that an effect may index, hash or free. It is 0 if all values are small.
-    fn touched_bytes(&self, effect: &Effect) -> u64 {
+    pub(super) fn touched_bytes(&self, effect: &Effect) -> u64 {
         match *effect {
             _ if self.large_values == 0 => 0,
             Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } | Effect::DeleteNode { id } => {

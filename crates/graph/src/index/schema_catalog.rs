@@ -13,13 +13,16 @@ use smallvec::SmallVec;
 use super::Index;
 use crate::store::record::Labels;
 use crate::store::relocate::{Relocate, Relocator};
-use crate::{ConstraintDefinition, EntityKind};
+use crate::{ConstraintDefinition, EntityKind, IndexKind};
 
 /// Implemented by indexes and by constraints.
 pub(crate) trait SchemaObject: Clone {
     fn name(&self) -> &Arc<str>;
     /// Returns every label or relationship type that it covers.
     fn entities(&self) -> SmallVec<EntityKind, 1>;
+    fn is_fulltext(&self) -> bool {
+        false
+    }
 }
 
 impl SchemaObject for Index {
@@ -29,6 +32,10 @@ impl SchemaObject for Index {
 
     fn entities(&self) -> SmallVec<EntityKind, 1> {
         self.definition.entities().collect()
+    }
+
+    fn is_fulltext(&self) -> bool {
+        matches!(self.definition.kind, IndexKind::Fulltext { .. })
     }
 }
 
@@ -51,17 +58,22 @@ pub(crate) struct SchemaCatalog<T> {
     by_number: OrdMap<u32, Arc<T>>,
     by_name: OrdMap<Arc<str>, u32>,
     by_entity: OrdMap<EntityKind, Numbers>,
+    fulltext_count: u32,
 }
 
 impl<T> Default for SchemaCatalog<T> {
     fn default() -> Self {
-        Self { by_number: OrdMap::new(), by_name: OrdMap::new(), by_entity: OrdMap::new() }
+        Self { by_number: OrdMap::new(), by_name: OrdMap::new(), by_entity: OrdMap::new(), fulltext_count: 0 }
     }
 }
 
 impl<T: SchemaObject> SchemaCatalog<T> {
     pub fn iter(&self) -> impl Iterator<Item = &T> + '_ {
         self.by_number.values().map(|entry| &**entry)
+    }
+
+    pub fn has_fulltext(&self) -> bool {
+        self.fulltext_count > 0
     }
 
     pub fn get(&self, number: u32) -> Option<&T> {
@@ -118,12 +130,14 @@ impl<T: SchemaObject> SchemaCatalog<T> {
             }
         }
         self.by_name.insert(Arc::clone(entry.name()), number);
+        self.fulltext_count += u32::from(entry.is_fulltext());
         self.by_number.insert(number, Arc::new(entry));
     }
 
     pub fn remove(&mut self, number: u32) -> Option<Arc<T>> {
         let entry = self.by_number.remove(&number)?;
         self.by_name.remove(entry.name());
+        self.fulltext_count -= u32::from(entry.is_fulltext());
         for entity in entry.entities() {
             if let Some(numbers) = self.by_entity.get_mut(&entity) {
                 numbers.retain(|other| *other != number);

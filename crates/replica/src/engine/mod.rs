@@ -224,7 +224,7 @@ pub struct WriteResult {
     pub effects: Vec<Effect>,
     /// Measured where the statement runs, so that the writer need not read the effects for it.
     pub effects_bytes: usize,
-    /// The cost of applying the effects again, in typical effects. Not measured for a write that runs on the head.
+    /// The cost of applying the effects again, in typical effects: their number, plus the weight of their values.
     pub weight: usize,
     /// Computed lazily from the effects.
     pub changes: Option<ChangeSet>,
@@ -304,7 +304,9 @@ pub fn run_write(
     draft.set_actor(None);
     match result.unwrap_or_else(|id| Err(Failed { error: panic_error(id), dirty: true })) {
         Ok(result) => {
-            Ok(WriteResult { ids: Some(ids), effects_bytes: effects_bytes(&result.effects), ..result })
+            let (effects_bytes, weight) =
+                (effects_bytes(&result.effects), result.weight + result.effects.len());
+            Ok(WriteResult { ids: Some(ids), effects_bytes, weight, ..result })
         }
         Err(failed) => {
             ids.release();
@@ -365,7 +367,7 @@ fn execute_write(
                 reserve_commit(&finished.effects, finished.draft_bytes, memory).map_err(failed)?;
         }
         (result.effects, result.builds) = (finished.effects, finished.builds);
-        result.draft_bytes = finished.draft_bytes;
+        (result.draft_bytes, result.weight) = (finished.draft_bytes, finished.values_weight);
         (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
         result.metadata = finished.metadata;
         result.counters = finished.counters;

@@ -255,7 +255,11 @@ impl OpenEpoch {
         }
         let effects: Effects = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
-        let mut result = WriteResult { effects_bytes: effects_bytes(&effects), ..WriteResult::default() };
+        let mut result = WriteResult {
+            effects_bytes: effects_bytes(&effects),
+            weight: effects.len(),
+            ..WriteResult::default()
+        };
         self.history.push(number, &effects, &mut result);
         Ok(())
     }

@@ -144,8 +144,11 @@ impl History {
 
     fn retain_effects(&mut self, effects: &Effects, result: &WriteResult) {
         let bytes = result.effects_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
-        let weight = result.weight.max(effects.len());
-        self.effects.push_back(RetainedEffects { effects: Arc::clone(effects), bytes, weight });
+        self.effects.push_back(RetainedEffects {
+            effects: Arc::clone(effects),
+            bytes,
+            weight: result.weight,
+        });
         self.effects_bytes += bytes;
         while self.effects_bytes > self.bytes_max / EFFECTS_DIVISOR {
             self.drop_effects(1);

@@ -17,6 +17,7 @@ use super::transaction::Transaction;
 use super::validation::SnapshotState;
 use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::keys::TransactionKeys;
+use crate::limits::SMALL_EFFECTS_MAX;
 use crate::stored_results;
 
 impl OpenEpoch {
@@ -72,7 +73,8 @@ impl OpenEpoch {
         result.changes = None;
         // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers
         // instead, and so does a schema change, which would block whole labels.
-        let changes = (is_locking && !transaction.is_large() && !transaction.changes_schema()).then(|| {
+        let has_few_effects = transaction.effects.len() <= SMALL_EFFECTS_MAX;
+        let changes = (is_locking && has_few_effects && !transaction.changes_schema()).then(|| {
             self.held_changes(&mut None, &transaction.effects, &transaction.before, &transaction.draft)
         });
         let mut lock = is_locking.then(|| self.locks.grant(job, transaction));

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use samyama_api::{codes, gql};
 use samyama_base::allocator::measured;
 use samyama_base::panics;
-use samyama_exec::expression::growth_of;
 use samyama_exec::{
     Authorization, CancelFlag, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
     SharedMemory, recheck_index_memory,
@@ -175,7 +174,7 @@ impl Transaction {
 
     /// Returns whether rebuilding its draft for each statement would cost too much.
     pub(super) fn is_large(&self) -> bool {
-        self.effects.len() > SMALL_EFFECTS_MAX
+        self.weight > SMALL_EFFECTS_MAX
     }
 
     /// Returns whether it has created or dropped an index or constraint, or waits for one.
@@ -199,7 +198,7 @@ impl Transaction {
 
     /// Returns whether rebuilding its draft may take too long for the writer.
     pub(super) fn needs_pool(&self) -> bool {
-        self.weight > SMALL_EFFECTS_MAX || self.changes_schema() || self.needs_memory_check
+        self.is_large() || self.changes_schema() || self.needs_memory_check
     }
 
     /// Returns whether the head has an index in which the memory of its entries is not accounted for.
@@ -272,9 +271,6 @@ impl Transaction {
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - started;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
-        let values = result.effects.iter().filter(|effect| !effect.changes_schema());
-        result.weight = result.effects.len()
-            + values.map(|effect| self.before.weight_of_values(effect, growth_of(effect))).sum::<usize>();
         if result.effects.iter().any(Effect::changes_schema) {
             self.estimated_at_bytes.get_or_insert(self.before.size_bytes());
         }

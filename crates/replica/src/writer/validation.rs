@@ -107,7 +107,7 @@ impl OpenEpoch {
             return true;
         };
         transaction.changes_tested += lag;
-        transaction.changes_tested > TESTS_PER_EFFECT * transaction.effects.len()
+        transaction.changes_tested > TESTS_PER_EFFECT * transaction.weight
     }
 
     /// Moves the snapshot to the head if the transaction's reads are unchanged, and pins it otherwise.

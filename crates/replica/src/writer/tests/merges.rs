@@ -75,22 +75,22 @@ async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
 }
 
 #[tokio::test]
-async fn the_writer_does_not_reapply_a_long_value() {
+async fn the_writer_does_not_reapply_a_single_heavy_effect() {
     let replica = Fixture::new(0).await.replica;
     let core = &mut Core::new(Arc::clone(&replica), Arc::default());
     let epoch = WriterEpoch { leader: Leadership { term: 2, node: 1 }, opened_at: 0 };
     core.open(epoch, &replica.published(), writer_limits(usize::MAX));
-    let write = |id, bytes| {
+    let write = |id, weight| {
         statement(move |draft| {
-            let text = Effect::SetNodeProperty { id, key: KEY, value: "x".repeat(bytes).into() };
-            apply_effects(draft, ReadSet::default(), vec![create(id, 0), text])
+            let result = apply_effects(draft, ReadSet::default(), vec![create(id, 0)])?;
+            Ok(WriteResult { weight, ..result })
         })
     };
     let nodes = |core: &Core| core.open.as_ref().map(|open| open.head.draft().node_count());
 
-    let commit_long = start(core, write(NodeId(0), 8 << 20));
+    let commit_long = start(core, write(NodeId(0), 3 * LIGHT_EFFECTS_MAX));
     // This is too large for the writer to apply it to the other draft.
-    let _replies = [start(core, write(NodeId(1), 6 << 20))(core), commit_long(core)];
+    let _replies = [start(core, write(NodeId(1), 2 * LIGHT_EFFECTS_MAX))(core), commit_long(core)];
     assert_eq!((nodes(core), core.preparing.len()), (Some(1), 1));
     finish_rebase(core);
     assert_eq!(nodes(core), Some(2));
