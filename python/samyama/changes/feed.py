@@ -175,7 +175,7 @@ class ChangeFeed:
             is_full = len(changes) == self._limit or characters >= BATCH_CHARACTERS
             if changes:
                 fitting = BATCH_CHARACTERS * len(changes) // characters
-                self._limit = max(1, min(fitting, BATCH_CHANGES_MAX))
+                self._limit = max(1, min(fitting, 2 * self._limit, BATCH_CHANGES_MAX))
             if is_full:
                 return changes, changes[-1].id, False
             [[current]] = transaction.run("CALL db.cdc.current()").values()
