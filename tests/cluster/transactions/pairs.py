@@ -285,7 +285,8 @@ class IsolationHarness:
         result = self._form()
         orders = [committed, committed[::-1]]
         forms = [self._run_serially(graph, [case.writes[i] for i in order]) for order in orders]
-        if None in forms or result not in forms:
+        # One order may violate a constraint.
+        if result not in forms:
             details = [f"# committed, of 0 and 1: {committed}; the graph matches no serial order"]
             return IsolationViolation("not serializable", details)
         self.counts["race" if len(committed) == 2 else "race, rejected"] += 1
