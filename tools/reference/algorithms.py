@@ -26,7 +26,7 @@ Two limitations apply to all of them:
 - **A statement that writes and also projects or mutates can fail under contention**, because it is
   [retried after a conflict](../concepts/transactions.md).
   Project and mutate in separate statements, and store results with `write` mode.
-- **`gds.util.asNode` returns null outside the parts of a composite query**, because an id only has a meaning in one
+- **`gds.util.asNode` is rejected outside the parts of a composite query**, because an id only has a meaning in one
   graph. Call it inside the `CALL {{ USE … }}` that runs the algorithm.
 """
 
