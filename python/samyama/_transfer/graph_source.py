@@ -22,6 +22,7 @@ __all__ = [
     "COUNT_NODES",
     "GraphSource",
     "LATEST_TRANSACTION",
+    "next_batch_rows",
 ]
 
 
@@ -32,6 +33,11 @@ BATCH_CHARACTERS = 8 << 20
 BATCH_ROWS_FIRST = 100
 #: The size of a batch is estimated from every nth row.
 SAMPLE_STEP_ROWS = 200
+
+
+def next_batch_rows(previous: int, row_characters: float, rows_max: int) -> int:
+    """Return how many rows of this size fill a batch. The count at most doubles, because later rows may be larger."""
+    return max(1, min(int(BATCH_CHARACTERS / row_characters), 2 * previous, rows_max))
 
 
 class GraphSource(RowSource):
@@ -108,8 +114,7 @@ class GraphSource(RowSource):
         count = BATCH_ROWS_FIRST
         while rows := fetch(count):
             sample = rows[::SAMPLE_STEP_ROWS]
-            rows_per_batch = BATCH_CHARACTERS * len(sample) // len(repr(sample))
-            count = max(1, min(rows_per_batch, 2 * len(rows), self.batch_rows_max))
+            count = next_batch_rows(len(rows), len(repr(sample)) / len(sample), self.batch_rows_max)
             yield rows
 
     def _checked[T](self, batches: Iterable[T]) -> Iterator[T]:

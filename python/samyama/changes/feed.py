@@ -5,7 +5,12 @@ from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from samyama._client.retry import Backoff, RetryPolicy
-from samyama._transfer.graph_source import BATCH_CHARACTERS, BATCH_ROWS_FIRST, LATEST_TRANSACTION
+from samyama._transfer.graph_source import (
+    BATCH_CHARACTERS,
+    BATCH_ROWS_FIRST,
+    LATEST_TRANSACTION,
+    next_batch_rows,
+)
 from samyama.changes.change import Change
 from samyama.changes.initial_snapshot import SnapshotPosition, read_snapshot
 
@@ -154,7 +159,7 @@ class ChangeFeed:
     def _snapshot_batches(self, at: SnapshotPosition, backoff: Backoff) -> Iterator[list[Change]]:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
             changes = read_snapshot(transaction, at)
-            while batch := _take_batch(changes)[0]:
+            while batch := _take_batch(changes, BATCH_CHANGES_MAX)[0]:
                 self.position = batch[-1].id
                 backoff.reset()
                 yield batch
@@ -171,26 +176,26 @@ class ChangeFeed:
                 "limit": self._limit,
             }
             rows = transaction.run(_QUERY, parameters)
-            changes, characters = _take_batch(Change(*row) for row in rows)
-            is_full = len(changes) == self._limit or characters >= BATCH_CHARACTERS
+            changes, characters, is_full = _take_batch((Change(*row) for row in rows), self._limit)
             if changes:
-                fitting = BATCH_CHARACTERS * len(changes) // characters
-                self._limit = max(1, min(fitting, 2 * self._limit, BATCH_CHANGES_MAX))
+                self._limit = next_batch_rows(
+                    self._limit, characters / len(changes), BATCH_CHANGES_MAX
+                )
             if is_full:
                 return changes, changes[-1].id, False
             [[current]] = transaction.run("CALL db.cdc.current()").values()
         return changes, current, True
 
 
-def _take_batch(changes: Iterator[Change]) -> tuple[list[Change], int]:
-    """Return the next changes, up to the limit of their number or size, and their size in characters."""
+def _take_batch(changes: Iterator[Change], count_max: int) -> tuple[list[Change], int, bool]:
+    """Return the next changes, their size in characters, and whether a limit has ended the batch."""
     batch, characters = [], 0
     for change in changes:
         batch.append(change)
         characters += len(repr(change.event))
-        if len(batch) == BATCH_CHANGES_MAX or characters >= BATCH_CHARACTERS:
-            break
-    return batch, characters
+        if len(batch) == count_max or characters >= BATCH_CHARACTERS:
+            return batch, characters, True
+    return batch, characters, False
 
 
 def _is_retryable(error: Exception) -> bool:

@@ -13,6 +13,7 @@ from tests.support.mirror import GRAPH, Mirror, entities
 import samyama
 from samyama._client.session_state import SessionState
 from samyama._engine.config.schema import History
+from samyama._transfer import graph_source
 from samyama.changes import feed as feed_module
 
 SET_MODE = "ALTER DATABASE neo4j SET OPTION txLogEnrichment $mode"
@@ -144,7 +145,8 @@ def test_a_mirror_from_the_feed_equals_the_source(
 def test_large_changes_come_in_small_batches_and_few_are_fetched_twice(
     db: samyama.Database, after: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(feed_module, "BATCH_CHARACTERS", 100_000)
+    for module in (feed_module, graph_source):
+        monkeypatch.setattr(module, "BATCH_CHARACTERS", 100_000)
     db.execute("UNWIND range(1, 500) AS i CREATE ({text: $text})", text="x" * 10_000)
     fetched, pull = [], SessionState.pull
 

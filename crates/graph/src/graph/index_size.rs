@@ -39,36 +39,48 @@ impl Graph {
 
     /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
-        let type_indexes =
-            |type_id| self.indexes.covering(std::iter::once(EntityKind::Relationship(type_id)));
         match effect {
             Effect::CreateIndex(index) | Effect::CreateConstraint { index: Some(index), .. } => {
                 self.build_bytes(index)
             }
-            Effect::CreateNode { labels, properties, .. } => {
-                let indexes = self.indexes.covering(labels.iter().map(|label| EntityKind::Node(*label)));
-                properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
-            }
-            Effect::CreateRelationship { type_id, properties, .. } => {
-                let indexes = type_indexes(*type_id);
+            Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+                let indexes = self.indexes_covering(effect);
                 properties.iter().map(|(key, value)| self.bytes_in(&indexes, *key, value)).sum()
             }
             // Other values take about as much in an index as in the graph, and are not worth the lookup.
-            Effect::SetNodeProperty { id, key, value: value @ (Value::String(_) | Value::List(_)) } => {
-                self.node(*id).map_or(0, |node| self.bytes_in(&self.indexes_of(&node.labels), *key, value))
+            Effect::SetNodeProperty { key, value, .. }
+            | Effect::SetRelationshipProperty { key, value, .. }
+                if matches!(value, Value::String(_) | Value::List(_)) =>
+            {
+                self.bytes_in(&self.indexes_covering(effect), *key, value)
             }
-            Effect::SetRelationshipProperty {
-                id,
-                key,
-                value: value @ (Value::String(_) | Value::List(_)),
-            } => self
-                .relationship(*id)
-                .map_or(0, |ends| self.bytes_in(&type_indexes(ends.type_id), *key, value)),
-            Effect::AddLabel { id, label } => {
-                let indexes = self.indexes.covering(std::iter::once(EntityKind::Node(*label)));
-                self.definitions(&indexes).map(|index| self.entity_bytes(index, id.0)).sum()
-            }
+            Effect::AddLabel { id, .. } => self
+                .definitions(&self.indexes_covering(effect))
+                .map(|index| self.entity_bytes(index, id.0))
+                .sum(),
             _ => 0,
+        }
+    }
+
+    /// Returns the indexes whose entries an effect may change, by labels and types alone.
+    pub(super) fn indexes_covering(&self, effect: &Effect) -> Numbers {
+        let of_entity = |entity| self.indexes.covering(std::iter::once(entity));
+        match effect {
+            Effect::CreateNode { labels, .. } => {
+                self.indexes.covering(labels.iter().map(|label| EntityKind::Node(*label)))
+            }
+            Effect::CreateRelationship { type_id, .. } => of_entity(EntityKind::Relationship(*type_id)),
+            Effect::AddLabel { label, .. } | Effect::RemoveLabel { label, .. } => {
+                of_entity(EntityKind::Node(*label))
+            }
+            Effect::SetNodeProperty { id, .. } | Effect::DeleteNode { id } => {
+                self.node(*id).map(|node| self.indexes_of(&node.labels)).unwrap_or_default()
+            }
+            Effect::SetRelationshipProperty { id, .. } | Effect::DeleteRelationship { id } => self
+                .relationship(*id)
+                .map(|ends| of_entity(EntityKind::Relationship(ends.type_id)))
+                .unwrap_or_default(),
+            _ => Numbers::new(),
         }
     }
 
@@ -106,7 +118,7 @@ impl Graph {
         index.keys.iter().map(|key| value_bytes(&index.kind, &self.stored(index, id, *key))).sum()
     }
 
-    fn stored(&self, index: &IndexDefinition, id: u64, key: KeyId) -> Value {
+    pub(super) fn stored(&self, index: &IndexDefinition, id: u64, key: KeyId) -> Value {
         let store = match index.entity {
             EntityKind::Node(_) => &self.node_properties,
             EntityKind::Relationship(_) => &self.relationship_properties,

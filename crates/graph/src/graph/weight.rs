@@ -1,10 +1,7 @@
 //! Estimates how long the values of an effect take to apply. A single long text can take minutes to index.
 
-use std::iter::once;
-
 use crate::fulltext::texts;
-use crate::index::schema_catalog::Numbers;
-use crate::{Effect, EntityKind, Graph, IndexKind, KeyId, NodeId, RelationshipId, Value};
+use crate::{Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
 
 /// Copying and hashing this much of a value takes about as long as a typical effect.
 const BYTES_PER_WEIGHT: usize = 1 << 10;
@@ -25,51 +22,28 @@ impl Graph {
 
     /// Returns the size of the text that an effect adds to full-text indexes, or removes from them.
     fn analyzed_bytes(&self, effect: &Effect) -> usize {
-        let of_entity = |entity| self.indexes.covering(once(entity));
-        let of_node =
-            |id: NodeId| self.node(id).map(|node| self.indexes_of(&node.labels)).unwrap_or_default();
-        let of_relationship = |id: RelationshipId| {
-            self.relationship(id)
-                .map(|ends| of_entity(EntityKind::Relationship(ends.type_id)))
-                .unwrap_or_default()
+        let in_field = |index: &IndexDefinition, field: KeyId| {
+            let stored = |id: u64| text_bytes(&self.stored(index, id, field));
+            match effect {
+                Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+                    properties.iter().find(|(key, _)| *key == field).map_or(0, |(_, value)| text_bytes(value))
+                }
+                Effect::SetNodeProperty { id: NodeId(id), key, value }
+                | Effect::SetRelationshipProperty { id: RelationshipId(id), key, value }
+                    if *key == field =>
+                {
+                    stored(*id) + text_bytes(value)
+                }
+                Effect::AddLabel { id: NodeId(id), .. }
+                | Effect::RemoveLabel { id: NodeId(id), .. }
+                | Effect::DeleteNode { id: NodeId(id) }
+                | Effect::DeleteRelationship { id: RelationshipId(id) } => stored(*id),
+                _ => 0,
+            }
         };
-        let in_node = |id: NodeId, key| text_bytes(&self.node_properties.get(id.0, key).to_value());
-        let in_relationship =
-            |id: RelationshipId, key| text_bytes(&self.relationship_properties.get(id.0, key).to_value());
-        let among = |properties: &[(KeyId, Value)], key| {
-            properties.iter().find(|(other, _)| *other == key).map_or(0, |(_, value)| text_bytes(value))
-        };
-        match effect {
-            Effect::CreateNode { labels, properties, .. } => {
-                let indexes = self.indexes.covering(labels.iter().map(|label| EntityKind::Node(*label)));
-                self.sum_over_fields(&indexes, |key| among(properties, key))
-            }
-            Effect::CreateRelationship { type_id, properties, .. } => self
-                .sum_over_fields(&of_entity(EntityKind::Relationship(*type_id)), |key| {
-                    among(properties, key)
-                }),
-            Effect::SetNodeProperty { id, key, value } => self.sum_over_fields(&of_node(*id), |field| {
-                if field == *key { in_node(*id, field) + text_bytes(value) } else { 0 }
-            }),
-            Effect::SetRelationshipProperty { id, key, value } => {
-                self.sum_over_fields(&of_relationship(*id), |field| {
-                    if field == *key { in_relationship(*id, field) + text_bytes(value) } else { 0 }
-                })
-            }
-            Effect::AddLabel { id, label } | Effect::RemoveLabel { id, label } => {
-                self.sum_over_fields(&of_entity(EntityKind::Node(*label)), |key| in_node(*id, key))
-            }
-            Effect::DeleteNode { id } => self.sum_over_fields(&of_node(*id), |key| in_node(*id, key)),
-            Effect::DeleteRelationship { id } => {
-                self.sum_over_fields(&of_relationship(*id), |key| in_relationship(*id, key))
-            }
-            _ => 0,
-        }
-    }
-
-    fn sum_over_fields(&self, indexes: &Numbers, bytes: impl Fn(KeyId) -> usize) -> usize {
-        let fulltext =
-            self.definitions(indexes).filter(|index| matches!(index.kind, IndexKind::Fulltext { .. }));
-        fulltext.flat_map(|index| &index.keys).map(|key| bytes(*key)).sum()
+        self.definitions(&self.indexes_covering(effect))
+            .filter(|index| matches!(index.kind, IndexKind::Fulltext { .. }))
+            .flat_map(|index| index.keys.iter().map(move |field| in_field(index, *field)))
+            .sum()
     }
 }

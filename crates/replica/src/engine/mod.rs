@@ -304,9 +304,7 @@ pub fn run_write(
     draft.set_actor(None);
     match result.unwrap_or_else(|id| Err(Failed { error: panic_error(id), dirty: true })) {
         Ok(result) => {
-            let (effects_bytes, weight) =
-                (effects_bytes(&result.effects), result.weight + result.effects.len());
-            Ok(WriteResult { ids: Some(ids), effects_bytes, weight, ..result })
+            Ok(WriteResult { ids: Some(ids), effects_bytes: effects_bytes(&result.effects), ..result })
         }
         Err(failed) => {
             ids.release();
@@ -367,7 +365,8 @@ fn execute_write(
                 reserve_commit(&finished.effects, finished.draft_bytes, memory).map_err(failed)?;
         }
         (result.effects, result.builds) = (finished.effects, finished.builds);
-        (result.draft_bytes, result.weight) = (finished.draft_bytes, finished.values_weight);
+        result.draft_bytes = finished.draft_bytes;
+        result.weight = result.effects.len() + finished.values_weight;
         (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
         result.metadata = finished.metadata;
         result.counters = finished.counters;

@@ -8,7 +8,7 @@ use samyama_graph::{Draft, Effect};
 
 use super::contention::Contention;
 use super::head::{Head, HeadError, Savepoint};
-use super::history::{Effects, History};
+use super::history::{Effects, History, RetainedEffects};
 use super::job::{Job, JobKind, Rejection, Reply, reject, send};
 use super::keys::{KeyStatus, PendingKeys};
 use super::locks::{HeldChanges, LockSettings, Locks};
@@ -239,7 +239,12 @@ impl OpenEpoch {
         key_record: Option<KeyRecord>,
     ) {
         self.history.unregister(job.id);
-        self.history.push(number, effects, &mut result);
+        let commit = RetainedEffects {
+            effects: Arc::clone(effects),
+            bytes: result.effects_bytes,
+            weight: result.weight,
+        };
+        self.history.push(number, commit, result.changes.take());
         let mut keys = TransactionKeys::default();
         if let Some(key_record) = key_record {
             self.keys.add(&key_record.keys, key_record.stored_results.len());
@@ -255,12 +260,8 @@ impl OpenEpoch {
         }
         let effects: Effects = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
-        let mut result = WriteResult {
-            effects_bytes: effects_bytes(&effects),
-            weight: effects.len(),
-            ..WriteResult::default()
-        };
-        self.history.push(number, &effects, &mut result);
+        let (bytes, weight) = (effects_bytes(&effects), effects.len());
+        self.history.push(number, RetainedEffects { effects, bytes, weight }, None);
         Ok(())
     }
 }

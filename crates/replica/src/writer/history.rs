@@ -6,8 +6,6 @@ use std::sync::Arc;
 use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
-use crate::engine::WriteResult;
-
 const CAPACITY_MIN: usize = 256;
 /// Effects get an additional budget of this fraction of the change budget.
 const EFFECTS_DIVISOR: usize = 4;
@@ -29,10 +27,10 @@ impl LargeCommit {
 }
 
 /// The effects of a transaction, kept so that they can be applied to the draft of another.
-struct RetainedEffects {
-    effects: Effects,
-    bytes: usize,
-    weight: usize,
+pub(super) struct RetainedEffects {
+    pub(super) effects: Effects,
+    pub(super) bytes: usize,
+    pub(super) weight: usize,
 }
 
 /// The latest transactions on the head, and the open transactions that need them. All queues are oldest first.
@@ -72,19 +70,19 @@ impl History {
     }
 
     /// Adds a transaction that was put on the head. Nothing is kept while no transaction is open.
-    pub fn push(&mut self, number: u64, effects: &Effects, result: &mut WriteResult) {
+    pub(super) fn push(&mut self, number: u64, commit: RetainedEffects, changes: Option<ChangeSet>) {
         self.last = number;
         if self.bases.is_empty() {
             return self.drop_until(number);
         }
-        self.retain_effects(effects, result);
-        if let Some(ChangeSet { list, footprint: Some(footprint) }) = result.changes.take() {
+        if let Some(ChangeSet { list, footprint: Some(footprint) }) = changes {
             let commit = LargeCommit { number, footprint, changes: Some(list) };
             self.large_bytes += commit.memory_bytes();
             self.large.push_back(commit);
         } else {
-            self.changes.extend(GraphChange::from_effects(effects).map(|change| (number, change)));
+            self.changes.extend(GraphChange::from_effects(&commit.effects).map(|change| (number, change)));
         }
+        self.retain_effects(commit);
         while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
             let oldest = self.large.partition_point(|commit| commit.changes.is_none());
             // One old transaction must not cause the eviction of large commits that newer ones need.
@@ -142,14 +140,10 @@ impl History {
         self.changes.partition_point(|(number, _)| *number <= last)
     }
 
-    fn retain_effects(&mut self, effects: &Effects, result: &WriteResult) {
-        let bytes = result.effects_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
-        self.effects.push_back(RetainedEffects {
-            effects: Arc::clone(effects),
-            bytes,
-            weight: result.weight,
-        });
-        self.effects_bytes += bytes;
+    fn retain_effects(&mut self, mut commit: RetainedEffects) {
+        commit.bytes += (1 + commit.effects.capacity() - commit.effects.len()) * size_of::<Effect>();
+        self.effects_bytes += commit.bytes;
+        self.effects.push_back(commit);
         while self.effects_bytes > self.bytes_max / EFFECTS_DIVISOR {
             self.drop_effects(1);
         }
@@ -195,7 +189,7 @@ mod tests {
             let count = if number == 10_000 { 300 } else { 1 };
             let effects = Arc::new(vec![Effect::DeleteNode { id: NodeId(0) }; count]);
             let changes = Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX));
-            history.push(number, &effects, &mut WriteResult { changes, ..WriteResult::default() });
+            history.push(number, RetainedEffects { effects, bytes: 0, weight: 0 }, changes);
         }
         let reads = ReadSet::from_iter([Read::AllNodes]);
         assert_eq!(

@@ -104,11 +104,21 @@ impl Core {
         let JobKind::Run { statement, transaction } = &mut job.kind else { return };
         let statement = Arc::clone(statement);
         // Until it returns its first result, a transaction can restart in any epoch.
-        let mut transaction = match transaction.take().filter(|transaction| transaction.results_returned > 0)
-        {
+        let started = transaction.take().filter(|transaction| transaction.results_returned > 0);
+        let client = started.as_ref().map_or(&statement.keys.client, |started| &started.client_key).clone();
+        let keys = TransactionKeys { forward: None, client };
+        let mut transaction = match started {
+            // A later snapshot would contain the effects of the transaction that this one repeats.
+            Some(_)
+                if matches!(
+                    open.keys.status(&keys, &self.replica),
+                    KeyStatus::OnHead | KeyStatus::Applied(_)
+                ) =>
+            {
+                return self.abort_job(job, key_taken());
+            }
             Some(transaction) => transaction,
             None => {
-                let keys = TransactionKeys { forward: None, client: statement.keys.client.clone() };
                 let id = job.id;
                 let Some(admitted) = open.admit(job, &keys, &self.replica) else { return self.end(id) };
                 job = admitted;
@@ -117,11 +127,6 @@ impl Core {
         };
         if let Err(rejection) = open.check_open(&transaction) {
             return self.abort_job(job, rejection);
-        }
-        // A later snapshot would contain the effects of the transaction that this one repeats.
-        let keys = TransactionKeys { forward: None, client: transaction.client_key.clone() };
-        if matches!(open.keys.status(&keys, &self.replica), KeyStatus::OnHead | KeyStatus::Applied(_)) {
-            return self.abort_job(job, key_taken());
         }
         if transaction.client_key.is_some() && !stored_results::has_capacity(&transaction.stored_results) {
             let message = "it has more statements than can be recorded under an idempotency key".to_owned();

@@ -120,7 +120,13 @@ def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Colu
 
 def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
     """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
-    body = _body(context, part)
+    aliases = _missing_aliases(part) if part.imports and part.keeps_imports else {}
+    columns = [aliases[at][1] if at in aliases else name for at, name in enumerate(columns)]
+    body = _body(
+        context,
+        part,
+        [(item.end, item.end, f" AS {quoted_name(name)}") for item, name in aliases.values()],
+    )
     if part.wrapped_in:
         before, after = _WRAPPERS[part.wrapped_in]
         items = ", ".join(f"`@@row` AS `@@{number}`" for number in range(len(columns) or 1))
@@ -135,16 +141,42 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]
 
 
-def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:
-    """Returns the text after USE. A USE further inside names the same graph, and is omitted."""
+def _missing_aliases(part: ast.SingleQuery) -> dict[int, tuple[ast.Item, str]]:
+    """Returns a name for each column, by position, that ``CALL (imports) { }`` could not return as it is written."""
+    last = part.clauses[-1]
+    items = last.items if isinstance(last, ast.Projection) and last.is_return else []
+
+    def is_import(item: ast.Item) -> bool:
+        expression = item.expression
+        return (
+            isinstance(expression, ast.Variable)
+            and expression.name in part.imports
+            and expression.end == item.end
+        )
+
+    return {
+        at: (item, f"@@{at}")
+        for at, item in enumerate(items)
+        if not item.aliased or is_import(item)
+    }
+
+
+def _body(
+    context: Context, part: ast.SingleQuery, edits: list[tuple[int, int, str]]
+) -> list[str | int]:
+    """Returns the text after USE, with each range of ``edits`` replaced.
+
+    A USE further inside names the same graph, and is omitted.
+    """
     assert part.use is not None, "checked by the caller"
-    uses = [node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node.use]
+    uses = (
+        node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node is not part
+    )
     pieces: list[str | int] = []
     at = part.use.end
-    for use in sorted(uses, key=lambda use: use.start):
-        if use is not part.use:
-            pieces += context.pieces(at, use.start)
-            at = use.end
+    for start, end, text in sorted([*edits, *((use.start, use.end, "") for use in uses if use)]):
+        pieces += [*context.pieces(at, start), *filter(None, [text])]
+        at = end
     pieces += context.pieces(at, part.end)
     if pieces and isinstance(pieces[0], str):
         pieces[0] = pieces[0].lstrip()

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
+from samyama._cypher.semantic import signatures
 from samyama._cypher.tree import children, walk
 
 if TYPE_CHECKING:
@@ -96,8 +97,8 @@ class _Composite:
                 self._check_inside_use(node)
                 return
             node.use = None
-        is_lookup = isinstance(node, ast.Call) and node.name.lower().startswith("gds.util.asnode")
-        if is_lookup or isinstance(node, _NEEDS_GRAPH):
+        function = signatures.find(node.name) if isinstance(node, ast.Call) else None
+        if isinstance(node, _NEEDS_GRAPH) or (function and function.is_by_id):
             _fail_without_graph(self.analyser, node)
         if isinstance(node, ast.ProcedureCall):
             procedure = self.analyser.registry.find(node.name)

@@ -151,7 +151,7 @@ gds.similarity.euclideanDistance | Scalar | vector1 :: LIST<ANY> or VECTOR, vect
 gds.similarity.jaccard | Scalar | vector1 :: LIST<ANY>, vector2 :: LIST<ANY> | FLOAT | Size of the intersection, divided by the size of the union.
 gds.similarity.overlap | Scalar | vector1 :: LIST<ANY>, vector2 :: LIST<ANY> | FLOAT | Size of the intersection, divided by the size of the shorter list.
 gds.similarity.pearson | Scalar | vector1 :: LIST<ANY> or VECTOR, vector2 :: LIST<ANY> or VECTOR | FLOAT | Pearson's correlation, or 0 if a vector is constant.
-gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
+gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS, BY_ID
 apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | Formats a number with a pattern such as `#,##0.00`, with the separators of a language such as `de`.
 apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | Parses a formatted number at the start of a string, or returns null.
 apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | Like apoc.number.parseFloat, truncated to an integer.
@@ -294,6 +294,8 @@ class Function:
     #: The expression that replaces a call, or empty if the executor implements the function. In an aggregate's body,
     #: ``rows`` holds the argument list for each row of the group.
     body: str = ""
+    #: Whether it looks up entities by id, which has a meaning only in one graph.
+    is_by_id: bool = False
 
     @property
     def signature(self) -> str:
@@ -375,13 +377,25 @@ def _function(
     words = set(filter(None, flags.split(", ")))
     reads = frozenset(part for part in Reads if part.name in words)
     volatility = [member for member in Volatility if member.name in words]
-    assert len(reads) + len(volatility) == len(words), f"{name}: unknown words in {flags}"
+    is_by_id = "BY_ID" in words
+    assert len(reads) + len(volatility) + is_by_id == len(words), (
+        f"{name}: unknown words in {flags}"
+    )
     arguments = () if name in SYNTAX else tuple(map(_argument, _split(written)))
     if any(argument.default == "now" for argument in arguments):
         volatility = [Volatility.STATEMENT]
     kind = volatility[0] if volatility else Volatility.NEVER
     return Function(
-        name, category, written, arguments, result, description, parse(result), kind, reads
+        name,
+        category,
+        written,
+        arguments,
+        result,
+        description,
+        parse(result),
+        kind,
+        reads,
+        is_by_id=is_by_id,
     )
 
 

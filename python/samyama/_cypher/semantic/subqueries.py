@@ -81,10 +81,9 @@ class Subqueries:
         has_columns = isinstance(last, ast.Projection) and last.is_return
         if subquery.kind != "count" or all(subquery.query.all) or not has_columns:
             part.wrapped_in = subquery.kind
-        elif part.imports:
-            # Counting distinct rows needs their columns, which CALL (name) { } can only return by name.
+        else:
+            # Counting distinct rows needs their columns.
             part.keeps_imports = True
-            self._check_aliases(part)
 
     def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
         """Returns the subset of the names that occur after a query's USE."""

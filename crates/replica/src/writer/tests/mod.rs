@@ -347,7 +347,7 @@ fn apply_effects(draft: &mut Draft, reads: ReadSet, effects: Vec<Effect>) -> Res
             return Err(failed(ErrorKind::ConstraintViolation, &error.to_string()));
         }
     }
-    Ok(WriteResult { effects, reads, ..WriteResult::default() })
+    Ok(WriteResult { weight: effects.len(), effects, reads, ..WriteResult::default() })
 }
 
 fn failed(kind: ErrorKind, message: &str) -> Failed {
