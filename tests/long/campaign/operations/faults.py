@@ -101,3 +101,26 @@ def fill_a_disk(run: Run) -> None:
         shutil.copytree(old, disk.directory, dirs_exist_ok=True)
     disk.fill(run.pick([0, run.magnitude(4_096, 1 << 24)]))
     hold_fault(run, disk.free)
+
+
+@operation(0.5)
+def swap_a_directory(run: Run) -> None:
+    """A copy replaces the directory of a running node. The node must exit, and recover on the original."""
+    run.recover()
+    node = run.pick(run.cluster)
+    data, original = node.directory / "data", node.directory / "data-original"
+    if data.is_mount():
+        raise Skip
+    run.trace(f"the directory of node {node.id} is swapped for a copy")
+    run.may_be_down.add(node.id)
+    node.pause()
+    shutil.copytree(data.rename(original), data)
+    node.resume()
+    run.wait("swap not detected", lambda: node.log_tail() if node.alive else None)
+    if not (data / "REFUSED").exists():
+        raise Finding("copy not marked", node.log_tail())
+    shutil.rmtree(data)
+    original.rename(data)
+    node.start()
+    run.may_be_down.clear()
+    run.wait_caught_up()

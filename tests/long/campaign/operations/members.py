@@ -164,6 +164,23 @@ def wipe_member(run: Run) -> None:
     _replace_lost(run, old, new)
 
 
+@operation(0.5)
+def bootstrap_a_wiped_member(run: Run) -> None:
+    """The node founds a new cluster at its old peer address. It must stop permanently, and is then replaced."""
+    old, new = _pick_replaceable(run)
+    _wipe(run, old)
+    lines = old.config_file.read_text().split("[[cluster.members]]")[0].splitlines(keepends=True)
+    old.config_file.write_text("".join(line for line in lines if not line.startswith("join =")))
+    # No client of the campaign may write to it meanwhile.
+    old.environment["SAMYAMA_LISTEN__BOLT"] = "127.0.0.1:0"
+    old.bootstraps = True
+    old.start()
+    run.wait("new cluster not stopped", lambda: old.log_tail() if old.alive else None)
+    if not (old.directory / "data/REFUSED").exists():
+        raise Finding("new cluster not marked", old.log_tail())
+    _replace_lost(run, old, new)
+
+
 @operation()
 def remove_member(run: Run) -> None:
     if len(run.cluster.nodes) == 1:
