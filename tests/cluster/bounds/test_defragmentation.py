@@ -8,6 +8,7 @@ from threading import Event
 
 import pytest
 from tests.cluster.bounds.ledger import MIB, SLOW_COMMITS, TIMEOUT_S, consumers, run
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -18,7 +19,7 @@ SETTINGS = {
     # Huge pages would add tens of megabytes of noise.
     "limits": SLOW_COMMITS | {"memory_bytes_max": 2_048 * MIB},
     "history": {"bytes_max": 4 * MIB},
-    "raft": {"snapshot_log_bytes": 8 * MIB},
+    "raft": STEADY["raft"] | {"snapshot_log_bytes": 8 * MIB},
 }
 GROW = """UNWIND range(1, $rows) AS i
     CREATE (:Text {i: i, a: rand(), b: rand(), c: rand(), d: rand(), text: $text + rand()})"""
@@ -44,6 +45,7 @@ def wait_until_freed(before_bytes: dict[Node, int], freed_bytes: float) -> None:
         lambda: all(used_bytes(node) < used - freed_bytes for node, used in before_bytes.items()),
         # The defragmenter pauses for three quarters of the time.
         4 * TIMEOUT_S,
+        interval_s=0.2,
     )
 
 
@@ -155,7 +157,8 @@ def test_memory_returns_after_a_scattered_purge_once_no_reader_needs_it() -> Non
             for _ in range(100):
                 connection.run(GROW, {"rows": 3_000, "text": TEXT})
         cluster.wait_converged(TIMEOUT_S)
-        freed_bytes = graph_bytes(leader) / 2
+        # A follower returns 13 to 28 % of this without defragmentation, and 54 to 72 % with it.
+        freed_bytes = 0.4 * graph_bytes(leader)
         before_bytes = {node: used_bytes(node) for node in cluster.nodes}
         summary = "MATCH (n:Text) WHERE n.text > '' RETURN count(n), sum(n.i), max(n.text)"
         follower = cluster.followers()[0]

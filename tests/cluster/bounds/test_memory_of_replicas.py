@@ -23,6 +23,7 @@ from tests.cluster.bounds.ledger import (
     stalled_backup,
     succeeds,
 )
+from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -262,7 +263,7 @@ def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
 
 
 def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
-    raft = {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
+    raft = STEADY["raft"] | {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
     settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}, "limits": SLOW_COMMITS}
     with Cluster(3, settings=settings, links=True) as cluster:
         follower = cluster.followers()[0]
