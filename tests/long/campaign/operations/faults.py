@@ -116,7 +116,7 @@ def swap_a_directory(run: Run) -> None:
     node.pause()
     shutil.copytree(data.rename(original), data)
     node.resume()
-    run.wait("swap not detected", lambda: node.log_tail() if node.alive else None)
+    run.wait("swap not detected", lambda: f"{node} is running" if node.alive else None)
     if not (data / "REFUSED").exists():
         raise Finding("copy not marked", node.log_tail())
     shutil.rmtree(data)

@@ -175,7 +175,7 @@ def bootstrap_a_wiped_member(run: Run) -> None:
     old.environment["SAMYAMA_LISTEN__BOLT"] = "127.0.0.1:0"
     old.bootstraps = True
     old.start()
-    run.wait("new cluster not stopped", lambda: old.log_tail() if old.alive else None)
+    run.wait("new cluster not stopped", lambda: f"{old} is running" if old.alive else None)
     if not (old.directory / "data/REFUSED").exists():
         raise Finding("new cluster not marked", old.log_tail())
     _replace_lost(run, old, new)
