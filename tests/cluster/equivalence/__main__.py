@@ -35,6 +35,7 @@ def main() -> int:
                 differences += 1
                 print(f"after {time.monotonic() - started:.0f} s, {difference}", flush=True)
             runs += len(paths)
+            print(f"after {time.monotonic() - started:.0f} s, {script.name} is done", flush=True)
     print(f"{runs} runs in {time.monotonic() - started:.0f} s, {differences} with a difference")
     return int(differences > 0 or runs == 0)
 

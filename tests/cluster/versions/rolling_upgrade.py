@@ -4,6 +4,7 @@ import json
 import logging
 import os
 import random
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -76,7 +77,10 @@ class Upgrade:
     def has_new_formats(self, node: Node) -> list[bool]:
         """Return whether a node has a log entry, a snapshot and a peer message of the next release."""
         node.stop()
-        entries = read_log(node.directory / "data/log").groups[1].entries
+        # This release rejects the finalized directory, but can read a copy of its segments.
+        with tempfile.TemporaryDirectory() as work:
+            copy = shutil.copytree(node.directory / "data/log", Path(work, "log"))
+            entries = read_log(copy).groups[1].entries
         snapshots = node.directory.glob("data/groups/1/snapshots/snap-*")
         found = [
             any(entry.payload.startswith(b"SMYE\6") for entry in entries),
