@@ -1,7 +1,14 @@
-"""A short snapshot campaign: writes continue during a snapshot. Latency is not checked."""
+"""Writes continue while a snapshot is built or sent. Latency is not checked."""
+
+from collections.abc import Callable
 
 import pytest
 from tests.cluster.log.snapshots import campaign
+from tests.cluster.steady import STEADY
+
+from samyama._client.status import NodeStatus
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltConnection
 
 pytestmark = pytest.mark.cluster
 
@@ -12,3 +19,33 @@ def test_writes_continue_while_snapshots_are_built() -> None:
     assert (report.nodes, report.relationships) == (20_000, 60_000)
     assert report.snapshots_s, "a snapshot was built"
     assert report.during.writes > 0, "concurrent writes were acknowledged"
+
+
+def test_the_log_is_kept_for_a_follower_that_installs_a_snapshot() -> None:
+    """Otherwise it would need the next snapshot too, and never catch up under load."""
+    raft = STEADY["raft"] | {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
+    with Cluster(3, settings={"raft": raft}) as cluster:
+        leader, follower = cluster.leader(), cluster.followers()[0]
+        with BoltConnection(leader.bolt) as connection:
+
+            def write_until(what: str, condition: Callable[[NodeStatus], bool]) -> None:
+                def write() -> bool:
+                    connection.run("CREATE ()")
+                    return condition(leader.status())
+
+                wait_until(what, write, 120, interval_s=0)
+
+            follower.kill()
+            last = leader.status().last_log_index
+            write_until("a purge", lambda status: status.purged_index > last)
+            follower.environment["SAMYAMA_FAILPOINTS"] = "snapshot_install:600000"
+            follower.start()
+            write_until(
+                "a long log", lambda status: status.snapshot_index > status.purged_index + 200
+            )
+            follower.kill()
+            follower.environment.clear()
+            follower.start()
+            write_until(
+                "a short log", lambda status: status.snapshot_index < status.purged_index + 50
+            )

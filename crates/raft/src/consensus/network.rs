@@ -41,6 +41,15 @@ use crate::{GroupId, HistoryFiles, MemberId};
 /// The bytes sent and the total size of each outgoing snapshot, by peer.
 pub(crate) type SnapshotProgress = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
 
+/// What the responses of the followers have shown.
+#[derive(Default)]
+pub(crate) struct PeerConditions {
+    /// These rejected the last entries or snapshot because their disks are full.
+    pub(crate) full: BTreeSet<MemberId>,
+    /// These have accepted some of a snapshot, and have not caught up since.
+    pub(crate) recovering: BTreeSet<MemberId>,
+}
+
 /// Clears a peer's progress even if openraft cancels the transfer. Otherwise the peer would count as lagging.
 struct ProgressGuard<'a>(&'a SnapshotProgress, MemberId);
 
@@ -65,8 +74,7 @@ pub(crate) struct Network<T> {
     pub(crate) timer: Arc<ElectionTimer>,
     pub(crate) health: Arc<NodeHealth>,
     pub(crate) sending: SnapshotProgress,
-    /// The peers that rejected the last entries or snapshot because their disks are full.
-    pub(crate) full_peers: Arc<Mutex<BTreeSet<MemberId>>>,
+    pub(crate) peers: Arc<Mutex<PeerConditions>>,
     /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// Shared with the log store.
@@ -125,20 +133,24 @@ impl<T: Runtime> Peer<T> {
         request: Request,
         ttl: Duration,
     ) -> Result<Response, CallError> {
-        let Network { transport, group, full_peers, .. } = &self.network;
+        let Network { transport, group, peers, .. } = &self.network;
         let request = GroupRequest { group: *group, bytes: request.encode() };
         let response = transport
             .call(self.to, channel, request, ttl)
             .await
             .and_then(|reply| Response::decode(reply).map_err(|error| CallError::Broken(error.to_string())));
-        match &response {
-            Ok(Response::Rejected(reason)) if reason.starts_with(RECEIVER_FULL) => {
-                full_peers.lock().insert(self.to);
-            }
-            _ if channel != Channel::Heartbeat => {
-                full_peers.lock().remove(&self.to);
-            }
-            _ => {}
+        if channel != Channel::Heartbeat {
+            let mut peers = peers.lock();
+            peers.full.remove(&self.to);
+            match &response {
+                Ok(Response::Rejected(reason)) if reason.starts_with(RECEIVER_FULL) => {
+                    peers.full.insert(self.to)
+                }
+                Ok(Response::SnapshotChunk { .. } | Response::SnapshotDone { .. }) => {
+                    peers.recovering.insert(self.to)
+                }
+                _ => false,
+            };
         }
         response
     }

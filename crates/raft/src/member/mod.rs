@@ -170,7 +170,7 @@ impl<T: Runtime> Member<T> {
             timer: Arc::clone(&timer),
             health: Arc::clone(&environment.health),
             sending: Arc::clone(&watched.sending),
-            full_peers: Arc::clone(&watched.full_peers),
+            peers: Arc::clone(&watched.peers),
             is_snapshot_corrupt: Arc::clone(&watched.is_snapshot_corrupt),
             unreadable_before: Arc::default(),
             runtime: std::marker::PhantomData,

@@ -1,6 +1,6 @@
 //! State shared by all handles of a member, and the values that its tasks publish.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use super::change::RequestedChange;
 use super::quiescence::{CoalescedHeartbeats, Quiescence};
 use crate::consensus::apply::SharedMachine;
-use crate::consensus::network::{Network, SnapshotProgress};
+use crate::consensus::network::{Network, PeerConditions, SnapshotProgress};
 use crate::consensus::serve::Server;
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::types::{Cfg, Raft};
@@ -214,7 +214,7 @@ pub(crate) struct Watched {
     /// For each follower, the latest time up to which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: SnapshotProgress,
-    pub(crate) full_peers: Arc<Mutex<BTreeSet<MemberId>>>,
+    pub(crate) peers: Arc<Mutex<PeerConditions>>,
     /// Set when a peer or a scrub finds this node's snapshot corrupt.
     pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// Set when a scrub finds the shared log corrupt.
@@ -247,7 +247,7 @@ impl Default for Watched {
             heartbeat_timeouts: AtomicU64::new(0),
             caught_up: Mutex::default(),
             sending: SnapshotProgress::default(),
-            full_peers: Arc::default(),
+            peers: Arc::default(),
             is_snapshot_corrupt: Arc::default(),
             is_log_corrupt: AtomicBool::new(false),
             change: Mutex::default(),

@@ -13,7 +13,7 @@ use crate::{LogIndex, MemberId, MemberStatus, RaftStatus, Role};
 
 /// Names the followers with full disks, if this node leads and the other voters are not a majority.
 pub(super) fn full_followers<T: Runtime>(inner: &MemberState<T>) -> Option<Arc<str>> {
-    let (metrics, full_peers) = (metrics(inner), inner.watched.full_peers.lock().clone());
+    let (metrics, full_peers) = (metrics(inner), inner.watched.peers.lock().full.clone());
     let (full, others): (Vec<_>, Vec<_>) =
         metrics.membership_config.membership().voter_ids().partition(|id| full_peers.contains(id));
     (metrics.state == ServerState::Leader && !full.is_empty() && others.len() <= full.len()).then(|| {

@@ -97,6 +97,15 @@ fn to_fatal<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
     }
 }
 
+/// Returns whether a follower that was sent a snapshot has yet to reach the newest one, at index `snapshot`.
+fn has_recovering<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>, snapshot: LogIndex) -> bool {
+    let matched =
+        |id: &MemberId| Some(current.replication.as_ref()?.get(id)?.as_ref().map_or(0, |id| id.index()));
+    let recovering = &mut inner.watched.peers.lock().recovering;
+    recovering.retain(|id| matched(id).is_some_and(|matched| matched < snapshot));
+    !recovering.is_empty()
+}
+
 /// Publishes the leader and whether the writer may open. Returns the published leader.
 fn publish<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<MemberId> {
     let is_sole_voter = inner.is_sole_voter(current);
@@ -315,14 +324,21 @@ impl Watcher {
     /// Purges the log after a new snapshot. Some entries stay for a follower that was briefly offline.
     async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
-        let needs_full_purge = inner.needs_full_purge();
+        let (needs_full_purge, has_recovering) =
+            (inner.needs_full_purge(), has_recovering(inner, current, snapshot));
         if snapshot <= self.purged_for && !needs_full_purge {
             return;
         }
         self.purged_for = snapshot;
-        let entries =
-            if needs_full_purge { 0 } else { CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries) };
         let bytes = inner.config.snapshot_log_bytes.saturating_mul(CATCH_UP_SNAPSHOT_INTERVALS);
+        let (entries, bytes) = if needs_full_purge {
+            (0, 0)
+        } else if has_recovering {
+            // Otherwise it could need another snapshot after each one, for as long as the writes continue.
+            (CATCH_UP_ENTRIES_MAX, bytes.max(inner.snapshot_bytes()))
+        } else {
+            (CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries), bytes)
+        };
         let up_to =
             inner.log.purge_index(snapshot, entries, bytes).filter(|up_to| *up_to > self.purge_requested);
         self.purge_requested = up_to.unwrap_or(self.purge_requested);
