@@ -2,7 +2,9 @@
 
 import re
 from dataclasses import dataclass, field
+from itertools import takewhile
 
+from tests.embedded.differential.results import LIMIT_ERRORS
 from tests.embedded.features import scripts as features
 from tests.support import markdown
 from tests.support.generators.choices import Choices, Seeded
@@ -10,8 +12,13 @@ from tests.support.generators.graphs import generate_graph
 from tests.support.generators.queries import generate_query
 from tests.support.generators.writes import generate_write
 
+import samyama
+from samyama.errors import SamyamaError
+
 __all__ = ["Script", "Statement", "feature_scripts", "generated_script"]
 
+#: The most rows and entities of a generated script.
+SIZE_MAX = 10_000
 _ADMINISTRATION = re.compile(
     r"^(GRANT|DENY|REVOKE|(CREATE|ALTER|DROP)( OR REPLACE)? (USER|ROLE|ALIAS|COMPOSITE|DATABASE))\b"
 )
@@ -71,7 +78,22 @@ def generated_script(seed: int, length: int = 30) -> Script:
     for _ in range(length):
         make = choices.weighted((4, _write), (2, _read), (1, _failing_write), (3, _subqueries))
         statements.append(make(choices))
-    return _with_other_writes(f"seed-{seed}", statements, choices)
+    return _with_other_writes(f"seed-{seed}", _while_small(statements), choices)
+
+
+def _while_small(statements: list[Statement]) -> list[Statement]:
+    """End a script before its graph or a result grows so much that the limits of the paths differ."""
+    with samyama.open(settings={"limits.query_memory_bytes_max": 1_000 * SIZE_MAX}) as db:
+
+        def is_small(statement: Statement) -> bool:
+            try:
+                if len(db.execute(statement.full_text()).fetch(SIZE_MAX + 1)) > SIZE_MAX:
+                    return False
+            except SamyamaError as error:
+                return error.code not in LIMIT_ERRORS
+            return bool(db.execute("RETURN COUNT { () } + COUNT { ()-->() }").value()[0] <= SIZE_MAX)
+
+        return list(takewhile(is_small, statements))
 
 
 def _with_other_writes(name: str, statements: list[Statement], choices: Choices) -> Script:
