@@ -36,7 +36,7 @@ const fn target(
 }
 
 static TARGETS: [Target; 11] = [
-    target("search", 256, |bytes| samyama_procedures::fuzz_search_text(&text(bytes)), samples::search),
+    target("search", 512, |bytes| samyama_procedures::fuzz_search_text(&text(bytes)), samples::search),
     target("regex", 1_024, |bytes| exec::regular_expression(&text(bytes)), samples::regex),
     target("date", 1_024, |bytes| exec::date_pattern(&text(bytes)), samples::date),
     target("json", 512, |bytes| exec::json(&text(bytes)), samples::json),
