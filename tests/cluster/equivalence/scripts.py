@@ -91,7 +91,9 @@ def _while_small(statements: list[Statement]) -> list[Statement]:
                     return False
             except SamyamaError as error:
                 return error.code not in LIMIT_ERRORS
-            return bool(db.execute("RETURN COUNT { () } + COUNT { ()-->() }").value()[0] <= SIZE_MAX)
+            return bool(
+                db.execute("RETURN COUNT { () } + COUNT { ()-->() }").value()[0] <= SIZE_MAX
+            )
 
         return list(takewhile(is_small, statements))
 

@@ -8,7 +8,12 @@ from zoneinfo import ZoneInfo
 
 from tests.embedded.against_neo4j.runner import error_text
 from tests.embedded.differential.canonical import Canonical
-from tests.embedded.differential.results import QueryResult, StepLimitExceeded, graph_form
+from tests.embedded.differential.results import (
+    LIMIT_ERRORS,
+    QueryResult,
+    StepLimitExceeded,
+    graph_form,
+)
 
 from samyama.testing.bolt import BoltConnection, BoltFailure, Structure
 
@@ -18,7 +23,7 @@ __all__ = ["ComparedServer", "canonical"]
 Numbers = Mapping[str, Mapping[int, int]]
 #: Beyond this limit, a check is inconclusive.
 TIMEOUT_MS, ROWS_MAX = 2_000, 2_000
-_LIMITS = ("TransactionTimedOut", "TransactionTimedOutClientConfiguration", "OutOfMemoryError")
+_LIMITS = (*LIMIT_ERRORS, "OutOfMemoryError")
 _ALL_NODES = "MATCH (n) RETURN n"
 _ALL_RELATIONSHIPS = "MATCH (a)-[r]->(b) RETURN r, id(a), id(b)"
 
