@@ -37,7 +37,7 @@ SETTINGS = {
 }
 KILLS_PER_ROUND = 10
 #: The events that trigger a kill.
-TRIGGERS = ("any time", "any time", "a snapshot", "a segment", "a purge", "a purge")
+TRIGGERS = ("any time", "any time", "a snapshot", "a segment", "a rotation", "a purge")
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,8 +126,8 @@ def _round(
 def _kill(node: Node, rng: random.Random) -> Kill:
     trigger = rng.choice(TRIGGERS)
     _wait_for_trigger(node, trigger)
-    if trigger != "any time":
-        # Kill at a random point of the operation, not always at its start.
+    if trigger not in ("any time", "a rotation"):
+        # Kill at a random point of the operation, not always at its start. A rotation is too short for that.
         time.sleep(rng.random() * 0.003)
     node.kill()
     interrupted, torn_bytes = _interrupted_work(node)
@@ -153,6 +153,9 @@ def _wait_for_trigger(node: Node, trigger: str) -> None:
         # A purge follows the rename of a finished snapshot.
         built = _names(snapshots)
         wait_until("another snapshot", lambda: not _names(snapshots) <= built, 20, 0.0002)
+    elif trigger == "a rotation":
+        # The header goes into the spare file one fsync before the rename that ends the rotation.
+        wait_until("a rotation", lambda: _has_header(log / "spare.tmp"), 20, 0)
     elif trigger == "a segment":
         before = sorted(file.name for file in log.glob("*.wal"))
         wait_until(
@@ -161,6 +164,14 @@ def _wait_for_trigger(node: Node, trigger: str) -> None:
             20,
             0.0002,
         )
+
+
+def _has_header(spare: Path) -> bool:
+    try:
+        with spare.open("rb", buffering=0) as file:
+            return any(file.read(8))
+    except FileNotFoundError:
+        return False
 
 
 def _names(snapshots: Path) -> set[str]:
