@@ -258,8 +258,7 @@ def test_a_distant_node_can_be_added_with_longer_timeouts() -> None:
 
 
 def test_adding_a_node_survives_leader_failure() -> None:
-    # After the kill, the quorum needs every remaining node, so one that is starved of CPU would unseat the leader.
-    settings = {"raft": {**STEADY["raft"], "snapshot_log_entries": 200, "snapshot_log_percent": 0}}
+    settings = {"raft": {"snapshot_log_entries": 200, "snapshot_log_percent": 0}}
     with Cluster(3, spares=1, settings=settings, links=True) as cluster:
         write(cluster.leader(), 0, 500)
         new = cluster.start_spare()
