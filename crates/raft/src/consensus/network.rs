@@ -50,6 +50,19 @@ pub(crate) struct PeerConditions {
     pub(crate) recovering: BTreeSet<MemberId>,
 }
 
+impl PeerConditions {
+    fn record(&mut self, peer: MemberId, response: Option<&Response>) {
+        if matches!(response, Some(Response::Rejected(reason)) if reason.starts_with(RECEIVER_FULL)) {
+            self.full.insert(peer);
+        } else {
+            self.full.remove(&peer);
+        }
+        if matches!(response, Some(Response::SnapshotChunk { .. } | Response::SnapshotDone { .. })) {
+            self.recovering.insert(peer);
+        }
+    }
+}
+
 /// Clears a peer's progress even if openraft cancels the transfer. Otherwise the peer would count as lagging.
 struct ProgressGuard<'a>(&'a SnapshotProgress, MemberId);
 
@@ -140,17 +153,7 @@ impl<T: Runtime> Peer<T> {
             .await
             .and_then(|reply| Response::decode(reply).map_err(|error| CallError::Broken(error.to_string())));
         if channel != Channel::Heartbeat {
-            let mut peers = peers.lock();
-            peers.full.remove(&self.to);
-            match &response {
-                Ok(Response::Rejected(reason)) if reason.starts_with(RECEIVER_FULL) => {
-                    peers.full.insert(self.to)
-                }
-                Ok(Response::SnapshotChunk { .. } | Response::SnapshotDone { .. }) => {
-                    peers.recovering.insert(self.to)
-                }
-                _ => false,
-            };
+            peers.lock().record(self.to, response.as_ref().ok());
         }
         response
     }

@@ -97,13 +97,12 @@ fn to_fatal<C: RaftTypeConfig>(error: &Stopped<C>) -> Fatal {
     }
 }
 
-/// Returns whether a follower that was sent a snapshot has yet to reach the newest one, at index `snapshot`.
-fn has_recovering<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>, snapshot: LogIndex) -> bool {
+/// Forgets the recovering followers that have reached the newest snapshot, at index `snapshot`.
+fn prune_recovering<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>, snapshot: LogIndex) {
     let matched =
         |id: &MemberId| Some(current.replication.as_ref()?.get(id)?.as_ref().map_or(0, |id| id.index()));
     let recovering = &mut inner.watched.peers.lock().recovering;
     recovering.retain(|id| matched(id).is_some_and(|matched| matched < snapshot));
-    !recovering.is_empty()
 }
 
 /// Publishes the leader and whether the writer may open. Returns the published leader.
@@ -324,8 +323,9 @@ impl Watcher {
     /// Purges the log after a new snapshot. Some entries stay for a follower that was briefly offline.
     async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
-        let (needs_full_purge, has_recovering) =
-            (inner.needs_full_purge(), has_recovering(inner, current, snapshot));
+        // Not only after a new snapshot: at that moment, even a healthy follower may be slightly behind it.
+        prune_recovering(inner, current, snapshot);
+        let needs_full_purge = inner.needs_full_purge();
         if snapshot <= self.purged_for && !needs_full_purge {
             return;
         }
@@ -333,7 +333,7 @@ impl Watcher {
         let bytes = inner.config.snapshot_log_bytes.saturating_mul(CATCH_UP_SNAPSHOT_INTERVALS);
         let (entries, bytes) = if needs_full_purge {
             (0, 0)
-        } else if has_recovering {
+        } else if !inner.watched.peers.lock().recovering.is_empty() {
             // Otherwise it could need another snapshot after each one, for as long as the writes continue.
             (CATCH_UP_ENTRIES_MAX, bytes.max(inner.snapshot_bytes()))
         } else {
