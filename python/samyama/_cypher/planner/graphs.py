@@ -23,11 +23,11 @@ from samyama._cypher.tree import walk
 
 __all__ = ["plan_on_graph", "writes"]
 
-#: For each kind of subquery expression, the text around its body that makes a list with an item for each row.
+#: For each kind of subquery expression, the text around its body. It yields the number of rows, or the collected values.
 _WRAPPERS = {
-    "exists": ("range(1, toInteger(EXISTS { ", " }))"),
-    "count": ("range(1, COUNT { ", " })"),
-    "collect": ("COLLECT { ", " }"),
+    "exists": ("WITH toInteger(EXISTS { ", " })"),
+    "count": ("WITH COUNT { ", " }"),
+    "collect": ("UNWIND COLLECT { ", " }"),
 }
 
 
@@ -94,6 +94,10 @@ def plan_on_graph(
         and not is_write
         and _is_same_for_all_rows(part),
     )
+    if part.wrapped_in in ("exists", "count"):
+        # Only the number travels. The enclosing expression needs that many rows.
+        rows = p.Function("range", [p.Literal(1), p.Slot(slots[0])])
+        return p.Unwind(operator, context.new_slot(), rows), columns
     return operator, columns
 
 
@@ -130,7 +134,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     if part.wrapped_in:
         before, after = _WRAPPERS[part.wrapped_in]
         items = ", ".join(f"`@@row` AS `@@{number}`" for number in range(len(columns) or 1))
-        body = [f"UNWIND {before}", *body, f"{after} AS `@@row` RETURN {items}"]
+        body = [before, *body, f"{after} AS `@@row` RETURN {items}"]
     if not part.imports:
         return body
     names = [display_name(name) for name in part.imports]
