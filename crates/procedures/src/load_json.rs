@@ -2,7 +2,7 @@
 //! maps. It can read the same files and URLs as LOAD CSV.
 
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Map, Value};
 
@@ -33,6 +33,7 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let text = read_all(context.open_file(url), context)?;
     context.ensure_memory(parsed_bytes(&text))?;
     let reject = |reason: String| failed(context, &reason);
+    check_integers(&text).map_err(reject)?;
     let mut found = Vec::new();
     for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
         let document = document.map_err(|error| reject(format!("{url}: {error}")))?;

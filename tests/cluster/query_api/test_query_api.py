@@ -157,6 +157,7 @@ def test_a_failure_after_the_first_rows_is_reported_at_the_end(cluster: Cluster)
 def test_large_and_deep_requests_are_rejected(cluster: Cluster) -> None:
     node, deep = cluster.leader(), json.loads("[" * 100 + "]" * 100)
     assert send_query(node, "RETURN $p", parameters={"p": deep}).error == (400, "Invalid")
+    assert send_query(node, "RETURN $p", parameters={"p": 2**64}).error == (400, "Invalid")
     assert send_query(node, "RETURN 1" + " " * BODY_BYTES_MAX).error == (413, "Invalid")
 
 

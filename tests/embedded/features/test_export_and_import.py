@@ -150,6 +150,17 @@ def test_a_script_keeps_types_and_schema_and_can_be_repeated() -> None:
             '{"type": "node", "id": 1, "properties": {"neo4jImportId": 2}}',
             "importIdName",
         ),
+        (
+            "import.json($file)",
+            f'{{"type": "node", "id": 1, "properties": {{"n": {2**64}}}}}',
+            "out of range",
+        ),
+        (
+            "import.graphml($file, {})",
+            '<graphml><key id="n" for="node" attr.name="n" attr.type="long" attr.list="long"/>'
+            f'<node id="1"><data key="n">[{2**64}]</data></node></graphml>',
+            "out of range",
+        ),
         ("import.json($file, {txBatchSize: 1})", "", "one transaction"),
         ("import.csv([{data: $file}], [], {})", ":ID,n:int\n1,1\n2,x", "line 3: n:"),
         ("import.graphml($file, {})", '<graphml><node id="1"/>' + "<a>" * 100_000, "ends before"),

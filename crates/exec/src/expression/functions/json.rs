@@ -51,6 +51,7 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     }
     let reject = |reason: &str| ExecError::call_failed("function", function, reason);
     let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| reject(&error.to_string()))?;
+    check_integers(text.as_bytes()).map_err(|reason| reject(&reason))?;
     let value = from_json(parsed).map_err(|reason| reject(&reason))?;
     if fits(&value) {
         Ok(value)
@@ -59,7 +60,31 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     }
 }
 
-/// Converts a JSON value.
+/// Checks the integers of JSON text. The parser would silently round those of more than 64 bits to floats.
+///
+/// # Errors
+/// An integer is out of range.
+pub fn check_integers(text: &[u8]) -> Result<(), String> {
+    let (mut is_quoted, mut is_escaped) = (false, false);
+    let is_separator = |byte: &u8| {
+        is_quoted ^= *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        is_quoted || !matches!(byte, b'0'..=b'9' | b'-' | b'+' | b'.' | b'e' | b'E')
+    };
+    let is_too_large = |number: &&str| {
+        number.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit())
+            && number.parse::<i64>().is_err()
+    };
+    let long_numbers = text.split(is_separator).filter(|number| number.len() > i64::MAX.ilog10() as usize);
+    let mut numbers = long_numbers.filter_map(|number| str::from_utf8(number).ok());
+    numbers.find(is_too_large).map_or(Ok(()), |number| Err(out_of_range(number)))
+}
+
+fn out_of_range(number: &str) -> String {
+    format!("{number:.100} is out of range for an Integer")
+}
+
+/// Converts a JSON value, whose text has passed [`check_integers`].
 ///
 /// # Errors
 /// An integer does not fit into 64 bits.
@@ -80,7 +105,7 @@ pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
         Json::Number(number) => match (number.as_i64(), number.as_f64()) {
             (Some(integer), _) => Value::Integer(integer),
             (None, Some(float)) if number.is_f64() => Value::Float(float),
-            _ => return Err(format!("{number} is out of range for an Integer")),
+            _ => return Err(out_of_range(&number.to_string())),
         },
     })
 }

@@ -7,7 +7,7 @@ use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
 use samyama_import::{ColumnType, parse_value};
@@ -64,7 +64,12 @@ impl DeclaredKey {
             serde_json::Value::Number(_) if self.kind != ColumnType::Float => from_json(item),
             other => convert(&other.to_string()),
         };
-        let list = || serde_json::from_str::<Vec<_>>(text).map_err(|error| error.to_string());
+        let list = || {
+            if self.kind != ColumnType::Float {
+                check_integers(text.as_bytes())?;
+            }
+            serde_json::from_str::<Vec<_>>(text).map_err(|error| error.to_string())
+        };
         let value = if self.is_list {
             list()
                 .and_then(|items| items.into_iter().map(item).collect::<Result<Vec<_>, _>>())

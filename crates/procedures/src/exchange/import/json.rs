@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
 use samyama_exec::expression::functions::{parse_temporal, point_from_map, to_text};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
@@ -159,6 +159,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenRe
         let document = &text[start..documents.byte_offset()];
         start += document.len();
         context.ensure_memory(parsed_bytes(document))?;
+        check_integers(document).map_err(|reason| failed(context, &reason))?;
         let parsed = serde_json::from_slice(document).map_err(|error| error.to_string()).and_then(from_json);
         match parsed.map_err(|reason| failed(context, &reason))? {
             Value::List(items) => items.iter().try_for_each(|item| import.add(item, context))?,

@@ -10,7 +10,7 @@ use hyper::header::HeaderName;
 use hyper::{HeaderMap, StatusCode};
 use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
-use samyama_exec::expression::functions::json::parsed_bytes;
+use samyama_exec::expression::functions::json::{check_integers, parsed_bytes};
 use samyama_graph::Map;
 use samyama_memory::Reservation;
 use serde::Deserialize;
@@ -129,7 +129,9 @@ fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err("The body is not a JSON object.".into());
     }
-    serde_json::from_slice(body).map_err(|error| format!("The body cannot be read: {error}."))
+    check_integers(body)
+        .and_then(|()| serde_json::from_slice(body).map_err(|error| error.to_string()))
+        .map_err(|reason| format!("The body cannot be read: {reason}."))
 }
 
 fn is_read_only(access_mode: &str) -> Result<bool, String> {
