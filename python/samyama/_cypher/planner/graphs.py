@@ -23,7 +23,7 @@ from samyama._cypher.tree import walk
 
 __all__ = ["plan_on_graph", "writes"]
 
-#: For each kind of subquery expression, the text around its body. It yields the number of rows, or the collected values.
+#: For each kind of subquery expression, the text around its body. It yields a row count, or the collected values.
 _WRAPPERS = {
     "exists": ("WITH toInteger(EXISTS { ", " })"),
     "count": ("WITH COUNT { ", " }"),
