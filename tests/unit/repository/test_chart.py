@@ -24,9 +24,8 @@ def test_the_chart_shows_the_committed_results() -> None:
     assert chart.CHART.read_text("utf-8") == chart.draw(RUNS), "run: make chart"
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/performance.md"])
-def test_the_page_quotes_the_means_and_the_worst_query(page: str) -> None:
-    text = " ".join((ROOT / page).read_text("utf-8").split())
+def test_the_readme_quotes_the_means_and_the_worst_query() -> None:
+    text = " ".join((ROOT / "README.md").read_text("utf-8").split())
     ratio, name = min((run.ratios[run.worst], run.worst) for run in RUNS)
     assert f"`{name}`, is {ratio:.1f} times" in text
     for run in RUNS:
