@@ -2,11 +2,11 @@
 //! maps. It can read the same files and URLs as LOAD CSV.
 
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{deserialize, from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Map, Value};
 
-use crate::exchange::import::read_all;
+use crate::exchange::import::{json_documents, read_all};
 use crate::native::{Native, OpenResult, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
@@ -33,11 +33,10 @@ fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenResult {
     let text = read_all(context.open_file(url), context)?;
     context.ensure_memory(parsed_bytes(&text))?;
     let reject = |reason: String| failed(context, &reason);
-    check_integers(&text).map_err(reject)?;
     let mut found = Vec::new();
-    for document in serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>() {
+    for document in json_documents(&text) {
         let document = document.map_err(|error| reject(format!("{url}: {error}")))?;
-        add(from_json(document).map_err(reject)?, &mut found);
+        add(deserialize(document).and_then(from_json).map_err(reject)?, &mut found);
     }
     rows(found)
 }

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use samyama_graph::{Copied, Map, Point, Value, VirtualRelationship};
+use serde::de::DeserializeOwned;
 
 use super::text::{float, to_unquoted};
 use super::{Function, lenient, strict, string_argument};
@@ -50,9 +51,7 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
         return Ok(Value::Null);
     }
     let reject = |reason: &str| ExecError::call_failed("function", function, reason);
-    let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| reject(&error.to_string()))?;
-    check_integers(text.as_bytes()).map_err(|reason| reject(&reason))?;
-    let value = from_json(parsed).map_err(|reason| reject(&reason))?;
+    let value = deserialize(text.as_bytes()).and_then(from_json).map_err(|reason| reject(&reason))?;
     if fits(&value) {
         Ok(value)
     } else {
@@ -60,11 +59,18 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     }
 }
 
-/// Checks the integers of JSON text. The parser would silently round those of more than 64 bits to floats.
+/// Parses a JSON document in which the spelling of a number decides whether it is an Integer or a Float.
 ///
 /// # Errors
-/// An integer is out of range.
-pub fn check_integers(text: &[u8]) -> Result<(), String> {
+/// The document is malformed, or an integer is out of range.
+pub fn deserialize<T: DeserializeOwned>(text: &[u8]) -> Result<T, String> {
+    let parsed = serde_json::from_slice(text).map_err(|error| error.to_string())?;
+    check_integers(text)?;
+    Ok(parsed)
+}
+
+/// Rejects integers of more than 64 bits, which `serde_json` silently rounds to floats.
+fn check_integers(text: &[u8]) -> Result<(), String> {
     let (mut is_quoted, mut is_escaped) = (false, false);
     let is_separator = |byte: &u8| {
         is_quoted ^= *byte == b'"' && !is_escaped;
@@ -84,7 +90,7 @@ fn out_of_range(number: &str) -> String {
     format!("{number:.100} is out of range for an Integer")
 }
 
-/// Converts a JSON value, whose text has passed [`check_integers`].
+/// Converts a JSON value that [`deserialize`] returned.
 ///
 /// # Errors
 /// An integer does not fit into 64 bits.

@@ -7,7 +7,7 @@ use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{deserialize, from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
 use samyama_import::{ColumnType, parse_value};
@@ -64,11 +64,9 @@ impl DeclaredKey {
             serde_json::Value::Number(_) if self.kind != ColumnType::Float => from_json(item),
             other => convert(&other.to_string()),
         };
-        let list = || {
-            if self.kind != ColumnType::Float {
-                check_integers(text.as_bytes())?;
-            }
-            serde_json::from_str::<Vec<_>>(text).map_err(|error| error.to_string())
+        let list = || match self.kind {
+            ColumnType::Float => serde_json::from_str::<Vec<_>>(text).map_err(|error| error.to_string()),
+            _ => deserialize(text.as_bytes()),
         };
         let value = if self.is_list {
             list()

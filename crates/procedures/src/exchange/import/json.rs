@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::json::{check_integers, from_json, parsed_bytes};
+use samyama_exec::expression::functions::json::{deserialize, from_json, parsed_bytes};
 use samyama_exec::expression::functions::{parse_temporal, point_from_map, to_text};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, NodeId, Value};
-use serde::de::IgnoredAny;
 
-use super::{new_progress, open, parse_options, read_all};
+use super::{json_documents, new_progress, open, parse_options, read_all};
 use crate::exchange::Progress;
 use crate::native::{OpenResult, failed, rows};
 use crate::option_map::{OptionMap, string_of, strings_of};
@@ -152,16 +151,10 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> OpenRe
     };
     options.finish()?;
     let text = read_all(open(&arguments[0], context), context)?;
-    // The size of a document is known before it is parsed.
-    let (mut documents, mut start) =
-        (serde_json::Deserializer::from_slice(&text).into_iter::<IgnoredAny>(), 0);
-    while documents.next().transpose().map_err(|error| failed(context, &error.to_string()))?.is_some() {
-        let document = &text[start..documents.byte_offset()];
-        start += document.len();
+    for document in json_documents(&text) {
+        let document = document.map_err(|error| failed(context, &error.to_string()))?;
         context.ensure_memory(parsed_bytes(document))?;
-        check_integers(document).map_err(|reason| failed(context, &reason))?;
-        let parsed = serde_json::from_slice(document).map_err(|error| error.to_string()).and_then(from_json);
-        match parsed.map_err(|reason| failed(context, &reason))? {
+        match deserialize(document).and_then(from_json).map_err(|reason| failed(context, &reason))? {
             Value::List(items) => items.iter().try_for_each(|item| import.add(item, context))?,
             single => import.add(&single, context)?,
         }

@@ -9,6 +9,7 @@ use std::io::{Cursor, Read};
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
+use serde::de::IgnoredAny;
 
 use super::{Progress, with_progress};
 use crate::native::{Native, failed};
@@ -65,6 +66,15 @@ pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<
             }
         }
     }
+}
+
+/// Splits concatenated JSON documents without allocating their values.
+pub fn json_documents(text: &[u8]) -> impl Iterator<Item = serde_json::Result<&[u8]>> {
+    let mut documents = serde_json::Deserializer::from_slice(text).into_iter::<IgnoredAny>();
+    std::iter::from_fn(move || {
+        let start = documents.byte_offset();
+        Some(documents.next()?.map(|_| &text[start..documents.byte_offset()]))
+    })
 }
 
 /// Parses the options common to all formats.

@@ -10,7 +10,7 @@ use hyper::header::HeaderName;
 use hyper::{HeaderMap, StatusCode};
 use samyama_api::{Failure, TransactionOptions, codes, gql};
 use samyama_bolt::limits::{PARAMETERS_MAX, QUERY_BYTES_MAX};
-use samyama_exec::expression::functions::json::{check_integers, parsed_bytes};
+use samyama_exec::expression::functions::json::{deserialize, parsed_bytes};
 use samyama_graph::Map;
 use samyama_memory::Reservation;
 use serde::Deserialize;
@@ -121,7 +121,7 @@ pub(super) async fn read_body(
     }
 }
 
-fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
+fn decode<T: DeserializeOwned + Default>(body: &[u8], notation: Notation) -> Result<T, String> {
     if body.is_empty() {
         return Ok(T::default());
     }
@@ -129,9 +129,13 @@ fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
     if !body.trim_ascii_start().starts_with(b"{") {
         return Err("The body is not a JSON object.".into());
     }
-    check_integers(body)
-        .and_then(|()| serde_json::from_slice(body).map_err(|error| error.to_string()))
-        .map_err(|reason| format!("The body cannot be read: {reason}."))
+    // A typed Float may be spelled like an integer of any size.
+    let parsed = if notation == Notation::Typed {
+        serde_json::from_slice(body).map_err(|error| error.to_string())
+    } else {
+        deserialize(body)
+    };
+    parsed.map_err(|reason| format!("The body cannot be read: {reason}."))
 }
 
 fn is_read_only(access_mode: &str) -> Result<bool, String> {
@@ -180,7 +184,7 @@ impl QueryRequest {
             Format::from_content_type(endpoint.api, headers)?
         };
         let mut request = match endpoint.api {
-            Api::Query => decode(body)
+            Api::Query => decode(body, format.notation)
                 .and_then(|body: QueryBody| body.check_response_format(response, endpoint.step))
                 .and_then(|body| Self::from_query_api(endpoint.step, format.notation, body))
                 .map_err(Failure::invalid_request)?,
@@ -244,7 +248,7 @@ impl QueryRequest {
         headers: &HeaderMap,
         body: &[u8],
     ) -> Result<Self, String> {
-        let statements = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
+        let statements = decode::<TransactionalBody>(body, Notation::Plain)?.statements.unwrap_or_default();
         if statements.len() > HTTP_STATEMENTS_MAX {
             return Err(format!(
                 "A request is limited to {HTTP_STATEMENTS_MAX} statements. Pass a list as a parameter \
