@@ -12,8 +12,13 @@ SUBMAKE := $(MAKE) --no-print-directory
 STEP    := $(BIN)/python tools/step.py
 PIP     := $(BIN)/python -m pip install --disable-pip-version-check
 PYTEST  := $(BIN)/python -m pytest -m "not long" -n $(WORKERS) --dist loadfile --no-loadscope-reorder
+# ROCKSDB=1 adds the RocksDB log store. On Debian, it needs librocksdb-dev and libclang-dev.
+ROCKSDB_FEATURE := ,samyama-py/rocksdb
+export ROCKSDB_LIB_DIR ?= \
+	$(dir $(firstword $(wildcard /usr/lib*/librocksdb.so /usr/lib/*/librocksdb.so /usr/local/lib/librocksdb.so)))
+DEFAULT_FEATURES := --features pyo3/extension-module,tokio/test-util
 # Builds, tests and lints select the same crates and features, so that cargo compiles each dependency once.
-export FEATURES := --features pyo3/extension-module,tokio/test-util
+export FEATURES := $(DEFAULT_FEATURES)$(if $(filter 1,$(ROCKSDB)),$(ROCKSDB_FEATURE))
 export CRATES   := $(patsubst crates/%/Cargo.toml,-p samyama-%,$(wildcard crates/*/Cargo.toml)) $(FEATURES)
 export PATH := $(HOME)/.cargo/bin:$(PATH)
 export PYTHONUNBUFFERED := 1
@@ -48,8 +53,8 @@ test-rest: build ## Run the Rust tests, all cluster tests and the linters
 verify: test test-rest ## Run test and test-rest
 
 # `make build` restores the default engine.
-test-rocksdb: $(VENV)/.test ## Rebuild the engine with RocksDB, and run a failover on it
-	@$(SUBMAKE) engine FEATURES="$(FEATURES)$(ROCKSDB_FEATURE)"
+test-rocksdb: ## Rebuild the engine with RocksDB, and run a failover on it
+	@$(SUBMAKE) build ROCKSDB=1
 	@$(BIN)/python -c 'from samyama._core import log_stores; assert "rocksdb" in log_stores()'
 	@$(STEP) --show "RocksDB tests" $(PYTEST) tests/cluster/log/test_rocksdb.py
 
@@ -60,7 +65,7 @@ rust-test: $(VENV)/.demo ## Run the Rust tests
 	@cargo test --release --quiet --tests --no-fail-fast $(CRATES)
 
 # The variables on the command line, quoted for the shell.
-GIVEN = $(foreach name,$(filter-out PYTHON WORKERS,$(.VARIABLES)),$(if \
+GIVEN = $(foreach name,$(filter-out PYTHON ROCKSDB WORKERS,$(.VARIABLES)),$(if \
 	$(findstring command line,$(origin $(name))),'$(name)=$(subst ','\'',$($(name)))'))
 SUITE = $(BIN)/python tools/suites.py $@ $(GIVEN)
 IN_VENV := VIRTUAL_ENV="$(CURDIR)/$(VENV)" PATH="$(CURDIR)/$(BIN):$(PATH)"
@@ -78,7 +83,7 @@ bench: $(VENV)/.python ## List the benchmarks, or run one: NAME=neo4j
 
 # Without maturin's description of the interpreter, cargo would recompile pyo3 between a build and a lint.
 CLIPPY = $(addprefix PYO3_CONFIG_FILE=,$(firstword $(wildcard $(CURDIR)/target/maturin/pyo3-config-*.txt))) \
-	nice cargo clippy --release --quiet --all-targets $(CRATES)
+	nice cargo clippy --release --quiet
 
 run-lints:
 	@cargo fmt --all --check
@@ -87,12 +92,10 @@ run-lints:
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
 	@$(BIN)/python tools/console.py check
-	@$(CLIPPY)$(if $(LINT_ROCKSDB),$(ROCKSDB_FEATURE)) -- -D warnings
-
-# LINT_ROCKSDB=1 includes that feature. On Debian, it needs librocksdb-dev and libclang-dev.
-ROCKSDB_FEATURE := ,samyama-py/rocksdb
-long run-lints test-rocksdb wheel-rocksdb: export ROCKSDB_LIB_DIR ?= \
-	$(dir $(firstword $(wildcard /usr/lib*/librocksdb.so /usr/lib/*/librocksdb.so /usr/local/lib/librocksdb.so)))
+	@$(CLIPPY) --all-targets $(CRATES) -- -D warnings
+ifeq ($(ROCKSDB),1)
+	@$(CLIPPY) -p samyama-py $(DEFAULT_FEATURES) -- -D warnings
+endif
 
 licences:
 	@cargo deny --locked check licenses sources

@@ -22,7 +22,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make verify test-rocksdb LINT_ROCKSDB=1
+      - run: make verify ROCKSDB=1
 
   site:
     runs-on: ubuntu-24.04

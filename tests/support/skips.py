@@ -18,8 +18,6 @@ ALLOWED = (
     "no spare core",
     "cannot fill the table",
     "no /dev/full",
-    # This needs a separate engine build: CI runs `make test-rocksdb` last.
-    "built without RocksDB",
     # NeoDash is not in any package registry.
     "NEODASH is not set",
 )
