@@ -13,11 +13,11 @@ from tests.cluster.query_api.typed_json import TypedJson
 
 from samyama.testing.bolt import BoltFailure, ConnectionLost, Reply
 
-__all__ = ["ARROW", "QUERY", "Response", "QueryConnection", "request"]
+__all__ = ["ARROW", "QUERY", "TYPED", "Response", "QueryConnection", "request"]
 
 QUERY = "/db/neo4j/query/v2"
 ARROW = "application/vnd.apache.arrow.stream"
-_TYPED = "application/vnd.neo4j.query.v1.2"
+TYPED = "application/vnd.neo4j.query.v1.2"
 
 
 @dataclass(frozen=True)
@@ -79,7 +79,7 @@ class QueryConnection:
         self, address: str, *, timeout_s: float = 60.0, auth: Mapping[str, str] | None = None
     ) -> None:
         self._connection = http.client.HTTPConnection(address, timeout=timeout_s)
-        self._headers = {"Content_Type": _TYPED, "Accept": _TYPED}
+        self._headers = {"Content_Type": TYPED, "Accept": TYPED}
         if auth is not None:
             pair = f"{auth['principal']}:{auth['credentials']}"
             self._headers["Authorization"] = f"Basic {base64.b64encode(pair.encode()).decode()}"

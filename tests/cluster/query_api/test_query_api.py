@@ -7,7 +7,7 @@ from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
-from tests.cluster.query_api.client import ARROW, QUERY, Response, request
+from tests.cluster.query_api.client import ARROW, QUERY, TYPED, Response, request
 from tests.cluster.query_api.compatibility import RESPONSES, transcript
 from tests.cluster.security.tenants import (
     PASSWORD,
@@ -159,6 +159,16 @@ def test_large_and_deep_requests_are_rejected(cluster: Cluster) -> None:
     assert send_query(node, "RETURN $p", parameters={"p": deep}).error == (400, "Invalid")
     assert send_query(node, "RETURN $p", parameters={"p": 2**64}).error == (400, "Invalid")
     assert send_query(node, "RETURN 1" + " " * BODY_BYTES_MAX).error == (413, "Invalid")
+
+
+def test_a_typed_number_above_64_bits_is_a_valid_float(cluster: Cluster) -> None:
+    def echo(name: str) -> Response:
+        body = {"statement": "RETURN $p", "parameters": {"p": {"$type": name, "_value": 2**64}}}
+        headers = {"Authorization": basic_auth("ada"), "Content_Type": TYPED}
+        return request(cluster.leader().http, QUERY, body, **headers)
+
+    assert echo("Float").values == [[2.0**64]]
+    assert echo("Integer").error == (400, "Invalid")
 
 
 def test_authenticated_connections_do_not_evict_each_other(cluster: Cluster) -> None:

@@ -188,3 +188,13 @@ def test_a_rejected_call_changes_nothing(
     with pytest.raises(ClientError, match=message):
         db.execute(f"CALL apoc.{call}", file=file.encode()).consume()
     assert content(db) == before
+
+
+def test_load_json_rejects_an_integer_that_it_would_round(tmp_path: Path) -> None:
+    (tmp_path / "fits.json").write_text(f'{{"n": {2**63 - 1}}} {{"n": {2**64}.0}}')
+    (tmp_path / "large.json").write_text(f'{{"n": 1}} {{"n": {2**64}}}')
+    query = "CALL apoc.load.json($url) YIELD value RETURN value.n"
+    with samyama.open(settings=Settings(load=Load(csv_directory=str(tmp_path)))) as db:
+        assert db.execute(query, url="file:///fits.json").value() == [2**63 - 1, 2.0**64]
+        with pytest.raises(ClientError, match="out of range"):
+            db.execute(query, url="file:///large.json").consume()
