@@ -1,8 +1,8 @@
 # Every target sets up what it needs: a virtual environment in .venv, the Python packages and the Rust build.
 
 PYTHON  ?= python3
-# Most tests wait for other processes, so there are two workers per core.
-WORKERS ?= $(shell echo $$(( 2 * $$(getconf _NPROCESSORS_ONLN) )))
+# Many tests wait for other processes, so there are three workers for two cores. More would starve the Rust builds.
+WORKERS ?= $(shell echo $$(( (3 * $$(getconf _NPROCESSORS_ONLN) + 1) / 2 )))
 PROFILE := release
 VENV    := .venv
 BIN     := $(VENV)/bin

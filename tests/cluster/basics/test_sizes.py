@@ -10,8 +10,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 pytestmark = pytest.mark.cluster
 
-#: Sizes 3 and 7 largely cover 5, which `tests/cluster/chaos` also tests.
-SIZES = (1, 3, pytest.param(5, marks=pytest.mark.long), 7)
+SIZES = (1, 3, *(pytest.param(size, marks=pytest.mark.long) for size in (5, 7)))
 #: Detect quorum loss quickly.
 SETTINGS = {"reads": {"timeout_ms": 1_000}}
 

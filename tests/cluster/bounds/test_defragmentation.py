@@ -49,6 +49,7 @@ def wait_until_freed(before_bytes: dict[Node, int], freed_bytes: float) -> None:
     )
 
 
+@pytest.mark.long
 def test_memory_returns_after_dropping_one_of_two_databases_that_grew_together() -> None:
     """Indexed strings take several passes, which a transaction on another database must not prevent."""
     limits = {"memory_bytes_max": 400 * MIB, "defragmentation_bytes_min": MIB}
@@ -91,6 +92,7 @@ def test_memory_returns_after_dropping_one_of_two_indexes_that_grew_together() -
         wait_until_freed(before_bytes, dropped_bytes * 2 / 3)
 
 
+@pytest.mark.long
 def test_memory_returns_after_a_scattered_purge_of_indexed_vectors() -> None:
     """The HNSW graph keeps the deleted vectors until it is rebuilt, which is after the last write."""
     options = "{indexConfig: {`vector.hnsw.m`: 4, `vector.hnsw.ef_construction`: 8}}"
@@ -148,6 +150,7 @@ def count_in_transactions(node: Node, stop: Event) -> int:
     return count
 
 
+@pytest.mark.long
 def test_memory_returns_after_a_scattered_purge_once_no_reader_needs_it() -> None:
     with Cluster(3, settings=SETTINGS) as cluster, ThreadPoolExecutor() as pool:
         leader, stop = cluster.leader(), Event()

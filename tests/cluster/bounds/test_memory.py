@@ -143,6 +143,7 @@ def test_deleting_every_second_node_frees_capacity() -> None:
         wait_until("free memory for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
 
 
+@pytest.mark.long
 def test_indexes_that_do_not_fit_are_rejected() -> None:
     text = "reduce(all = '', j IN range(1, 25) | all + ' ' + randomUUID())"
     with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
@@ -249,6 +250,7 @@ def test_partially_received_messages_are_charged() -> None:
         assert run(node, "CREATE (n) RETURN 1") == "1"
 
 
+@pytest.mark.long
 def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -72,6 +72,7 @@ def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
 
 
 @from_snapshot_and_log
+@pytest.mark.long
 def test_a_database_that_does_not_fit_stays_closed_until_it_does(log_bytes: int) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:

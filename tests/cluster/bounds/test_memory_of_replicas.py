@@ -33,6 +33,7 @@ pytestmark = pytest.mark.cluster
 
 
 @from_snapshot_and_log
+@pytest.mark.long
 def test_a_follower_survives_a_catch_up_that_does_not_fit(log_bytes: int) -> None:
     settings = {"raft": {"snapshot_log_bytes": log_bytes}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(3, settings=settings) as cluster:
@@ -92,6 +93,7 @@ def test_a_new_replica_that_does_not_fit_gets_no_vote(log_bytes: int) -> None:
 @pytest.mark.parametrize(
     "missed", [THREE_INDEXES, [GROW_LONG_TEXTS] * 16], ids=["indexes", "texts"]
 )
+@pytest.mark.long
 def test_a_paused_follower_stays_within_its_limit_when_it_returns(missed: list[str]) -> None:
     raft = {"snapshot_log_bytes": 32 * MIB, "snapshot_log_percent": 10_000}
     with Cluster(3, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
@@ -153,6 +155,7 @@ def test_a_backlog_of_scattered_updates_does_not_copy_the_whole_graph() -> None:
         assert peak_bytes(follower) - before_bytes < index_bytes / 2
 
 
+@pytest.mark.long
 def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         follower, absent = cluster.followers()
@@ -194,6 +197,7 @@ def test_a_follower_that_the_quorum_needs_limits_what_its_leader_adds() -> None:
         wait_until("growth to resume", lambda: succeeds(leader, "CREATE ()"), TIMEOUT_S)
 
 
+@pytest.mark.long
 def test_projections_do_not_block_the_writes_of_another_database() -> None:
     settings = {"history": {"bytes_max": 4 * MIB}, "shares": {"database_percent": 100}}
     with Cluster(3, settings=settings | {"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
@@ -235,6 +239,7 @@ def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
             run(cluster.nodes[0], GROW_LONG_TEXTS.replace("1000", "5000"), "second")
 
 
+@pytest.mark.long
 def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         follower = cluster.followers()[0]
@@ -262,6 +267,7 @@ def test_an_administrator_loses_an_old_view_only_above_the_limit() -> None:
         assert "does not fit" not in follower.log_text()
 
 
+@pytest.mark.long
 def test_a_snapshot_evicts_a_reader_only_if_both_graphs_do_not_fit() -> None:
     raft = STEADY["raft"] | {"snapshot_log_bytes": MIB, "snapshot_log_percent": 0}
     settings = {"raft": raft, "history": {"bytes_max": 4 * MIB}, "limits": SLOW_COMMITS}

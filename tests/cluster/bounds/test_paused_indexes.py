@@ -27,6 +27,7 @@ STATES = "SHOW INDEXES YIELD state, type WHERE type <> 'LOOKUP' RETURN state"
 
 
 @from_snapshot_and_log
+@pytest.mark.long
 def test_a_database_opens_without_an_index_that_does_not_fit(log_bytes: int) -> None:
     raft = {"snapshot_log_bytes": log_bytes, "snapshot_log_percent": 0}
     with Cluster(1, settings={"raft": raft, "history": {"bytes_max": 4 * MIB}}) as cluster:
@@ -54,6 +55,7 @@ def test_a_database_opens_without_an_index_that_does_not_fit(log_bytes: int) -> 
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
 
 
+@pytest.mark.long
 def test_a_build_stops_if_the_index_is_larger_than_its_estimate() -> None:
     """Each byte of these vectors takes four in the index."""
     add = "UNWIND range(1, 4000) AS i CREATE (:V {v: vector([i % 99 + 1] + $rest, 1024, INTEGER8)})"
@@ -70,6 +72,7 @@ def test_a_build_stops_if_the_index_is_larger_than_its_estimate() -> None:
             run(node, f"CALL db.index.vector.queryNodes('v', 1, {[1] * 1_024})")
 
 
+@pytest.mark.long
 def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
     with Cluster(1, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         [node] = cluster.nodes
@@ -122,6 +125,7 @@ def test_the_index_of_one_database_does_not_keep_another_closed() -> None:
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
 
 
+@pytest.mark.long
 def test_a_replica_with_a_pending_catch_up_gives_up_its_index() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         run(cluster.nodes[0], "CREATE DATABASE larger WAIT", "system")

@@ -6,6 +6,7 @@ from tests.cluster.chaos.failover import campaign
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_guarantees_hold_when_leaders_die_under_load() -> None:
     report = campaign(nodes=3, kills=3, stops=1, log=lambda _: None)
     assert len(report.gaps("kill", "light")) == 3

@@ -12,8 +12,8 @@ PLAN = [
     ("kills", 3, 2, 4),
     ("pauses", 3, 2, 4),
     ("partitions", 3, 2, 4),
-    ("partitions", 5, 1, 1),
-    ("links", 3, 0, 4),
+    pytest.param("partitions", 5, 1, 1, marks=pytest.mark.long),
+    pytest.param("links", 3, 0, 4, marks=pytest.mark.long),
 ]
 #: On a slow machine, clients write too little during one history to trigger a snapshot.
 HISTORIES_MAX = 5

@@ -47,6 +47,7 @@ def check(
     assert report.violations == []
 
 
+@pytest.mark.long
 def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
     with Cluster(3) as cluster:
 

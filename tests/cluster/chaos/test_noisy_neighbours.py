@@ -21,6 +21,7 @@ def assert_no_election(impact: Impact) -> None:
     assert impact.writes > 100, "small writes made almost no progress"
 
 
+@pytest.mark.long
 def test_ten_seconds_of_cpu_load_on_every_node_cause_no_election() -> None:
     with Cluster(3) as cluster:
         assert_no_election(measure(cluster, "slow queries", slow_queries(cluster, CPU_SECONDS)))

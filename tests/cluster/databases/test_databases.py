@@ -279,6 +279,7 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
             cluster.wait_converged()
 
 
+@pytest.mark.long
 def test_the_databases_benchmark_prints_all_results() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
     result = CliRunner().invoke(benchmark, options, catch_exceptions=False)

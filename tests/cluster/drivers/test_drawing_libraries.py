@@ -12,6 +12,7 @@ pytestmark = pytest.mark.cluster
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.long
 def test_neovis_draws_a_graph(nodes: int) -> None:
     command = fetch_or_skip(in_browser, "neovis")
     with Cluster(nodes) as cluster:

@@ -9,7 +9,7 @@ from tests.cluster.drivers.secured import PASSWORD, secured_cluster
 pytestmark = pytest.mark.cluster
 
 
-@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("nodes", [1, pytest.param(3, marks=pytest.mark.long)])
 @pytest.mark.parametrize(
     "name", [name for name in DRIVERS if name.startswith(("python-", "javascript-"))]
 )

@@ -115,6 +115,7 @@ def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> 
 
 
 @pytest.mark.skipif(not can_mount(), reason="not run: needs root, to mount a small file system")
+@pytest.mark.long
 def test_flushes_of_several_databases_fit_into_memory_and_on_the_disk() -> None:
     settings = ROCKSDB | {
         "limits": {"memory_bytes_max": 300 << 20},

@@ -6,6 +6,7 @@ from tests.cluster.members.rebuild import rebuild
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_a_wiped_follower_is_rebuilt_by_streaming_under_a_new_id() -> None:
     report = rebuild(20_000, 60_000, before_s=1, every=1_000)
     print(*report.lines(), sep="\n")

@@ -170,6 +170,7 @@ def await_question(node: Node) -> None:
 
 
 @pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
+@pytest.mark.long
 def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     pods: Pods, monkeypatch: pytest.MonkeyPatch
 ) -> None:

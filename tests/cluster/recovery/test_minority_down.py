@@ -51,6 +51,7 @@ def create_solo(cluster: Cluster, secondaries: int = 0) -> Node:
     return cluster.leader(database="solo")
 
 
+@pytest.mark.long
 def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_path: Path) -> None:
     # Behind a proxy, a dead node does not refuse connections.
     with Cluster(3, spares=1, links=True) as cluster:
@@ -295,6 +296,7 @@ def test_a_database_reserves_its_memory_until_it_is_loaded(cluster: Cluster) -> 
     query(cluster, "DROP DATABASE second", "system")
 
 
+@pytest.mark.long
 def test_a_restore_is_rejected_if_any_member_lacks_the_memory(tmp_path: Path) -> None:
     with closing(Cluster(3)) as cluster:
         small = cluster.node(3)

@@ -162,6 +162,7 @@ def test_transactions_that_keep_too_many_old_snapshots_are_terminated(
     administer(node, "MATCH (n:Rewritten) DELETE n")
 
 
+@pytest.mark.long
 def test_one_old_snapshot_of_a_large_graph_does_not_stop_other_tenants() -> None:
     def rewrite_with_open_reader(reader: BoltConnection, version: int) -> None:
         reader.begin(mode="r")
@@ -202,6 +203,7 @@ def test_one_old_snapshot_of_a_large_graph_does_not_stop_other_tenants() -> None
                     reader.commit()
 
 
+@pytest.mark.long
 def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> None:
     create = "UNWIND range(1, 20000) AS i CREATE (:Large {text: $text})"
     overwrite = (

@@ -19,6 +19,7 @@ def restart_each(cluster: Cluster, **settings: object) -> None:
             connection.run("CREATE (:Written)")
 
 
+@pytest.mark.long
 def test_a_secret_is_enabled_node_by_node_and_rotated_without_a_restart() -> None:
     with Cluster(3, settings={"cluster": {"secret_file": ""}}) as cluster:
         file = str(cluster.secret_file)

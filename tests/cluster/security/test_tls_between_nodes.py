@@ -120,6 +120,7 @@ def restart_each(cluster: Cluster, settings: dict[str, dict[str, str]]) -> None:
         node.restart()
 
 
+@pytest.mark.long
 def test_tls_is_switched_on_node_by_node_while_clients_write(files: CertificateFiles) -> None:
     with Cluster(3) as cluster, cluster.driver(max_transaction_retry_time=30) as driver:
         clients = [Client(number, driver) for number in range(4)]

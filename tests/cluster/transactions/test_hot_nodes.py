@@ -50,7 +50,7 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
 
 @pytest.mark.parametrize(
     ("nodes", "constrained"),
-    [pytest.param(1, False, marks=pytest.mark.long), (3, False), (3, True)],
+    [*(pytest.param(nodes, False, marks=pytest.mark.long) for nodes in (1, 3)), (3, True)],
     ids=["1", "3", "3-constrained"],
 )
 @pytest.mark.parametrize("keys", [25, pytest.param(100, marks=pytest.mark.long)])
