@@ -101,7 +101,8 @@ def progress(output: str, left_s: float | None = None) -> str:
 
 def _test_counts(output: str) -> str | None:
     """With ``--quiet``, both test runners print a character for each test. Cargo prints a line for each failure."""
-    marks = "".join(re.findall(r"(?m)^([.FEsxXi]+)(?: +\[ *\d+%\]| \d+/\d+)?$", output))
+    suffix = r" +\[ *\d+%\]| \d+/\d+|test \S+ has been running .*"
+    marks = "".join(re.findall(rf"(?m)^([.FEsxXi]+)(?:{suffix})?$", output))
     if not marks:
         return None
     failed = marks.count("F") + marks.count("E") + output.count(" --- FAILED\n")

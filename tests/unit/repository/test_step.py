@@ -43,6 +43,7 @@ def test_steps_run_in_parallel_and_log_plain_lines(
         ("  Building [=> ] 28/29: a\rFinished\n\n", "Finished"),
         ("bringing up nodes...\n\n..F.s [  7%]\n.E", "4 passed, 2 failed (7 % of the tests)"),
         ("running 9 tests\n..i 3/9\nlog::torn --- FAILED\n.", "3 passed, 1 failed"),
+        ("..test log::slow has been running for over 60 seconds\n.", "3 passed, 0 failed"),
     ],
 )
 def test_progress_is_read_from_the_output(output: str, expected: str) -> None:
