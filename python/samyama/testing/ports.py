@@ -1,19 +1,15 @@
 """Reserves ports that stay free for a cluster's lifetime, even while its nodes are stopped.
 
 A free port that the kernel chooses (bind to port 0) lies in the ephemeral range. If a node is killed and restarted,
-some client may have taken its port. So the ports here are below that range. They are reserved in blocks, and a file
-lock keeps other test processes away from a block until this process closes it or dies. The Rust tests use the same
-lock files (``crates/raft/tests/support/ports.rs``).
+some client may have taken its port. So the ports here are below that range. They are reserved in blocks. The lock
+of a block is a UDP socket on its first port, which excludes the processes of all users until this process closes it
+or dies. The Rust tests use the same locks (``crates/raft/tests/support/ports.rs``).
 """
 
-import fcntl
-import os
 import random
 import socket
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import IO
 
 __all__ = ["PortBlock"]
 
@@ -29,16 +25,14 @@ class PortBlock:
         assert count <= SIZE, f"requested {count} ports, but a block has only {SIZE}"
         self.ports, self._lock = next(self._free_blocks(count))
 
-    def _free_blocks(self, count: int) -> Iterator[tuple[list[int], IO[str]]]:
-        locks = Path(tempfile.gettempdir()) / f"samyama-ports-{os.getuid()}"
-        locks.mkdir(exist_ok=True)
+    def _free_blocks(self, count: int) -> Iterator[tuple[list[int], socket.socket]]:
         starts = list(range(FIRST, _ephemeral_start() - SIZE, SIZE))
         # Not seeded, so that two processes with the same seed do not try the same blocks.
         random.SystemRandom().shuffle(starts)
         for start in starts:
-            lock = (locks / str(start)).open("w")
+            lock = socket.socket(type=socket.SOCK_DGRAM)
             try:
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock.bind(("127.0.0.1", start))
             except OSError:
                 lock.close()
                 continue

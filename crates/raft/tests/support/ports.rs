@@ -2,11 +2,10 @@
 //!
 //! A port that the kernel chooses (bind to port 0) lies in the range for outgoing connections. Between the
 //! choice and the start of the node, the kernel may give it to any other socket of the machine. So the ports
-//! here are below that range. They are reserved in blocks, with the same lock files as
+//! here are below that range. They are reserved in blocks, with the same locks as
 //! `samyama.testing.ports`, because the Python tests run at the same time.
 
-use std::fs::File;
-use std::net::TcpListener;
+use std::net::{TcpListener, UdpSocket};
 use std::ops::Range;
 use std::sync::Mutex;
 
@@ -18,7 +17,7 @@ const DEFAULT_EPHEMERAL_START: u16 = 32_768;
 /// Ports that other test processes do not use while `_lock` is open.
 struct Block {
     unused: Range<u16>,
-    _lock: File,
+    _lock: UdpSocket,
 }
 
 static BLOCKS: Mutex<Vec<Block>> = Mutex::new(Vec::new());
@@ -36,12 +35,10 @@ pub fn address() -> String {
 }
 
 fn reserve_block() -> Block {
-    let locks = std::env::temp_dir().join(format!("samyama-ports-{}", rustix::process::getuid().as_raw()));
-    std::fs::create_dir_all(&locks).unwrap();
     let mut starts = (FIRST_PORT..ephemeral_start() - BLOCK_SIZE).step_by(BLOCK_SIZE.into());
     let block = starts.find_map(|start| {
-        let lock = File::create(locks.join(start.to_string())).unwrap();
-        lock.try_lock().ok().map(|()| Block { unused: start..start + BLOCK_SIZE, _lock: lock })
+        let lock = UdpSocket::bind(("127.0.0.1", start)).ok()?;
+        Some(Block { unused: start..start + BLOCK_SIZE, _lock: lock })
     });
     block.expect("a block of ports on loopback is free")
 }
