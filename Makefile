@@ -12,13 +12,13 @@ SUBMAKE := $(MAKE) --no-print-directory
 STEP    := $(BIN)/python tools/step.py
 PIP     := $(BIN)/python -m pip install --disable-pip-version-check
 PYTEST  := $(BIN)/python -m pytest -m "not long" -n $(WORKERS) --dist loadfile --no-loadscope-reorder
-# ROCKSDB=1 adds the RocksDB log store. On Debian, it needs librocksdb-dev and libclang-dev.
-ROCKSDB_FEATURE := ,samyama-py/rocksdb
+# ROCKSDB=1 adds the RocksDB log store to the development engine. On Debian, it needs librocksdb-dev and libclang-dev.
+$(if $(filter-out 1,$(ROCKSDB)),$(error ROCKSDB must be 1 or empty))
 export ROCKSDB_LIB_DIR ?= \
 	$(dir $(firstword $(wildcard /usr/lib*/librocksdb.so /usr/lib/*/librocksdb.so /usr/local/lib/librocksdb.so)))
 DEFAULT_FEATURES := --features pyo3/extension-module,tokio/test-util
 # Builds, tests and lints select the same crates and features, so that cargo compiles each dependency once.
-export FEATURES := $(DEFAULT_FEATURES)$(if $(filter 1,$(ROCKSDB)),$(ROCKSDB_FEATURE))
+export FEATURES := $(DEFAULT_FEATURES)$(ROCKSDB:1=,samyama-py/rocksdb)
 export CRATES   := $(patsubst crates/%/Cargo.toml,-p samyama-%,$(wildcard crates/*/Cargo.toml)) $(FEATURES)
 export PATH := $(HOME)/.cargo/bin:$(PATH)
 export PYTHONUNBUFFERED := 1
@@ -65,7 +65,7 @@ rust-test: $(VENV)/.demo ## Run the Rust tests
 	@cargo test --release --quiet --tests --no-fail-fast $(CRATES)
 
 # The variables on the command line, quoted for the shell.
-GIVEN = $(foreach name,$(filter-out PYTHON ROCKSDB WORKERS,$(.VARIABLES)),$(if \
+GIVEN = $(foreach name,$(filter-out PYTHON WORKERS,$(.VARIABLES)),$(if \
 	$(findstring command line,$(origin $(name))),'$(name)=$(subst ','\'',$($(name)))'))
 SUITE = $(BIN)/python tools/suites.py $@ $(GIVEN)
 IN_VENV := VIRTUAL_ENV="$(CURDIR)/$(VENV)" PATH="$(CURDIR)/$(BIN):$(PATH)"
@@ -93,7 +93,7 @@ run-lints:
 	@$(BIN)/lint-imports --no-cache >/dev/null || $(BIN)/lint-imports --no-cache
 	@$(BIN)/python tools/console.py check
 	@$(CLIPPY) --all-targets $(CRATES) -- -D warnings
-ifeq ($(ROCKSDB),1)
+ifdef ROCKSDB
 	@$(CLIPPY) -p samyama-py $(DEFAULT_FEATURES) -- -D warnings
 endif
 
