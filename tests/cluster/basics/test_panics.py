@@ -34,15 +34,17 @@ def test_a_panic_while_applying_to_one_database_does_not_stop_the_node() -> None
     with start(1) as cluster, cluster.driver(max_transaction_retry_time=120) as driver:
         node = cluster.nodes[0]
         driver.execute_query("CREATE DATABASE films WAIT")
+        # The failpoint is for any database, so none may have the first entry of its leader left to apply.
+        for database in ("neo4j", "films"):
+            driver.execute_query("CREATE (:Earlier)", database_=database)
         assert inject(node, "apply") == 200
         with BoltConnection(node.bolt) as connection, pytest.raises(BoltFailure):
             connection.run("CREATE (:Film)", db="films")
         driver.execute_query("CREATE (:Other)")
         wait_until("the quarantine", lambda: "this replica is quarantined" in node.log_text(), 120)
         # The entry is committed, and the injected panic happens only once.
-        assert (
-            driver.execute_query("MATCH (n) RETURN count(n)", database_="films").records[0][0] == 1
-        )
+        films = driver.execute_query("MATCH (n:Film) RETURN n", database_="films")
+        assert len(films.records) == 1
 
 
 def check_case(panic_cluster: PanicCluster, case: PanicCase) -> None:
