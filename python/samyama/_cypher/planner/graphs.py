@@ -124,13 +124,11 @@ def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Colu
 
 def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
     """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
-    aliases = _missing_aliases(part) if part.imports and part.keeps_imports else {}
-    columns = [aliases[at][1] if at in aliases else name for at, name in enumerate(columns)]
-    body = _body(
-        context,
-        part,
-        [(item.end, item.end, f" AS {quoted_name(name)}") for item, name in aliases.values()],
-    )
+    if part.imports and part.keeps_imports and (last := _unreturnable_projection(part)):
+        columns = [f"@@{at}" for at in range(len(columns))]
+        body = _body_with_columns(context, part, last, columns)
+    else:
+        body = _body(context, part, [])
     if part.wrapped_in:
         before, after = _WRAPPERS[part.wrapped_in]
         items = ", ".join(f"`@@row` AS `@@{number}`" for number in range(len(columns) or 1))
@@ -145,24 +143,27 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
     return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, suffix]
 
 
-def _missing_aliases(part: ast.SingleQuery) -> dict[int, tuple[ast.Item, str]]:
-    """Returns a name for each column, by position, that ``CALL (imports) { }`` could not return as it is written."""
+def _unreturnable_projection(part: ast.SingleQuery) -> ast.Projection | None:
+    """Returns the final RETURN if it is valid in ``COUNT { }``, but not in ``CALL (imports) { }``."""
     last = part.clauses[-1]
-    items = last.items if isinstance(last, ast.Projection) and last.is_return else []
+    if not (isinstance(last, ast.Projection) and last.is_return):
+        return None
+    is_valid = all(item.aliased and item.name not in part.imports for item in last.items)
+    return None if is_valid else last
 
-    def is_import(item: ast.Item) -> bool:
-        expression = item.expression
-        return (
-            isinstance(expression, ast.Variable)
-            and expression.name in part.imports
-            and expression.end == item.end
-        )
 
-    return {
-        at: (item, f"@@{at}")
-        for at, item in enumerate(items)
-        if not item.aliased or is_import(item)
-    }
+def _body_with_columns(
+    context: Context, part: ast.SingleQuery, last: ast.Projection, columns: list[str]
+) -> list[str | int]:
+    """Returns the text after USE. A second query renames its result to ``columns``."""
+    edits, items = [], []
+    for item, column in zip(last.items, map(quoted_name, columns), strict=True):
+        if item.aliased:
+            items.append(f"{quoted_name(display_name(item.name))} AS {column}")
+        else:
+            edits.append((item.end, item.end, f" AS {column}"))
+            items.append(column)
+    return [*_body(context, part, edits), f" NEXT RETURN {', '.join(items)}"]
 
 
 def _body(

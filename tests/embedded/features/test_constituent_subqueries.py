@@ -1,0 +1,101 @@
+"""A subquery on a constituent is rewritten and sent as text. Its result equals that on the database itself."""
+
+from collections.abc import Iterator
+
+import pytest
+
+import samyama
+from samyama.errors import SamyamaError
+
+OUTER = "UNWIND [1, 2] AS t WITH t, {a: t} AS m, 'x' AS `a b`"
+#: BODY stands for a query, which may begin with USE.
+SUBQUERIES = [
+    "CALL (t, m, `a b`) { BODY } RETURN *",
+    "CALL (*) { BODY } RETURN *",
+    "OPTIONAL CALL (t, m) { BODY } RETURN *",
+    "CALL (t, m) { BODY UNION BODY } RETURN *",
+    "CALL { WITH t, m BODY } RETURN *",
+    "RETURN COUNT { BODY } AS result",
+    "RETURN COUNT { BODY UNION BODY } AS result",
+    "RETURN COUNT { BODY UNION ALL BODY } AS result",
+    "RETURN EXISTS { BODY } AS result",
+    "RETURN EXISTS { BODY UNION BODY } AS result",
+    "RETURN COLLECT { BODY } AS result",
+    "RETURN COLLECT { BODY UNION BODY } AS result",
+]
+BODIES = [
+    "RETURN t",
+    "RETURN t AS u",
+    "RETURN t AS t",
+    "RETURN (t)",
+    "RETURN (t) AS u",
+    "RETURN (t) AS t",
+    "RETURN t + 1",
+    "RETURN t + 1 AS u",
+    "RETURN t AS u, t AS v",
+    "RETURN t, m, t AS u",
+    "RETURN `a b`",
+    "RETURN `a b` AS `c``d`",
+    "RETURN m {.a}",
+    "RETURN m {.a} AS u",
+    "RETURN m.a",
+    "RETURN t // a comment\n",
+    "RETURN t /* a comment */ AS u",
+    "MATCH (n:N) RETURN DISTINCT t",
+    "MATCH (n:N) RETURN DISTINCT t AS u ORDER BY u",
+    "MATCH (n:N) RETURN t ORDER BY t LIMIT 1",
+    "MATCH (n:N) RETURN t, count(*) ORDER BY count(*)",
+    "MATCH (n:N) RETURN t AS u, count(*) AS c",
+    "MATCH (n:N {v: t}) RETURN n.v",
+    "MATCH (n:N {v: t}) WITH n.v AS u RETURN *",
+    "MATCH (n:N {v: t}) WITH n.v AS u RETURN *, t AS w",
+    "WITH t RETURN *",
+    "WITH t, 1 AS u RETURN *",
+    "WITH t AS u RETURN u",
+    "LET u = t RETURN u",
+    "LET u = t RETURN *",
+    "RETURN ALL t",
+    "return(t), 'a', 'a' + t",
+    "MATCH (n:N) RETURN n.v, t GROUP BY n.v, t",
+    "MATCH (n:N) RETURN DISTINCT n.v ORDER BY n.v DESC SKIP 1",
+    "CALL (t) { RETURN t AS u } RETURN u",
+    "RETURN COUNT { RETURN t UNION RETURN t } AS u",
+    "{ WHEN t = 1 THEN RETURN t AS u ELSE RETURN 0 AS u }",
+    "{ RETURN t }",
+    "{ RETURN t + 1 }",
+    "{ RETURN t UNION RETURN t }",
+    "{ RETURN t AS u UNION RETURN 1 AS u }",
+    "{ RETURN 1 AS u NEXT RETURN t }",
+    "{ RETURN t AS u NEXT RETURN u + 1 AS v }",
+    "MATCH (n:N {v: t})",
+    "MATCH (n:N {v: t}) FINISH",
+]
+
+
+@pytest.fixture(scope="module")
+def database(tmp_path_factory: pytest.TempPathFactory) -> Iterator[samyama.Database]:
+    with samyama.open(tmp_path_factory.mktemp("constituent")) as database:
+        database.execute_query("CREATE (:N {v: 1}), (:N {v: 1}), (:N {v: 3})")
+        database.execute_query("CREATE COMPOSITE DATABASE whole WAIT")
+        database.execute_query("CREATE ALIAS whole.part FOR DATABASE neo4j")
+        yield database
+
+
+def outcome(database: samyama.Database, name: str, query: str) -> object:
+    try:
+        return [record.data() for record in database.execute_query(query, database_=name).records]
+    except SamyamaError as error:
+        return error.code
+
+
+@pytest.mark.parametrize("subquery", SUBQUERIES)
+def test_use_does_not_change_the_result(database: samyama.Database, subquery: str) -> None:
+    def outcomes(name: str, use: str) -> dict[str, object]:
+        prefix = f"CYPHER 25 {OUTER} {subquery}"
+        return {
+            body: outcome(database, name, prefix.replace("BODY", use + body)) for body in BODIES
+        }
+
+    expected = outcomes("neo4j", "")
+    assert sum(isinstance(rows, list) for rows in expected.values()) > len(BODIES) / 4
+    assert outcomes("whole", "USE whole.part ") == expected
