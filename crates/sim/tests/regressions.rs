@@ -67,6 +67,7 @@ fn the_writer_backs_off_after_a_rejected_proposal() {
 /// Recovery began the next segment with a batch number that did not follow, and the start after that mistook
 /// it for corruption.
 #[test]
+#[ignore = "long: make long NAME=simulation"]
 fn a_crash_between_two_segments() {
     let setup = Setup {
         segment_bytes: 4096,
@@ -81,6 +82,7 @@ fn a_crash_between_two_segments() {
 /// A process is killed between a write and its sync. At the next start, recovery reads what was written, and
 /// the node acknowledges it. A power failure then loses it, so recovery must sync everything that it reports.
 #[test]
+#[ignore = "long: make long NAME=simulation"]
 fn a_kill_before_sync_followed_by_power_loss() {
     let setup = Setup {
         faults: vec![Fault::CrashDuringIo, Fault::Kill, Fault::PowerLoss, Fault::ClusterPowerLoss],

@@ -203,6 +203,7 @@ def test_a_dump_script_recreates_the_graph(tmp_path: Path) -> None:
     assert canonical_graph_of(copy) == before
 
 
+@pytest.mark.long
 def test_every_statement_of_a_dump_is_small_enough_to_run(tmp_path: Path) -> None:
     source, script, limit = tmp_path / "source", tmp_path / "graph.cypher", _core.QUERY_BYTES_MAX
     with samyama.open(source) as db:

@@ -78,6 +78,7 @@ def test_memory_returns_after_dropping_one_of_two_databases_that_grew_together()
         )
 
 
+@pytest.mark.long
 def test_memory_returns_after_dropping_one_of_two_indexes_that_grew_together() -> None:
     with Cluster(1, settings=SETTINGS) as cluster:
         [node] = cluster.nodes

@@ -114,6 +114,7 @@ def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryCg
         assert run(node, "MATCH (n) RETURN count(n)") == str(remaining)
 
 
+@pytest.mark.long
 def test_deleting_every_second_node_frees_capacity() -> None:
     grow = "UNWIND range($i, $i + 199) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
     delete = "MATCH (n:Filler) WHERE n.i % 2 = 0 WITH n LIMIT 1000 DELETE n RETURN count(*)"

@@ -29,6 +29,7 @@ from samyama.testing.bolt.connection import PULL, RUN
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_the_consumers_account_for_the_memory_of_a_graph() -> None:
     with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
         [node] = cluster.nodes
@@ -155,6 +156,7 @@ def test_a_small_database_does_not_wait_for_a_large_one_that_loads() -> None:
         assert "ERROR" not in node.log_text()
 
 
+@pytest.mark.long
 def test_the_memory_of_a_dropped_database_returns() -> None:
     with Cluster(1, settings={"limits": {"memory_bytes_max": 2_048 * MIB}}) as cluster:
         [node] = cluster.nodes
@@ -200,6 +202,7 @@ def test_the_memory_of_a_dropped_database_returns() -> None:
                 assert failure.value.code.startswith("Neo.TransientError")
 
 
+@pytest.mark.long
 def test_a_stalled_backup_does_not_keep_its_database_from_restarting() -> None:
     settings = {"limits": {"memory_bytes_max": 450 * MIB}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings | {"raft": {"snapshot_log_bytes": 8 * MIB}}) as cluster:
@@ -212,6 +215,7 @@ def test_a_stalled_backup_does_not_keep_its_database_from_restarting() -> None:
             assert run(node, "MATCH (n) RETURN count(n)") == [[190_000]]
 
 
+@pytest.mark.long
 def test_a_vector_index_is_built_within_the_limit() -> None:
     """The HNSW graph is built long after its vectors were accepted, and here is ten times as large."""
     with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:

@@ -220,6 +220,7 @@ def test_projections_do_not_block_the_writes_of_another_database() -> None:
         wait_until("writes to resume", partial(succeeds, node, "CREATE ()", other), TIMEOUT_S)
 
 
+@pytest.mark.long
 def test_three_leaders_do_not_each_commit_all_the_memory() -> None:
     with Cluster(3, settings={"limits": {"memory_bytes_max": 400 * MIB}}) as cluster:
         for name in ("second", "third"):

@@ -168,6 +168,7 @@ def test_an_index_that_fits_returns_although_its_estimate_does_not() -> None:
         run(node, f"CALL db.awaitIndexes({TIMEOUT_S})")
 
 
+@pytest.mark.long
 def test_a_write_does_not_build_the_paused_index_of_a_constraint() -> None:
     with Cluster(3, settings={"history": {"bytes_max": 4 * MIB}}) as cluster:
         follower = cluster.followers()[0]
@@ -204,6 +205,7 @@ def test_indexes_that_do_not_all_fit_leave_room_for_writes() -> None:
         wait_until("a write", partial(succeeds, node, "CREATE ()"), TIMEOUT_S)
 
 
+@pytest.mark.long
 def test_an_earlier_state_is_readable_without_its_dropped_index() -> None:
     search = "CALL db.index.fulltext.queryNodes('words', 'needle') YIELD node RETURN count(node)"
     with Cluster(1) as cluster:

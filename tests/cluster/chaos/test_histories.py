@@ -10,7 +10,7 @@ pytestmark = pytest.mark.cluster
 #: Which class of faults, on how many nodes, with how many snapshots (see ``settings_for``), in how many databases.
 PLAN = [
     ("kills", 3, 2, 4),
-    ("pauses", 3, 2, 4),
+    pytest.param("pauses", 3, 2, 4, marks=pytest.mark.long),
     ("partitions", 3, 2, 4),
     pytest.param("partitions", 5, 1, 1, marks=pytest.mark.long),
     pytest.param("links", 3, 0, 4, marks=pytest.mark.long),

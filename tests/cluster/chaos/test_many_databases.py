@@ -67,6 +67,7 @@ def test_a_node_that_leads_forty_databases_dies() -> None:
         check(cluster, led_databases, lambda nemesis: nemesis.inject(kill(cluster.node(1)), 1.0))
 
 
+@pytest.mark.long
 def test_the_members_of_one_database_change_while_others_are_under_load() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
 

@@ -27,6 +27,7 @@ def test_ten_seconds_of_cpu_load_on_every_node_cause_no_election() -> None:
         assert_no_election(measure(cluster, "slow queries", slow_queries(cluster, CPU_SECONDS)))
 
 
+@pytest.mark.long
 def test_twenty_clients_that_never_read_cause_no_election() -> None:
     with Cluster(3) as cluster:
         assert_no_election(measure(cluster, "unread results", stalled_clients(cluster, count=20)))

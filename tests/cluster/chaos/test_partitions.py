@@ -67,9 +67,9 @@ def check_writes(cluster: Cluster, writes: list[Write]) -> None:
     [
         (3, CutOneWay("out", pick_leader)),
         (3, CutOneWay("in", pick_leader)),
-        (3, Bridge()),
+        pytest.param(3, Bridge(), marks=pytest.mark.long),
         pytest.param(5, Bridge(), marks=pytest.mark.long),
-        (5, Ring()),
+        pytest.param(5, Ring(), marks=pytest.mark.long),
         pytest.param(5, CutOneWay("in", pick_leader), marks=pytest.mark.long),
     ],
     ids=lambda value: str(value) if isinstance(value, int) else value.name.replace(" ", "-"),
@@ -86,6 +86,7 @@ def test_writes_continue_while_a_majority_is_connected(nodes: int, fault: Fault)
         check_writes(cluster, writes)
 
 
+@pytest.mark.long
 def test_two_of_five_reject_and_three_serve() -> None:
     with Cluster(5, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
@@ -214,6 +215,7 @@ def increment(node: Node, value: int) -> int:
     return wait_until("the majority to write", attempt)
 
 
+@pytest.mark.long
 def test_a_slow_follower_neither_stops_writes_nor_causes_an_election() -> None:
     with Cluster(3, links=True) as cluster:
         term = cluster.leader().status().term

@@ -1,6 +1,6 @@
 """The official drivers, unchanged, against one node and three: every check of ``ordinary_use``.
 
-Java, Go and the single node run in ``make long NAME=drivers``.
+Java, Go, the previous Python driver and the single node run in ``make long NAME=drivers``.
 """
 
 import pytest
@@ -9,14 +9,15 @@ from tests.cluster.drivers.scripts import DRIVERS, check_output, fetch_or_skip
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
-LONG = pytest.mark.long  # compilers and many downloads
 
 
 @pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.long), 3])
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=LONG) if name.startswith(("java-", "go-")) else name
+        pytest.param(name, marks=pytest.mark.long)
+        if name.startswith(("java-", "go-", "python-5"))
+        else name
         for name in DRIVERS
     ],
 )

@@ -145,7 +145,7 @@ def test_the_leader_names_the_followers_whose_full_disks_block_writes() -> None:
         wait_until("writes to resume", lambda: write(connection, 2) is None, 60)
 
 
-@pytest.mark.parametrize("role", ["the leader", "a follower"])
+@pytest.mark.parametrize("role", ["the leader", pytest.param("a follower", marks=pytest.mark.long)])
 def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(role: str) -> None:
     with ExitStack() as stack:
         cluster = Cluster(3, settings=SETTINGS)

@@ -36,6 +36,7 @@ def replay_log(log: Log, last_index: int) -> Replay:
     return result
 
 
+@pytest.mark.long
 def test_retained_keys_match_a_log_replay() -> None:
     with Cluster(
         3, settings={"raft": {"snapshot_log_entries": 50, "snapshot_log_percent": 0}}

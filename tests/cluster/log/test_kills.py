@@ -6,6 +6,7 @@ from tests.cluster.log.kills import campaign
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_a_node_that_is_killed_repeatedly_loses_nothing() -> None:
     report = campaign(kills=15, seed=7)
     print(*report.lines(), sep="\n")

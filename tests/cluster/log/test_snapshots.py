@@ -13,6 +13,7 @@ from samyama.testing.bolt import BoltConnection
 pytestmark = pytest.mark.cluster
 
 
+@pytest.mark.long
 def test_writes_continue_while_snapshots_are_built() -> None:
     report = campaign(20_000, 60_000, seconds=5, every=1_000)
     print(*report.lines(), sep="\n")

@@ -113,6 +113,7 @@ def test_the_commands_need_no_neo4j() -> None:
         assert json_output("verify", node.http)["equal"] is True
 
 
+@pytest.mark.long
 def test_graphs_can_be_compared_during_writes() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         stop = threading.Event()

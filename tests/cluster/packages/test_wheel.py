@@ -92,6 +92,7 @@ print(json.dumps([samyama.__file__, [record["name"] for record in records]]))
     assert Path(file).is_relative_to(programs.parent), "another samyama was imported"
 
 
+@pytest.mark.long
 def test_the_examples_have_correct_types_against_the_installed_wheel(
     programs: Path, tmp_path: Path
 ) -> None:
@@ -157,6 +158,7 @@ def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path
     shutil.which("dpkg-deb") is None or sys.base_prefix in ("/usr", "/usr/local"),
     reason="needs Debian and a relocatable Python",
 )
+@pytest.mark.long
 def test_the_debian_package_contains_a_program_that_runs(wheel: Path, tmp_path: Path) -> None:
     builder = ROOT / "deploy/debian/build.py"
     options = ["--to", tmp_path, "--compression", "none"]

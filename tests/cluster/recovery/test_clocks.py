@@ -206,6 +206,7 @@ def test_an_archiver_that_starts_in_the_future_expires_and_promises_nothing(tmp_
 
 
 @pytest.mark.parametrize("runs_meanwhile", [False, True])
+@pytest.mark.long
 def test_the_archiver_notices_a_node_that_starts_in_the_past(
     runs_meanwhile: bool, tmp_path: Path
 ) -> None:
@@ -224,6 +225,7 @@ def test_the_archiver_notices_a_node_that_starts_in_the_past(
 
 
 @pytest.mark.parametrize("stops", [False, True])
+@pytest.mark.long
 def test_the_archiver_notices_a_node_that_starts_in_the_future(stops: bool, tmp_path: Path) -> None:
     with instrument(Cluster(1)) as cluster:
         archive_once(cluster, tmp_path)

@@ -325,6 +325,7 @@ def test_the_background_scrub_repairs_a_single_node() -> None:
         assert node.metrics()["samyama_scrub_problems_total"] >= 1
 
 
+@pytest.mark.long
 def test_a_diverged_leader_is_rebuilt_and_the_archive_gets_a_new_base(
     cluster: Cluster, tmp_path: Path
 ) -> None:

@@ -151,6 +151,7 @@ def test_backup_restore_import_and_promotion_after_losing_an_only_primary(tmp_pa
         wait_healthy(cluster)
 
 
+@pytest.mark.long
 def test_a_restore_ignores_a_member_that_responds_but_is_cut_off(
     cluster: Cluster, tmp_path: Path
 ) -> None:
@@ -396,6 +397,7 @@ def test_use_reaches_a_database_on_another_node(cluster: Cluster) -> None:
     assert (query(cluster, COUNT, "solo"), query(cluster, COUNT)) == ([5], [0])
 
 
+@pytest.mark.long
 def test_leadership_returns_only_after_a_batched_statement(cluster: Cluster) -> None:
     query(cluster, "CREATE DATABASE batches WAIT", "system")
     [id] = [
@@ -440,6 +442,7 @@ def test_a_router_lists_an_only_primary_that_it_cannot_reach(cluster: Cluster) -
     assert writers == [primary.bolt]
 
 
+@pytest.mark.long
 def test_a_leader_that_cannot_reach_the_leader_of_system_resigns(cluster: Cluster) -> None:
     system = cluster.leader(database="system")
     cut_off, third = cluster.followers("system")

@@ -71,7 +71,9 @@ def test_a_rolled_back_member_does_not_count_until_it_is_replaced(is_leader_lost
         wait_healthy(cluster)
 
 
-@pytest.mark.parametrize("later_writes", [1, 75], ids=["entries", "snapshot"])
+@pytest.mark.parametrize(
+    "later_writes", [1, pytest.param(75, marks=pytest.mark.long)], ids=["entries", "snapshot"]
+)
 def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
     later_writes: int, tmp_path: Path
 ) -> None:

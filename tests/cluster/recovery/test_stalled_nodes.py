@@ -181,6 +181,7 @@ def test_a_stalled_node_fails_its_probe_and_stops_feeding_the_watchdog() -> None
         assert receive(TIMEOUT_S) == b"READY=1\nWATCHDOG=1"
 
 
+@pytest.mark.long
 def test_a_signal_stops_a_node_whose_startup_takes_long() -> None:
     with Cluster(1) as cluster:
         [node] = cluster.nodes

@@ -84,6 +84,7 @@ def test_a_statement_stays_within_the_memory_limit(cluster: Cluster, name: str) 
     assert outcome not in ("disconnected", "SyntaxError", "Forbidden")
 
 
+@pytest.mark.long
 def test_concurrent_readers_of_a_large_property_stay_within_the_memory_limit() -> None:
     strings = ("toLower(n.s)", "substring(n.s, 1)", "datetime({timezone: n.s})", "n.s =~ 'X*$'")
     lists = ("vector.similarity.cosine(n.l, n.l)", "COUNT { (m) WHERE id(m) IN n.l }")

@@ -18,6 +18,7 @@ def test_no_conflict_is_missed_and_few_aborts_are_spurious(
     assert actual == GOLDEN_FILE.read_text(encoding="utf-8")
 
 
+@pytest.mark.long
 def test_comparing_snapshots_finds_the_conflicts_of_the_validation_log() -> None:
     compared = table(Limits(validation_log_bytes_max=0))
     precise = GOLDEN_FILE.read_text(encoding="utf-8")
@@ -25,6 +26,7 @@ def test_comparing_snapshots_finds_the_conflicts_of_the_validation_log() -> None
     assert compared.count("~") <= precise.count("~")
 
 
+@pytest.mark.long
 def test_promoted_read_sets_miss_no_conflict_and_do_not_cover_everything() -> None:
     coarse = table(Limits(read_set_entries_max=2), "CYPHER runtime=pipelined ")
     precise = GOLDEN_FILE.read_text(encoding="utf-8")

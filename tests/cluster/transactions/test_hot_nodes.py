@@ -48,12 +48,13 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
         assert record["n"] == len(outcome.calls)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("nodes", "constrained"),
-    [*(pytest.param(nodes, False, marks=pytest.mark.long) for nodes in (1, 3)), (3, True)],
+    [(1, False), (3, False), (3, True)],
     ids=["1", "3", "3-constrained"],
 )
-@pytest.mark.parametrize("keys", [25, pytest.param(100, marks=pytest.mark.long)])
+@pytest.mark.parametrize("keys", [25, 100])
 def test_sixty_four_clients_merge_the_same_keys(nodes: int, constrained: bool, keys: int) -> None:
     with Cluster(nodes, settings=STEADY) as cluster, cluster.driver() as driver:
         if constrained:

@@ -328,6 +328,7 @@ def test_the_steps_of_a_walk_follow_its_weights_and_factors(
     assert np.bincount(ends, minlength=4) / len(ends) == pytest.approx(odds / odds.sum(), abs=0.03)
 
 
+@pytest.mark.long
 def test_node2vec_places_neighbors_close_to_each_other(run_query: RunQuery) -> None:
     assert link_accuracy(run_query, EDGES, "g") > 0.85
 

@@ -70,6 +70,7 @@ def test_a_short_campaign_finds_no_difference(name: str) -> None:
 
 
 @pytest.mark.cluster
+@pytest.mark.long
 def test_a_cluster_matches_a_single_node() -> None:
     campaign, findings = _run(96, ("nodes", "restricted_nodes"))
     assert not findings, "\n\n".join(describe(finding, SEED) for finding in findings[:5])
@@ -122,6 +123,7 @@ def _increment(value: Any) -> Any:
 
 
 @pytest.mark.parametrize("name", [n for n, fault in FAULTS.items() if fault != "writes too much"])
+@pytest.mark.long
 def test_an_injected_fault_is_detected(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     FaultyEngine(FAULTS[name], monkeypatch)
     findings = any(_run(48, (name,), seed, reductions=0)[1] for seed in range(10))

@@ -20,6 +20,7 @@ def test_a_short_fuzz_run_passes() -> None:
     assert counts[False] > INPUTS / 10, "some inputs are invalid"
 
 
+@pytest.mark.long
 def test_the_corpus_round_trips() -> None:
     assert sum(map(check_text, corpus())) > 600
 

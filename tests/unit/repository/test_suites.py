@@ -23,6 +23,15 @@ def test_every_command_names_files_that_exist() -> None:
     assert [file for file in files if not file.exists()] == []
 
 
+def test_a_suite_runs_every_long_test() -> None:
+    commands = " ".join(command for job in nightly(1) for command in commands_of(job))
+    # The main module of the Spark suite runs pytest itself.
+    names = ["tests/cluster/tables/spark", *re.findall(r"\btests/\S+", commands)]
+    for path in tracked_files(".py"):
+        if re.search(r"pytest\.mark\.long\b", path.read_text("utf-8")):
+            assert any(path.is_relative_to(ROOT / name) for name in names), path
+
+
 def test_no_variable_is_ignored_or_undefined() -> None:
     from_make = {"CRATES", "FEATURES", "PYTHONPATH"}
     for name, suite in (entry for suites in SUITES.values() for entry in suites.items()):
