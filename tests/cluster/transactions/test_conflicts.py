@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from tests.cluster.transactions.conflicts import table
 
 from samyama._engine.config.schema import Limits
