@@ -43,8 +43,8 @@ def test_a_panic_while_applying_to_one_database_does_not_stop_the_node() -> None
         driver.execute_query("CREATE (:Other)")
         wait_until("the quarantine", lambda: "this replica is quarantined" in node.log_text(), 120)
         # The entry is committed, and the injected panic happens only once.
-        films = driver.execute_query("MATCH (n:Film) RETURN n", database_="films")
-        assert len(films.records) == 1
+        result = driver.execute_query("MATCH (n) RETURN labels(n)", database_="films")
+        assert sorted(record[0] for record in result.records) == [["Earlier"], ["Film"]]
 
 
 def check_case(panic_cluster: PanicCluster, case: PanicCase) -> None:
