@@ -605,6 +605,12 @@ class SingleQuery(Node):
     keeps_imports: bool = False
     wrapped_in: str | None = None
 
+    @property
+    def final_return(self) -> Projection | None:
+        """The last clause, if it is a RETURN."""
+        last = self.clauses[-1]
+        return last if isinstance(last, Projection) and last.is_return else None
+
 
 @dataclass(slots=True)
 class Query(Node):

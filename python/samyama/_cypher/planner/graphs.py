@@ -113,9 +113,9 @@ def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
 
 
 def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Column]:
+    if returned := part.final_return:
+        return [(item.name, context.new_slot(), item) for item in returned.items]
     last = part.clauses[-1]
-    if isinstance(last, ast.Projection) and last.is_return:
-        return [(item.name, context.new_slot(), item) for item in last.items]
     if isinstance(last, ast.ProcedureCall) and top and len(part.clauses) == 1:
         # A CALL that is the whole statement returns its columns.
         return [(variable, context.new_slot(), None) for _, variable in last.yields or []]
@@ -145,8 +145,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
 
 def _unreturnable_projection(part: ast.SingleQuery) -> ast.Projection | None:
     """Returns the final RETURN if it is valid in ``COUNT { }``, but not in ``CALL (imports) { }``."""
-    last = part.clauses[-1]
-    if not (isinstance(last, ast.Projection) and last.is_return):
+    if (last := part.final_return) is None:
         return None
     is_valid = all(item.aliased and item.name not in part.imports for item in last.items)
     return None if is_valid else last

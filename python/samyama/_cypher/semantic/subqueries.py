@@ -77,9 +77,7 @@ class Subqueries:
         part.imports = self._referenced_names(
             part, [symbol.name for symbol in scope.visible().values()]
         )
-        last = part.clauses[-1]
-        has_columns = isinstance(last, ast.Projection) and last.is_return
-        if subquery.kind != "count" or all(subquery.query.all) or not has_columns:
+        if subquery.kind != "count" or all(subquery.query.all) or part.final_return is None:
             part.wrapped_in = subquery.kind
         else:
             # Counting distinct rows needs their columns.
