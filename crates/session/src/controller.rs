@@ -62,24 +62,25 @@ pub(crate) struct MemberReport {
 
 /// Returns the report of each member, or None for one that does not respond.
 pub(crate) async fn member_reports(node_context: &NodeContext) -> BTreeMap<MemberId, Option<MemberReport>> {
-    let members = node_context.system().raft.status().members.into_iter().map(|member| member.id);
+    let members: Vec<_> =
+        node_context.system().raft.status().members.iter().map(|member| member.id).collect();
     let Some(replicas) = node_context.replicas() else {
         let is_alone = members.len() == 1;
         let report = || MemberReport { newest_version: NEWEST_VERSION, knows_all_peers: true };
-        return members.map(|id| (id, is_alone.then(report))).collect();
+        return members.into_iter().map(|id| (id, is_alone.then(report))).collect();
     };
     let reports = replicas.fetch_reports().await;
     let report = |id| {
-        let report = reports.0.get(&id)?;
-        Some(MemberReport { newest_version: report.newest_version, knows_all_peers: report.knows_all_peers })
+        let newest_version = reports.0.get(&id)?.newest_version;
+        Some(MemberReport { newest_version, knows_all_peers: reports.knows_all(id, &members) })
     };
-    members.map(|id| (id, report(id))).collect()
+    members.iter().map(|&id| (id, report(id))).collect()
 }
 
 /// Returns the newest version that all members of a new cluster support, and null for an existing one.
 ///
-/// Returns None until every member of a new cluster has contacted every other, because a member with a wiped disk
-/// could form a majority with one that has never seen it (decision 0354).
+/// Returns None until every member of a new cluster has recorded the current disk of every other, because a member
+/// with a wiped disk could form a majority with one that has never seen it (decision 0354).
 async fn initial_version(node_context: &NodeContext) -> Option<Value> {
     if node_context.catalog().is_initialized() {
         return Some(Value::Null);

@@ -25,6 +25,6 @@ MEANINGS = {
     Exit.UNREACHABLE: "A server is unreachable.",
     Exit.REJECTED: "Rejected: a login or statement failed, or a directory is corrupt or in use.",
     Exit.UNKNOWN: "The outcome is unknown or incomplete. Check before you retry.",
-    Exit.DISK_FAILED: "The node stopped because its disk failed.",
+    Exit.DISK_FAILED: "The node stopped because its disk failed, or its data conflicts with the cluster's.",
     Exit.BUG: "Internal error. Please report it.",
 }

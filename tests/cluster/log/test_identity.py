@@ -16,7 +16,7 @@ from samyama._client.admin import Admin
 from samyama._ops.inspect import read_identity, verify
 from samyama._ops.salvage import salvage
 from samyama.errors import Rejected
-from samyama.testing import Cluster, Node, StartFailed, wait_until
+from samyama.testing import Cluster, Node, StartFailed, Timeout, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ROUTE
 
@@ -110,6 +110,26 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_connected(tmp_
         assert "PEERS: missing" in startup_error(late)
         assert not (late.directory / "data/PEERS").exists()
         assert "PEERS" in samyama_command("log", "verify", str(late.directory / "data")).stdout
+
+
+def test_a_new_cluster_has_no_database_while_its_members_know_different_disks() -> None:
+    with closing(Cluster(3)) as cluster:
+        wiped, late, witness = cluster.nodes
+        wiped.start()
+        witness.start()
+        cluster.leader(database="system")
+        wiped.kill()
+        witness.kill()
+        shutil.rmtree(wiped.directory / "data")
+        wiped.start()
+        late.start()
+        cluster.leader(database="system")
+        witness.start()
+        wait_until("a rejection", lambda: "with a different disk" in witness.log_text(), 60)
+        with pytest.raises(Timeout):
+            wait_until("a database", lambda: any("is open" in n.log_text() for n in cluster), 1)
+        # A node stops if the two leaders have committed different entries.
+        assert {node.exit_code for node in cluster} <= {None, Exit.DISK_FAILED}
 
 
 def test_a_running_node_writes_a_deleted_peers_file_again() -> None:

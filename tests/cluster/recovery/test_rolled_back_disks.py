@@ -117,7 +117,6 @@ def test_writes_lost_to_a_rollback_during_an_outage_are_reported_and_kept(
             assert saved.execute("MATCH (n:!Later) RETURN count(n)").value() == [25]
 
 
-@pytest.mark.panics
 def test_a_rolled_back_member_cannot_outrun_the_detection(tmp_path: Path) -> None:
     with Cluster(3) as cluster:
         witness, rolled_back, absent = cluster.nodes
@@ -143,9 +142,7 @@ def test_a_rolled_back_member_cannot_outrun_the_detection(tmp_path: Path) -> Non
         wait_until("its exit", lambda: rolled_back.exit_code, TIMEOUT_S)
         assert "was rolled back" in (rolled_back.directory / "data/REFUSED").read_text()
         wait_until("the exit of the witness", lambda: witness.exit_code, TIMEOUT_S)
-        assert {*cluster.panics()} <= {
-            f"the process of node {witness.id} crashed with exit code 70"
-        }
+        assert witness.exit_code == Exit.DISK_FAILED
         assert "LOST committed" in witness.log_tail()
         cli(
             "log", "salvage", witness.directory / "data", "--standalone", "--to", tmp_path / "saved"

@@ -22,7 +22,7 @@ use super::change::RequestedChange;
 use super::quiescence::{CoalescedHeartbeats, Quiescence};
 use crate::consensus::apply::SharedMachine;
 use crate::consensus::network::{Network, PeerConditions, SnapshotProgress};
-use crate::consensus::serve::Server;
+use crate::consensus::serve::{LOST_WRITES, Server};
 use crate::consensus::snapshots::SnapshotStore;
 use crate::consensus::types::{Cfg, Raft};
 use crate::election::history::Elections;
@@ -152,9 +152,7 @@ impl<T: Runtime> MemberState<T> {
     /// Reports a fatal error. If there are several, the first one is kept.
     pub(crate) fn fail(&self, reason: Fatal) {
         let reason = match self.watched.corruption.get() {
-            Some(cause) if self.group == GroupId::SYSTEM => {
-                Fatal::Internal(format!("`system` cannot continue, because {cause}"))
-            }
+            Some(cause) if self.group == GroupId::SYSTEM => system_failure(cause),
             None if self.watched.panicked.get().is_none() => reason,
             _ => return,
         };
@@ -260,4 +258,17 @@ impl Default for Watched {
 /// Returns a copy of openraft's metrics. A borrowed value would block consensus.
 pub(crate) fn metrics<T: Runtime>(inner: &MemberState<T>) -> Metrics<T> {
     inner.raft.metrics().borrow_watched().clone()
+}
+
+/// Returns why a node stops whose replica of `system` is corrupt.
+fn system_failure(cause: &str) -> Fatal {
+    let reason = format!("`system` cannot continue, because {cause}");
+    if cause != LOST_WRITES {
+        return Fatal::Internal(reason);
+    }
+    // A member that is wiped while a new cluster forms also makes the logs diverge.
+    Fatal::Disk(format!(
+        "{reason}. If the cluster has not served yet, there are no such writes: wipe all initial members, and \
+         start again"
+    ))
 }

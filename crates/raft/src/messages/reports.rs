@@ -36,9 +36,8 @@ pub struct NodeReport {
     /// The average event loop lag over the last few seconds.
     pub lag_us: u32,
     pub replicas: BTreeMap<GroupId, ReplicaReport>,
-    /// Whether it knows the incarnation of every other member, and so would reject any of them with a new
-    /// disk.
-    pub knows_all_peers: bool,
+    /// The incarnations of the members that it has recorded, and its own. It rejects a member with any other.
+    pub incarnations: BTreeMap<MemberId, u64>,
     /// Whether it has opened all of its replicas once. It serves no client before.
     pub is_loaded: bool,
     pub seeds: SeedReport,

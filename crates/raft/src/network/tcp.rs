@@ -368,7 +368,7 @@ impl ConnectionTask {
             // This persists until an operator intervenes, so it is logged as an error.
             tracing::error!(
                 peer = self.to,
-                "node {} at {} rejected this node: {error}",
+                "the connection to node {} at {} was rejected: {error}",
                 self.to,
                 self.addresses
             );

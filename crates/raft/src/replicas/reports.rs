@@ -1,5 +1,5 @@
 //! Replica status reports exchanged between nodes. They are used for display, routing and rebalancing. They
-//! may be stale, so data safety never depends on them, except for `knows_all_peers`, which never reverts.
+//! may be stale, so data safety never depends on them, except for `incarnations`, which are never forgotten.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,6 +32,12 @@ impl Reports {
             |state: &Option<&_>| matches!(state, Some(ReplicaStatus::Online | ReplicaStatus::Starting));
         2 * states.clone().filter(is_up).count() > voters.len()
             && states.any(|state| state == Some(&ReplicaStatus::Online))
+    }
+
+    /// Returns whether a node has recorded the incarnation that each of these members reports for itself.
+    pub fn knows_all(&self, node: MemberId, members: &[MemberId]) -> bool {
+        let recorded = |by: MemberId, id: MemberId| self.0.get(&by)?.incarnations.get(&id);
+        members.iter().all(|&id| recorded(node, id).is_some_and(|known| recorded(id, id) == Some(known)))
     }
 
     /// Returns a node that leads a group and may still commit writes.
@@ -74,11 +80,11 @@ impl<T: Runtime> ReplicaManager<T> {
         };
         let replicas = states.into_iter().map(report).collect();
         let members = &self.environment.cluster_membership;
-        let knows_all_peers = members.others().into_iter().all(|id| members.incarnation(id).is_some());
+        let ids = members.others().into_iter().chain([self.id()]);
         NodeReport {
             lag_us: self.environment.heartbeats.lag.mean_us(),
             replicas,
-            knows_all_peers,
+            incarnations: ids.filter_map(|id| Some((id, members.incarnation(id)?))).collect(),
             seeds,
             is_loaded: *self.is_loaded.borrow(),
             newest_version: crate::version::NEWEST_VERSION,
@@ -130,5 +136,19 @@ mod tests {
         assert!(has_quorum(vec![Online, Starting]), "during a snapshot transfer");
         assert!(!has_quorum(vec![Online]));
         assert!(!has_quorum(vec![Starting, Starting, Starting]), "after the seed was lost");
+    }
+
+    #[test]
+    fn a_node_knows_a_member_only_by_its_current_disk() {
+        let knows_all = |recorded: &[(MemberId, u64)]| {
+            let nodes = [recorded, &[(2, 20)]].map(|known| NodeReport {
+                incarnations: known.iter().copied().collect(),
+                ..NodeReport::default()
+            });
+            Reports((1..).zip(nodes).collect()).knows_all(1, &[1, 2])
+        };
+        assert!(knows_all(&[(1, 10), (2, 20)]));
+        assert!(!knows_all(&[(1, 10)]), "before they have connected");
+        assert!(!knows_all(&[(1, 10), (2, 19)]), "after node 2 was wiped");
     }
 }

@@ -253,7 +253,8 @@ def _databases(state: ClusterState) -> Iterator[Finding]:
         yield Finding(
             severity="critical",
             text="the cluster has no databases until all its initial members have connected to each other",
-            advice="start the missing members, or replace them with `samyama cluster replace`",
+            advice="start the missing members; replace those that are lost or have a different disk with"
+            " `samyama cluster replace`",
         )
     elif state.leader is not None and state.leader.is_placement_pending:
         yield Finding(
