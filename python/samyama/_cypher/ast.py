@@ -400,6 +400,11 @@ class Item(Node):
     name: str
     aliased: bool
 
+    @property
+    def is_passed_on(self) -> bool:
+        """Whether it is a variable that keeps its name."""
+        return isinstance(self.expression, Variable) and self.expression.name == self.name
+
 
 @dataclass(slots=True)
 class SortItem(Node):
@@ -427,6 +432,11 @@ class Projection(Clause):
     is_let: bool = False
     #: The keys of GROUP BY, or True for ALL. The semantic analysis moves them into a preceding WITH.
     group_by: list[Expr] | bool = False
+
+    @property
+    def has_modifiers(self) -> bool:
+        """Whether it has DISTINCT, GROUP BY, ORDER BY, SKIP, LIMIT or WHERE."""
+        return any((self.distinct, self.group_by, self.order, self.skip, self.limit, self.where))
 
 
 @dataclass(slots=True)

@@ -16,6 +16,7 @@ __all__ = [
     "pin_literals",
     "signature",
     "transform",
+    "variable_names",
     "walk",
 ]
 
@@ -132,6 +133,20 @@ def walk(node: ast.Node) -> Iterator[ast.Node]:
         node = stack.pop()
         yield node
         stack += reversed(children(node))
+
+
+def variable_names(node: ast.Node) -> Sequence[str]:
+    """Returns the variables that an expression, a pattern or a hint names itself, without those of its children."""
+    match node:
+        case ast.Variable():
+            return [node.name]
+        case ast.NodePattern() | ast.RelationshipPattern() | ast.PathPattern() if (
+            node.variable is not None
+        ):
+            return [node.variable]
+        case ast.Hint():
+            return node.variables
+    return ()
 
 
 #: A longer chain of one logical operator becomes a balanced tree, so that it does not nest deeply.

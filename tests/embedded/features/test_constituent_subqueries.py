@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 import samyama
+from samyama._cypher.semantic.signatures import FUNCTIONS
 from samyama.errors import SamyamaError
 
 OUTER = "UNWIND [1, 2] AS t WITH t, {a: t} AS m, 'x' AS `a b`"
@@ -15,6 +16,7 @@ SUBQUERIES = [
     "OPTIONAL CALL (t, m) { BODY } RETURN *",
     "CALL (t, m) { BODY UNION BODY } RETURN *",
     "CALL { WITH t, m BODY } RETURN *",
+    "CALL (t, m) { WITH t BODY } RETURN *",
     "RETURN COUNT { BODY } AS result",
     "RETURN COUNT { BODY UNION BODY } AS result",
     "RETURN COUNT { BODY UNION ALL BODY } AS result",
@@ -59,6 +61,11 @@ BODIES = [
     "MATCH (n:N) RETURN n.v, t GROUP BY n.v, t",
     "MATCH (n:N) RETURN DISTINCT n.v ORDER BY n.v DESC SKIP 1",
     "CALL (t) { RETURN t AS u } RETURN u",
+    "CALL (t) { RETURN 1 AS u } RETURN u",
+    "CALL { WITH t RETURN t AS u } RETURN u",
+    "RETURN s'{t}' AS u",
+    "RETURN {t: 1} {.t, m} AS u",
+    "RETURN [t IN [5] | t] AS u",
     "RETURN COUNT { RETURN t UNION RETURN t } AS u",
     "{ WHEN t = 1 THEN RETURN t AS u ELSE RETURN 0 AS u }",
     "{ RETURN t }",
@@ -99,3 +106,42 @@ def test_use_does_not_change_the_result(database: samyama.Database, subquery: st
     expected = outcomes("neo4j", "")
     assert sum(isinstance(rows, list) for rows in expected.values()) > len(BODIES) / 4
     assert outcomes("whole", "USE whole.part ") == expected
+
+
+@pytest.mark.parametrize(
+    "clause",
+    [
+        "WITH t WHERE t > 1",
+        "WITH t LIMIT 0",
+        "WITH t SKIP 1",
+        "WITH t AS u",
+        "FILTER t > 1",
+        "LET u = t",
+        "LIMIT 0",
+    ],
+)
+@pytest.mark.parametrize("subquery", ["CALL (t) { BODY } RETURN u", "RETURN EXISTS { BODY }"])
+def test_a_clause_that_changes_the_row_cannot_precede_use(
+    database: samyama.Database, subquery: str, clause: str
+) -> None:
+    query = subquery.replace("BODY", f"{clause} USE whole.part RETURN 1 AS u")
+    with pytest.raises(SamyamaError, match="USE can only appear"):
+        database.execute_query(f"CYPHER 25 {OUTER} {query}", database_="whole")
+
+
+@pytest.mark.parametrize(
+    "body", ["MATCH (v:N {n: 1})", "MATCH (v:n)", "MATCH (v:N) WHERE v.n = 'n'"]
+)
+def test_a_key_label_or_string_does_not_import_a_node_of_its_name(
+    database: samyama.Database, body: str
+) -> None:
+    outer = "CALL () { USE whole.part MATCH (n:N {v: 3}) RETURN n }"
+    query = f"{outer} RETURN COUNT {{ USE whole.part {body} }} AS count"
+    assert outcome(database, "whole", query) == [{"count": 0}]
+
+
+def test_a_function_that_calls_a_lookup_by_id_needs_a_graph_too() -> None:
+    lookups = [f"{function.name}(" for function in FUNCTIONS if function.is_by_id]
+    callers = [f for f in FUNCTIONS if any(lookup in f.body for lookup in lookups)]
+    assert callers
+    assert [function.name for function in callers if not function.is_by_id] == []

@@ -7,7 +7,7 @@ gds.isLicensed() :: BOOLEAN
     false
 
 // The nodes that exist with these ids.
-gds.util.asNodes(nodeIds :: LIST<ANY>) :: LIST<ANY> -- LABELS
+gds.util.asNodes(nodeIds :: LIST<ANY>) :: LIST<ANY> -- LABELS, BY_ID
     [node IN [id IN nodeIds | gds.util.asNode(id)] WHERE node IS NOT NULL]
 
 // NaN.

@@ -207,7 +207,10 @@ class Parser(Commands):
             if (later := self._use()) is not None:
                 # Only the WITH that imports the variables of a subquery can precede USE.
                 if use is not None or len(clauses) > 1 or not _names_only(clause):
-                    message = "USE can only appear at the beginning of a (sub-)query"
+                    message = (
+                        "USE can only appear at the beginning of a (sub-)query,"
+                        " or after a WITH that only lists variables"
+                    )
                     self.fail(message, e.MISPLACED_USE, at)
                 use = later
         if not clauses:
@@ -248,10 +251,10 @@ def _first_use(query: ast.Query) -> ast.Use | None:
 
 
 def _names_only(clause: ast.Clause) -> bool:
-    """Returns whether a clause is a WITH that only names variables."""
-    if not isinstance(clause, ast.Projection) or clause.is_return:
+    """Returns whether a clause is a WITH that only lists variables, and so changes no row."""
+    if not isinstance(clause, ast.Projection) or clause.is_return or clause.has_modifiers:
         return False
-    return all(isinstance(item.expression, ast.Variable) for item in clause.items)
+    return all(item.is_passed_on for item in clause.items)
 
 
 def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:

@@ -22,7 +22,7 @@ from samyama._cypher.planner.projection import Column
 from samyama._cypher.planner.query import SingleQueryPlanner
 from samyama._cypher.planner.rules import optimize
 from samyama._cypher.semantic.signatures import CSV_POSITION
-from samyama._cypher.tree import walk
+from samyama._cypher.tree import variable_names, walk
 
 __all__ = ["ROWS", "is_batched", "plan_batches"]
 
@@ -210,14 +210,9 @@ def _used_variables(clauses: list[ast.Clause]) -> set[str]:
     found: set[str] = set()
     for clause in clauses:
         for node in walk(clause):
-            if isinstance(node, ast.Variable):
-                found.add(node.name)
-            elif isinstance(node, ast.NodePattern | ast.RelationshipPattern | ast.PathPattern):
-                found |= {node.variable} if node.variable is not None else set()
-            elif isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION:
+            found.update(variable_names(node))
+            if isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION:
                 found.add(CSV_POSITION[node.name.lower()])
-            elif isinstance(node, ast.Hint):
-                found.update(node.variables)
     return found
 
 

@@ -107,11 +107,7 @@ def extract_grouping(
     grouping = _Grouping(analyser, clause.start, _keys(analyser, clause), visible)
     for item in clause.items:
         item.expression = grouping.rewrite(item.expression, set())
-    renamed = {
-        item.name
-        for item in clause.items
-        if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
-    }
+    renamed = {item.name for item in clause.items if not item.is_passed_on}
     for key in clause.order:
         key.expression = grouping.rewrite(key.expression, renamed)
     clause.where, clause.group_by = clause.where and grouping.rewrite(clause.where, renamed), False

@@ -92,11 +92,7 @@ class Projections:
         grouped = any(aggregation.find_aggregate(item.expression) for item in clause.items)
         is_looked_up = clause.order or clause.where is not None
         written = {signature(i.expression): i for i in clause.items} if is_looked_up else {}
-        rebound = {
-            item.name
-            for item in clause.items
-            if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
-        }
+        rebound = {item.name for item in clause.items if not item.is_passed_on}
         state = _State(clause, grouped, written, rebound)
         if clause.order or (is_looked_up and state.merges_rows):
             _pin_significant_literals(clause, rebound)

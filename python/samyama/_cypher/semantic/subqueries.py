@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from samyama._cypher import ast
 from samyama._cypher import errors as e
-from samyama._cypher.lexer import tokenize
 from samyama._cypher.semantic.projection import Column
-from samyama._cypher.semantic.scope import Scope, Symbol, display_name
+from samyama._cypher.semantic.scope import Scope, Symbol
 from samyama._cypher.semantic.types import MAP
+from samyama._cypher.tree import variable_names, walk
 
 if TYPE_CHECKING:
     from samyama._cypher.semantic.queries import Queries
@@ -84,12 +83,15 @@ class Subqueries:
             part.keeps_imports = True
 
     def _referenced_names(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
-        """Returns the subset of the names that occur after a query's USE."""
+        """Returns those of the variables that occur after a query's USE."""
         assert part.use is not None, "checked by the caller"
-        # A name that appears only in a string or label counts as used, which is harmless.
-        text = self.analyser.text[part.use.end : part.end]
-        words = {*re.findall(r"\w+", text), *tokenize(text).values}
-        return [name for name in names if display_name(name) in words]
+        found: set[str] = set()
+        for clause in part.clauses:
+            for node in walk(clause) if clause.start >= part.use.start else ():
+                found.update(variable_names(node))
+                if isinstance(node, ast.CallSubquery):
+                    found.update(node.imports or ())
+        return [name for name in names if name in found]
 
     def _check_aliases(self, part: ast.SingleQuery) -> None:
         last = part.clauses[-1]
@@ -142,13 +144,13 @@ class Subqueries:
     def _check_import(self, clause: ast.Projection) -> None:
         """Rejects a WITH that imports variables and also does something else."""
         for item in clause.items:
-            if not isinstance(item.expression, ast.Variable) or item.expression.name != item.name:
+            if not item.is_passed_on:
                 message = (
                     "An importing WITH can only list variables;"
                     " use CALL (name) { } or a second WITH for expressions"
                 )
                 self.analyser.fail(item, e.BAD_IMPORT, message)
-        if clause.where or clause.skip or clause.limit or clause.order or clause.distinct:
+        if clause.has_modifiers:
             message = (
                 "An importing WITH cannot have DISTINCT, WHERE, ORDER BY, SKIP or LIMIT;"
                 " use CALL (name) { }"

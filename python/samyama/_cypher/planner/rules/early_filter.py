@@ -95,7 +95,7 @@ def _is_transparent(clause: ast.Clause) -> bool:
     """Returns whether a clause is a cheap WITH that keeps all rows. Names are unique, so it hides nothing."""
     return (
         isinstance(clause, ast.Projection)
-        and not (clause.distinct or clause.order or clause.skip or clause.limit or clause.where)
+        and not clause.has_modifiers
         and all(_is_property_chain(item.expression) for item in clause.items)
     )
 
