@@ -1,6 +1,7 @@
 //! Estimates how long the values of an effect take to apply. A single long text can take minutes to index.
 
 use crate::fulltext::texts;
+use crate::index::trigrams::TEXT_BYTES_MAX;
 use crate::{Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
 
 /// Copying and hashing this much of a value takes about as long as a typical effect.
@@ -8,31 +9,37 @@ const BYTES_PER_WEIGHT: usize = 1 << 10;
 /// So does analyzing this much text.
 const ANALYZED_BYTES_PER_WEIGHT: usize = 16;
 
-fn text_bytes(value: &Value) -> usize {
-    texts(value).map(|text| text.len()).sum()
+/// Returns how much of a value an index splits into terms or trigrams.
+fn text_bytes(kind: &IndexKind, value: &Value) -> usize {
+    match (kind, value) {
+        (IndexKind::Fulltext { .. }, _) => texts(value).map(|text| text.len()).sum(),
+        (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => text.len(),
+        _ => 0,
+    }
 }
 
 impl Graph {
     /// Returns the cost of an effect's values, in typical effects. `new_bytes` is the size of those that it adds.
     pub fn weight_of_values(&self, effect: &Effect, new_bytes: usize) -> usize {
-        let analyzed_bytes = if self.indexes.has_fulltext() { self.analyzed_bytes(effect) } else { 0 };
+        let analyzed_bytes = if self.indexes.has_terms() { self.analyzed_bytes(effect) } else { 0 };
         (new_bytes + self.touched_bytes(effect) as usize) / BYTES_PER_WEIGHT
             + analyzed_bytes / ANALYZED_BYTES_PER_WEIGHT
     }
 
-    /// Returns the size of the text that an effect adds to full-text indexes, or removes from them.
+    /// Returns the size of the text that an effect adds to text and full-text indexes, or removes from them.
     fn analyzed_bytes(&self, effect: &Effect) -> usize {
         let in_field = |index: &IndexDefinition, field: KeyId| {
-            let stored = |id: u64| text_bytes(&self.stored(index, id, field));
+            let analyzed = |value: &Value| text_bytes(&index.kind, value);
+            let stored = |id: u64| analyzed(&self.stored(index, id, field));
             match effect {
                 Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
-                    properties.iter().find(|(key, _)| *key == field).map_or(0, |(_, value)| text_bytes(value))
+                    properties.iter().find(|(key, _)| *key == field).map_or(0, |(_, value)| analyzed(value))
                 }
                 Effect::SetNodeProperty { id: NodeId(id), key, value }
                 | Effect::SetRelationshipProperty { id: RelationshipId(id), key, value }
                     if *key == field =>
                 {
-                    stored(*id) + text_bytes(value)
+                    stored(*id) + analyzed(value)
                 }
                 Effect::AddLabel { id: NodeId(id), .. }
                 | Effect::RemoveLabel { id: NodeId(id), .. }
@@ -42,7 +49,7 @@ impl Graph {
             }
         };
         self.definitions(&self.indexes_covering(effect))
-            .filter(|index| matches!(index.kind, IndexKind::Fulltext { .. }))
+            .filter(|index| index.kind.has_terms())
             .flat_map(|index| index.keys.iter().map(move |field| in_field(index, *field)))
             .sum()
     }

@@ -13,14 +13,14 @@ use smallvec::SmallVec;
 use super::Index;
 use crate::store::record::Labels;
 use crate::store::relocate::{Relocate, Relocator};
-use crate::{ConstraintDefinition, EntityKind, IndexKind};
+use crate::{ConstraintDefinition, EntityKind};
 
 /// Implemented by indexes and by constraints.
 pub(crate) trait SchemaObject: Clone {
     fn name(&self) -> &Arc<str>;
     /// Returns every label or relationship type that it covers.
     fn entities(&self) -> SmallVec<EntityKind, 1>;
-    fn is_fulltext(&self) -> bool {
+    fn has_terms(&self) -> bool {
         false
     }
 }
@@ -34,8 +34,8 @@ impl SchemaObject for Index {
         self.definition.entities().collect()
     }
 
-    fn is_fulltext(&self) -> bool {
-        matches!(self.definition.kind, IndexKind::Fulltext { .. })
+    fn has_terms(&self) -> bool {
+        self.definition.kind.has_terms()
     }
 }
 
@@ -58,12 +58,17 @@ pub(crate) struct SchemaCatalog<T> {
     by_number: OrdMap<u32, Arc<T>>,
     by_name: OrdMap<Arc<str>, u32>,
     by_entity: OrdMap<EntityKind, Numbers>,
-    fulltext_count: u32,
+    with_terms_count: u32,
 }
 
 impl<T> Default for SchemaCatalog<T> {
     fn default() -> Self {
-        Self { by_number: OrdMap::new(), by_name: OrdMap::new(), by_entity: OrdMap::new(), fulltext_count: 0 }
+        Self {
+            by_number: OrdMap::new(),
+            by_name: OrdMap::new(),
+            by_entity: OrdMap::new(),
+            with_terms_count: 0,
+        }
     }
 }
 
@@ -72,8 +77,9 @@ impl<T: SchemaObject> SchemaCatalog<T> {
         self.by_number.values().map(|entry| &**entry)
     }
 
-    pub fn has_fulltext(&self) -> bool {
-        self.fulltext_count > 0
+    /// Returns whether any index splits text into terms or trigrams.
+    pub fn has_terms(&self) -> bool {
+        self.with_terms_count > 0
     }
 
     pub fn get(&self, number: u32) -> Option<&T> {
@@ -130,14 +136,14 @@ impl<T: SchemaObject> SchemaCatalog<T> {
             }
         }
         self.by_name.insert(Arc::clone(entry.name()), number);
-        self.fulltext_count += u32::from(entry.is_fulltext());
+        self.with_terms_count += u32::from(entry.has_terms());
         self.by_number.insert(number, Arc::new(entry));
     }
 
     pub fn remove(&mut self, number: u32) -> Option<Arc<T>> {
         let entry = self.by_number.remove(&number)?;
         self.by_name.remove(entry.name());
-        self.fulltext_count -= u32::from(entry.is_fulltext());
+        self.with_terms_count -= u32::from(entry.has_terms());
         for entity in entry.entities() {
             if let Some(numbers) = self.by_entity.get_mut(&entity) {
                 numbers.retain(|other| *other != number);
