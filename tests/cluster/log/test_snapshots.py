@@ -1,5 +1,6 @@
 """Writes continue while a snapshot is built or sent. Latency is not checked."""
 
+import random
 from collections.abc import Callable
 
 import pytest
@@ -25,20 +26,21 @@ def test_writes_continue_while_snapshots_are_built() -> None:
 def test_the_log_is_kept_for_a_follower_that_installs_a_snapshot() -> None:
     """Otherwise it would need the next snapshot too, and never catch up under load."""
     raft = STEADY["raft"] | {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
-    with Cluster(3, settings={"raft": raft}) as cluster:
+    with Cluster(3, settings={"raft": raft | {"snapshot_log_bytes": 64 << 10}}) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
         with BoltConnection(leader.bolt) as connection:
 
             def write_until(what: str, condition: Callable[[NodeStatus], bool]) -> None:
                 def write() -> bool:
-                    connection.run("CREATE ()")
+                    # The snapshot stays small, so the history files make up most of the transfer.
+                    connection.run("MERGE (n) SET n.data = $data", {"data": random.randbytes(4096)})
                     return condition(leader.status())
 
                 wait_until(what, write, 120, interval_s=0)
 
             follower.kill()
             last = leader.status().last_log_index
-            write_until("a purge", lambda status: status.purged_index > last)
+            write_until("a purge", lambda status: status.purged_index > last + 300)
             follower.environment["SAMYAMA_FAILPOINTS"] = "snapshot_install:600000"
             follower.start()
             write_until(

@@ -46,8 +46,9 @@ pub(crate) type SnapshotProgress = Arc<Mutex<BTreeMap<MemberId, (u64, u64)>>>;
 pub(crate) struct PeerConditions {
     /// These rejected the last entries or snapshot because their disks are full.
     pub(crate) full: BTreeSet<MemberId>,
-    /// These have accepted some of a snapshot, and have not caught up since.
-    pub(crate) recovering: BTreeSet<MemberId>,
+    /// These have accepted some of a snapshot, and have not caught up since. Each has the size of its largest
+    /// transfer in bytes, including history files.
+    pub(crate) recovering: BTreeMap<MemberId, u64>,
 }
 
 impl PeerConditions {
@@ -58,7 +59,7 @@ impl PeerConditions {
             self.full.remove(&peer);
         }
         if matches!(response, Some(Response::SnapshotChunk { .. } | Response::SnapshotDone { .. })) {
-            self.recovering.insert(peer);
+            self.recovering.entry(peer).or_default();
         }
     }
 }
@@ -250,10 +251,14 @@ impl<T: Runtime> Peer<T> {
         total: u64,
     ) -> io::Result<Bytes> {
         let (content, len) = (Arc::clone(content), self.network.snapshot_chunk_bytes);
-        if let Some((sent, known)) = self.network.sending.lock().get_mut(&self.to) {
+        let transfer_bytes = self.network.sending.lock().get_mut(&self.to).map_or(0, |(sent, known)| {
             // Which history files the peer needs becomes known one at a time.
             *known += if offset == 0 { total } else { 0 };
             *sent += (total - offset).min(len as u64);
+            *known
+        });
+        if let Some(largest_bytes) = self.network.peers.lock().recovering.get_mut(&self.to) {
+            *largest_bytes = transfer_bytes.max(*largest_bytes);
         }
         let read = offloaded::<T, _>(move || {
             let mut data = vec![0; len.min((total - offset) as usize)];

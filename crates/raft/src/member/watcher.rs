@@ -102,7 +102,7 @@ fn prune_recovering<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>, sn
     let matched =
         |id: &MemberId| Some(current.replication.as_ref()?.get(id)?.as_ref().map_or(0, |id| id.index()));
     let recovering = &mut inner.watched.peers.lock().recovering;
-    recovering.retain(|id| matched(id).is_some_and(|matched| matched < snapshot));
+    recovering.retain(|id, _| matched(id).is_some_and(|matched| matched < snapshot));
 }
 
 /// Publishes the leader and whether the writer may open. Returns the published leader.
@@ -331,11 +331,12 @@ impl Watcher {
         }
         self.purged_for = snapshot;
         let bytes = inner.config.snapshot_log_bytes.saturating_mul(CATCH_UP_SNAPSHOT_INTERVALS);
+        let transfer_bytes = inner.watched.peers.lock().recovering.values().copied().max();
         let (entries, bytes) = if needs_full_purge {
             (0, 0)
-        } else if !inner.watched.peers.lock().recovering.is_empty() {
+        } else if let Some(transfer_bytes) = transfer_bytes {
             // Otherwise it could need another snapshot after each one, for as long as the writes continue.
-            (CATCH_UP_ENTRIES_MAX, bytes.max(inner.snapshot_bytes()))
+            (CATCH_UP_ENTRIES_MAX, bytes.max(inner.snapshot_bytes()).max(transfer_bytes))
         } else {
             (CATCH_UP_ENTRIES_MAX.min(inner.config.snapshot_log_entries), bytes)
         };
