@@ -114,7 +114,7 @@ pub struct Transaction {
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
-    /// The sum of the [`WriteResult::weight`] of its statements.
+    /// The sum of the [`WriteResult::weight`] of its statements, or more after a rebuild.
     pub(super) weight: usize,
     /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
     pub(super) draft_bytes: isize,
@@ -291,8 +291,16 @@ impl Transaction {
         }
         (self.last_view, self.draft) = (None, self.before.clone());
         let effects = std::mem::take(&mut self.effects);
-        let apply_all = || effects.iter().chain(last).try_for_each(|effect| self.reapply(effect));
+        let mut weight = 0;
+        let apply_all = || {
+            effects.iter().chain(last).try_for_each(|effect| {
+                weight += 1 + self.draft.weight_of_values(effect, 0);
+                self.reapply(effect)
+            })
+        };
         let (applied, bytes) = measured(|| panics::contained(apply_all));
+        // The newer snapshot may have an index that makes the effects more expensive.
+        self.weight = self.weight.max(weight);
         (self.effects, self.needs_memory_check) = (effects, false);
         self.draft_bytes = bytes;
         applied.unwrap_or_else(|id| Err(panic_error(id)))
