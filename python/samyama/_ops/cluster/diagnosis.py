@@ -99,8 +99,9 @@ def _unreachable(state: ClusterState) -> Iterator[Finding]:
         yield Finding(
             severity="critical",
             text=f"{nodes} {names} are unreachable: {left} of {len(voters)} voters are up, and a quorum needs {needed}",
-            advice=f"restart at least {needed - left} of them with their own data directories. If those are lost,"
-            " stop all nodes, and follow docs/operations/disaster_recovery.md",
+            advice=f"restart at least {needed - left} of them with their own data directories; the log of"
+            " a node that does not start says what to do. If those directories are lost, stop all nodes, and"
+            " follow docs/operations/disaster_recovery.md",
         )
         return
     verb = "is" if len(down) == 1 else "are"
