@@ -148,7 +148,8 @@ impl Core {
         } else if let Some(rejection) = catalog_rejection(&permit.options) {
             reject(job, rejection);
         } else {
-            (transaction.changes_bytes, transaction.weight) = (result.effects_bytes, result.weight);
+            transaction.changes_bytes = result.effects_bytes;
+            transaction.weight = transaction.weight.max(result.weight);
             transaction.builds.append(&mut result.builds);
             let path = match open.plan_merge(&mut job.attempts, &mut transaction) {
                 Ok(path) => path,
