@@ -29,7 +29,7 @@ pub const INLINE_OPERAND_LENGTH_MAX: usize = 4 << 10;
 pub(crate) const INLINE_OPERAND_PARTS_MAX: usize = 32 << 10;
 /// Likewise before building operators for a plan document larger than this.
 pub(crate) const INLINE_PLAN_BYTES_MAX: usize = 128 << 10;
-/// Likewise before applying an effect whose values weigh more than this ([`samyama_graph::Graph::weight_of_values`]).
+/// Likewise before applying an effect that weighs more than this ([`samyama_graph::Graph::weight_of`]).
 pub(crate) const INLINE_EFFECT_WEIGHT_MAX: usize = 1 << 10;
 /// Maximum length of a regular expression in bytes. Compilation is not interruptible.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;

@@ -211,11 +211,11 @@ fn a_rescan_reserves_the_current_size_of_the_index() {
 fn a_string_weighs_more_in_an_index_that_splits_it() {
     let weight = |kind, bytes| {
         let effect = Effect::SetNodeProperty { id: NodeId(0), key: KEY, value: "a".repeat(bytes).into() };
-        populating(Some(kind)).weight_of_values(&effect, 0)
+        populating(Some(kind)).weight_of(&effect, 0)
     };
     let fulltext = IndexKind::Fulltext { others: Vec::new(), analyzer: "standard".into() };
-    assert_eq!([IndexKind::Range, IndexKind::Text, fulltext].map(|kind| weight(kind, 800)), [0, 50, 50]);
-    assert_eq!(weight(IndexKind::Text, 2_000), 0, "a long string has no trigrams");
+    assert_eq!([IndexKind::Range, IndexKind::Text, fulltext].map(|kind| weight(kind, 800)), [1, 51, 51]);
+    assert_eq!(weight(IndexKind::Text, 2_000), 1, "a long string has no trigrams");
 }
 
 #[test]

@@ -25,8 +25,8 @@ def test_writes_continue_while_snapshots_are_built() -> None:
 
 def test_the_log_is_kept_for_a_follower_that_installs_a_snapshot() -> None:
     """Otherwise it would need the next snapshot too, and never catch up under load."""
-    raft = STEADY["raft"] | {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
-    with Cluster(3, settings={"raft": raft | {"snapshot_log_bytes": 64 << 10}}) as cluster:
+    often = {"snapshot_log_entries": 20, "snapshot_log_percent": 0, "snapshot_log_bytes": 64 << 10}
+    with Cluster(3, settings={"raft": STEADY["raft"] | often}) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
         with BoltConnection(leader.bolt) as connection:
 

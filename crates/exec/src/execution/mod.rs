@@ -38,8 +38,8 @@ pub struct Finished {
     pub builds: Vec<Arc<SchemaBuild>>,
     /// Net memory allocated by applying the effects to the draft.
     pub draft_bytes: isize,
-    /// The sum of [`samyama_graph::Graph::weight_of_values`] over the effects.
-    pub values_weight: usize,
+    /// The sum of [`samyama_graph::Graph::weight_of`] over the effects.
+    pub weight: usize,
     /// The statement's read set. Empty if it ran on a view.
     pub reads: ReadSet,
     /// The reads that snapshot isolation does not validate.
@@ -224,7 +224,7 @@ impl<'a> Execution<'a> {
             effects: statement.effects,
             builds: statement.builds,
             draft_bytes: statement.draft_bytes,
-            values_weight: statement.values_weight,
+            weight: statement.weight,
             reads,
             snapshot_reads,
             counters: statement.counters,

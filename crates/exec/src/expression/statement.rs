@@ -30,7 +30,7 @@ pub struct Statement<'a> {
     pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
     /// Net memory allocated by applying the effects.
     pub(crate) draft_bytes: isize,
-    pub(crate) values_weight: usize,
+    pub(crate) weight: usize,
     pub counters: Counters,
     /// Transaction metadata added by procedures.
     pub(crate) metadata: Map,

@@ -7,7 +7,7 @@ use super::vector::point_bytes;
 use crate::fulltext::{Analyzer, texts};
 use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
-use crate::index::trigrams::TEXT_BYTES_MAX;
+use crate::index::trigrams::split_bytes;
 use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexId, IndexKind, KeyId, Value};
 
 /// Memory per indexed value, doubled because entries are collected and sorted before moving into the tree.
@@ -142,9 +142,7 @@ pub(crate) fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
                 _ => field_bytes(analyzer, std::iter::once(value.clone())),
             }
         }
-        (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => {
-            ENTRY_BYTES + TRIGRAM_BYTES * text.len()
-        }
+        (IndexKind::Text, Value::String(text)) => ENTRY_BYTES + TRIGRAM_BYTES * split_bytes(text),
         (IndexKind::Vector { options, .. }, Value::List(numbers)) => point_bytes(*options, numbers.len()),
         (IndexKind::Vector { options, .. }, Value::Vector(vector)) => {
             point_bytes(*options, vector.dimension()) + 4 * vector.dimension()

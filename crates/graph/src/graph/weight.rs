@@ -1,7 +1,7 @@
-//! Estimates how long the values of an effect take to apply. A single long text can take minutes to index.
+//! Estimates how long an effect takes to apply. A single long text can take minutes to index.
 
 use crate::fulltext::texts;
-use crate::index::trigrams::TEXT_BYTES_MAX;
+use crate::index::trigrams::split_bytes;
 use crate::{Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, RelationshipId, Value};
 
 /// Copying and hashing this much of a value takes about as long as a typical effect.
@@ -13,16 +13,19 @@ const ANALYZED_BYTES_PER_WEIGHT: usize = 16;
 fn text_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
         (IndexKind::Fulltext { .. }, _) => texts(value).map(|text| text.len()).sum(),
-        (IndexKind::Text, Value::String(text)) if text.len() <= TEXT_BYTES_MAX => text.len(),
+        (IndexKind::Text, Value::String(text)) => split_bytes(text),
         _ => 0,
     }
 }
 
 impl Graph {
-    /// Returns the cost of an effect's values, in typical effects. `new_bytes` is the size of those that it adds.
-    pub fn weight_of_values(&self, effect: &Effect, new_bytes: usize) -> usize {
+    /// Returns the cost of an effect, in typical effects. `new_bytes` is the size of the values that it adds.
+    pub fn weight_of(&self, effect: &Effect, new_bytes: usize) -> usize {
+        if effect.changes_schema() {
+            return 1;
+        }
         let analyzed_bytes = if self.indexes.has_terms() { self.analyzed_bytes(effect) } else { 0 };
-        (new_bytes + self.touched_bytes(effect) as usize) / BYTES_PER_WEIGHT
+        1 + (new_bytes + self.touched_bytes(effect) as usize) / BYTES_PER_WEIGHT
             + analyzed_bytes / ANALYZED_BYTES_PER_WEIGHT
     }
 

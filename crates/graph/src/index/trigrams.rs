@@ -12,7 +12,7 @@ use crate::store::sorted_set::SortedSet;
 
 /// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
 /// every search.
-pub(crate) const TEXT_BYTES_MAX: usize = 1_024;
+const TEXT_BYTES_MAX: usize = 1_024;
 /// No trigram has this number.
 const LONG: u32 = 1 << 24;
 /// A search uses at most this many lists. More would exclude few further candidates.
@@ -45,9 +45,18 @@ fn trigrams_of(text: &[u8]) -> Vec<u32> {
     all
 }
 
+fn is_long(text: &str) -> bool {
+    text.len() > TEXT_BYTES_MAX
+}
+
+/// Returns how much of a string the index splits into trigrams.
+pub(crate) fn split_bytes(text: &str) -> usize {
+    if is_long(text) { 0 } else { text.len() }
+}
+
 /// Yields the entries for the text of one entity.
 pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = TrigramEntry> + use<> {
-    let trigrams = if text.len() > TEXT_BYTES_MAX { vec![LONG] } else { trigrams_of(text.as_bytes()) };
+    let trigrams = if is_long(text) { vec![LONG] } else { trigrams_of(text.as_bytes()) };
     trigrams.into_iter().map(move |trigram| entry(trigram, id))
 }
 

@@ -224,7 +224,7 @@ pub struct WriteResult {
     pub effects: Vec<Effect>,
     /// Measured where the statement runs, so that the writer need not read the effects for it.
     pub effects_bytes: usize,
-    /// The cost of applying the effects again, in typical effects: their number, plus the weight of their values.
+    /// The cost of applying the effects again, in typical effects.
     pub weight: usize,
     /// Computed lazily from the effects.
     pub changes: Option<ChangeSet>,
@@ -365,8 +365,7 @@ fn execute_write(
                 reserve_commit(&finished.effects, finished.draft_bytes, memory).map_err(failed)?;
         }
         (result.effects, result.builds) = (finished.effects, finished.builds);
-        result.draft_bytes = finished.draft_bytes;
-        result.weight = result.effects.len() + finished.values_weight;
+        (result.draft_bytes, result.weight) = (finished.draft_bytes, finished.weight);
         (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
         result.metadata = finished.metadata;
         result.counters = finished.counters;

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use samyama_api::{codes, gql};
 use samyama_base::allocator::measured;
 use samyama_base::panics;
+use samyama_exec::expression::growth_of;
 use samyama_exec::{
     Authorization, CancelFlag, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
     SharedMemory, recheck_index_memory,
@@ -77,7 +78,7 @@ pub struct Transaction {
     pub(super) rebuilds: u32,
     /// The previous snapshot and the commits since, if the draft can catch up by applying those.
     catch_up: Option<Box<(Draft, Vec<Effects>)>>,
-    /// Whether the next rebuild has to check the memory of its index entries.
+    /// Whether the next rebuild has to check the memory and the weight of its index entries.
     pub(super) needs_memory_check: bool,
     memory: Option<Arc<dyn SharedMemory>>,
     /// The reads that must still hold when it commits.
@@ -114,7 +115,7 @@ pub struct Transaction {
     pub(super) authorizations: Vec<Arc<dyn Authorization>>,
     /// An estimate of the memory that its changes take.
     pub(super) changes_bytes: usize,
-    /// The sum of the [`WriteResult::weight`] of its statements, or more after a rebuild.
+    /// The sum of the [`WriteResult::weight`] of its statements, or more after a rebuild for a new index.
     pub(super) weight: usize,
     /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
     pub(super) draft_bytes: isize,
@@ -294,12 +295,14 @@ impl Transaction {
         let mut weight = 0;
         let apply_all = || {
             effects.iter().chain(last).try_for_each(|effect| {
-                weight += 1 + self.draft.weight_of_values(effect, 0);
+                // A new index may make the effect more expensive.
+                if self.needs_memory_check {
+                    weight += self.draft.weight_of(effect, growth_of(effect));
+                }
                 self.reapply(effect)
             })
         };
         let (applied, bytes) = measured(|| panics::contained(apply_all));
-        // The newer snapshot may have an index that makes the effects more expensive.
         self.weight = self.weight.max(weight);
         (self.effects, self.needs_memory_check) = (effects, false);
         self.draft_bytes = bytes;

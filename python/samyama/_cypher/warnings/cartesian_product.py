@@ -9,7 +9,7 @@ from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.semantic.scope import display_name
-from samyama._cypher.tree import conjuncts, walk
+from samyama._cypher.tree import conjuncts, variable_names, walk
 from samyama._cypher.warnings.nodes import Nodes
 
 __all__ = ["check_products"]
@@ -23,12 +23,9 @@ def check_products(context: Context, nodes: Nodes) -> None:
         return
     seen: set[str] = set()
     for node in walk(nodes.query):
-        if not isinstance(node, ast.Match):
-            seen |= _bound_variables(node)
-            continue
-        if len(node.paths) > 1:
+        if isinstance(node, ast.Match) and len(node.paths) > 1:
             _check(context, node, seen)
-        seen |= {name for path in node.paths for name in _variables(path)}
+        seen |= _own_variables(node)
 
 
 def _check(context: Context, clause: ast.Match, seen: set[str]) -> None:
@@ -75,22 +72,12 @@ def _merge_parts(
 
 def _variables(node: ast.Node) -> set[str]:
     """Returns every variable in a node, including those in conditions."""
-    found = set()
-    for inner in walk(node):
-        if isinstance(inner, ast.Variable):
-            found.add(inner.name)
-        else:
-            found |= _bound_variables(inner)
-    return found
+    return {name for inner in walk(node) for name in _own_variables(inner)}
 
 
-def _bound_variables(node: ast.Node) -> set[str]:
-    """Returns the variables that the node itself introduces."""
+def _own_variables(node: ast.Node) -> set[str]:
+    """Returns the variables that the node itself introduces or uses."""
     match node:
-        case ast.NodePattern() | ast.RelationshipPattern() | ast.PathPattern() if (
-            node.variable is not None
-        ):
-            return {node.variable}
         case ast.Unwind() | ast.LoadCsv():
             return {node.variable}
         case ast.Projection():
@@ -98,7 +85,7 @@ def _bound_variables(node: ast.Node) -> set[str]:
         case ast.ProcedureCall():
             return {variable for _, variable in node.yields or []}
         case _:
-            return set()
+            return set(variable_names(node))
 
 
 def _representatives(clause: ast.Match, parts: list[set[str]]) -> list[str]:

@@ -74,7 +74,7 @@ impl Context<'_> {
         self.adopt_indexes();
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         let build = self.graph().build_for(&effect);
-        let weight = if effect.changes_schema() { 0 } else { self.graph().weight_of_values(&effect, growth) };
+        let weight = self.graph().weight_of(&effect, growth);
         // Only a commit from the pool passes through the merge queue, which schema changes must not bypass.
         self.move_to_pool_if(|| effect.changes_schema() || weight > INLINE_EFFECT_WEIGHT_MAX)?;
         self.check_growth(&effect, growth)?;
@@ -86,7 +86,7 @@ impl Context<'_> {
         let (applied, bytes) = measured(|| self.apply_to_draft(effect));
         applied?;
         self.statement.draft_bytes += bytes;
-        self.statement.values_weight += weight;
+        self.statement.weight += weight;
         // Even an effect that only removes something copies the pages that the draft shares with views. The memory of an index
         // was checked before it was built.
         if !builds_index {
