@@ -219,6 +219,27 @@ fn a_string_weighs_more_in_an_index_that_splits_it() {
 }
 
 #[test]
+fn setting_one_field_of_a_fulltext_index_does_not_analyze_the_others() {
+    let (title, body) = (KEY, KeyId(1));
+    let updates_for_title = |body_words: usize| {
+        let mut draft = Draft::new(&View::default());
+        for (kind, id) in [(TokenKind::Label, 0), (TokenKind::PropertyKey, 0), (TokenKind::PropertyKey, 1)] {
+            draft.apply(&Effect::CreateToken { kind, id, name: id.to_string().into() }).unwrap();
+        }
+        let kind = IndexKind::Fulltext { others: Vec::new(), analyzer: "standard".into() };
+        let (entity, keys) = (EntityKind::Node(LabelId(0)), vec![body, title]);
+        let index = IndexDefinition { id: INDEX, name: "i".into(), kind, entity, keys, owner: None };
+        draft.apply(&Effect::CreateIndex(index)).unwrap();
+        let properties = vec![(title, "old".into()), (body, "word ".repeat(body_words).into())];
+        draft.apply(&Effect::CreateNode { id: NodeId(0), labels: vec![LabelId(0)], properties }).unwrap();
+        let before = draft.updates();
+        draft.apply(&Effect::SetNodeProperty { id: NodeId(0), key: title, value: "new".into() }).unwrap();
+        draft.updates() - before
+    };
+    assert_eq!(updates_for_title(1_000), updates_for_title(1));
+}
+
+#[test]
 fn a_draft_is_rebased_over_tokens_and_does_not_undo_them() {
     let mut base = populating(Some(IndexKind::Range));
     base.enable_undo_log(usize::MAX, samyama_graph::encode_effect);

@@ -163,11 +163,18 @@ impl Graph {
             self.indexes.get(*number).is_some_and(|index| index.definition.keys.contains(&key))
         });
         if !indexes.is_empty() {
+            let entries_with_key = |properties: &Properties| {
+                let mut entries = self.entries_in(&indexes, properties);
+                entries.retain(|(number, entry)| {
+                    self.indexes.get(*number).is_some_and(|index| index.key_contains(entry, key))
+                });
+                entries
+            };
             let mut properties = self.indexed_properties(&indexes, self.store(fact), id);
-            let removed = self.entries_in(&indexes, &properties);
+            let removed = entries_with_key(&properties);
             properties.retain(|(existing, _)| *existing != key);
             properties.extend((!value.is_null()).then(|| (key, value.clone())));
-            let new = self.entries_in(&indexes, &properties);
+            let new = entries_with_key(&properties);
             self.check_unique(&new, id)?;
             self.remove_entries(removed, id);
             self.insert_entries(new, id);

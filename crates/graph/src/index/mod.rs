@@ -232,6 +232,16 @@ impl Index {
         Some((self.fields.get_mut(*field as usize)?, value))
     }
 
+    /// Returns whether one of its keys contains a property. A full-text index has a key for each field.
+    pub(crate) fn key_contains(&self, key: &IndexKey, property: KeyId) -> bool {
+        match (&self.definition.kind, &key[..]) {
+            (IndexKind::Fulltext { .. }, [Equivalent(Value::Integer(field)), _]) => {
+                self.definition.keys.get(*field as usize) == Some(&property)
+            }
+            _ => self.definition.keys.contains(&property),
+        }
+    }
+
     /// Returns the number of entries and the number of distinct keys.
     pub(crate) fn statistics(&self) -> (u64, u64) {
         (self.len, self.distinct)
